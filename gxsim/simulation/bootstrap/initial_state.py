@@ -414,7 +414,10 @@ class InitialStateBuilder:
     # ---- scheduling ---------------------------------------------------------------------------------------------
 
     def _bind(self, pod: int, node: int, origin: int) -> None:
-        """Bind *pod* to *node*. Its PVCs get matching static PVs, or volumes provisioned for that node."""
+        """Bind *pod* to *node*. Its PVCs get matching static PVs, or volumes provisioned for that node.
+
+        *origin* records what chose the node: the snapshot, a Placement or the scheduler.
+        """
         if origin != ORIGIN_SNAPSHOT and self.has_free_volumes:
             bind_volumes(self.state, PodVolumes(matched=self.framework.volumes_for(pod, node).matched), node)
         self._provision(self.state.templates[self.state.pod_template[pod]], node)
@@ -551,6 +554,7 @@ def _draw_key(pod: Pod) -> int:
 
 
 def _origin(pod: Pod) -> int:
+    """Return how *pod* from the input got its node: placed by gxsim's scheduler, or as in the snapshot."""
     return ORIGIN_SCHEDULER if pod.placed else ORIGIN_SNAPSHOT
 
 

@@ -50,7 +50,10 @@ def startup_notes(state: ClusterState, timings: PodLifecycles) -> Iterator[Note]
 
 
 def _note(subject: str, parts_s: Sequence[float | None], label: str, about: str) -> Note:
-    """Build the note for a duration that is the sum of *parts_s*, where None is an unknown part."""
+    """Build the note for a duration that is the sum of *parts_s*, where None is an unknown part.
+
+    *label* names the duration, such as "image pull time". *subject* and *about* are passed on to the Note.
+    """
     known_s = sum(part or 0.0 for part in parts_s)
     if None not in parts_s:
         reason = f"{label}, measured from the snapshot"
