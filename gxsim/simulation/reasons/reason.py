@@ -116,6 +116,7 @@ def brief_text(why: Reason | str | None) -> str:
 
 @cache
 def _in_tense(code: ReasonCode, past: bool) -> str:
+    """Return the template of *code*, with each choice of tense resolved to the present or, with *past*, the past."""
     return re.sub(r"<(.*?)\|(.*?)>", r"\2" if past else r"\1", code.template)
 
 
@@ -159,6 +160,7 @@ class _ReasonFormatter(Formatter):
         return str(value)
 
     def _format_fit_error(self, error: FitError) -> str:
+        """Format the scheduler's message, adding the rules that would block the pod even with free capacity."""
         if not error.hidden:
             return error.summary if self.brief else error.message
         rules = format_node_counts(error.hidden)
