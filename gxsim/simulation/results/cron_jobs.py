@@ -190,6 +190,7 @@ class _CronJobRuns:
         return FORBID, f"the previous Job has not finished: {setback}" if setback else STILL_RUNNING
 
     def _is_control_plane_down(self, time_s: float) -> bool:
+        """Return True if a control-plane component is down, or etcd accepts no writes, at *time_s*."""
         return any(at(times_s, values, time_s, 1.0) < 1 for times_s, values in self.levels)
 
     def _active_job(self, time_s: float) -> int | None:

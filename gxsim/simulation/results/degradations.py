@@ -93,7 +93,10 @@ def end_names(state: ClusterState, ends: FaultTargets) -> list[str]:
 
 
 def fault_caveats(timeline: Timeline, model: Model, data_plane: Sequence[str]) -> tuple[str, ...]:
-    """Return a caveat for each kind of fault in the run whose effects are only partly simulated."""
+    """Return a caveat for each kind of fault in the run whose effects are only partly simulated.
+
+    *data_plane* is the scenario's ``dataPlane`` list. Without ``traffic`` in it, some caveats suggest adding that.
+    """
     by_action = {action: [d for d in timeline.degradations if d.action == action] for action in CAVEATS}
     caveats = [
         describe(by_action[action], model, "traffic" in data_plane)

@@ -186,5 +186,6 @@ def _other_root_causes(
 
 
 def _sort_key(row: dict[str, Any]) -> tuple[int, bool, int, str]:
+    """Return the sort key of a ``failing`` row: by kind, down before at risk, longest first, then by name."""
     kind = CALLED_KINDS.index(row["kind"]) if row["kind"] in CALLED_KINDS else len(CALLED_KINDS)
     return kind, row["state"] != STATES[FAILS], -round(row["failing_s"] / 60), row["object"]

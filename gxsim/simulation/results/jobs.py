@@ -69,6 +69,7 @@ def job_ends(timeline: Timeline) -> dict[int, tuple[float, bool]]:
 
 
 def _final_event(events: Sequence[Event]) -> Event | None:
+    """Return the first of a Job's *events* that marks it Complete or Failed, or None."""
     return next((event for event in events if event.reason in (COMPLETED, *FAILURES)), None)
 
 

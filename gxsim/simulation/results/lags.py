@@ -126,6 +126,7 @@ def _row(lag: Lag, pods: Sequence[int], finder: RootCauseFinder) -> dict[str, An
 
 
 def _span(from_s: float, to_s: float) -> dict[str, float | None]:
+    """Return the ``from_s`` and ``to_s`` cells of an interval. An infinite end becomes None."""
     return {"from_s": 0.0 if abs(from_s) <= SOONEST_S else from_s, "to_s": to_s if math.isfinite(to_s) else None}
 
 
@@ -157,6 +158,7 @@ def _projection_cause_columns(
 
 
 def _root_cause_columns(finder: RootCauseFinder, chain: Sequence[CausalStep]) -> dict[str, str]:
+    """Return the cause columns for a dependency *chain* that ends at the root cause; blank if it is empty."""
     return _NO_CAUSE | (
         {"first_cause": chain[-1].vertex.qualified_name, "cut": finder.describe_network_block(chain)} if chain else {}
     )

@@ -41,7 +41,12 @@ class PodEvents:
 
 
 def find_pod_events(timeline: Timeline) -> dict[str, PodEvents]:
-    """Return all pod events after time 0, by type. The side effects of a deletion count only as the deletion."""
+    """Return all pod events after time 0, by type. The side effects of a deletion count only as the deletion.
+
+    The types are ``created``, ``bound``, ``ready``, ``unready``, ``restarted``, ``deleted``, ``dead`` (stopped
+    serving), ``revived`` (serves again without having been marked unready) and ``withdrawn`` (no longer a ready
+    endpoint).
+    """
     changes = [timeline.changes(quantity) for quantity in QUANTITIES]
     blanks: list[float] = [BLANKS.get(quantity, 0) for quantity in QUANTITIES]
     times, rows, now = combine([(c.times_s, c.rows, c.values) for c in changes], blanks)
@@ -87,5 +92,6 @@ def _latest_marked_s(times: NDArray, first: NDArray[np.bool_], marked: NDArray[n
 def _select_events(
     mask: NDArray[np.bool_], times: NDArray, rows: NDArray, nodes: NDArray, died_s: NDArray
 ) -> PodEvents:
+    """Return the pod changes that *mask* selects as PodEvents, sorted by time. All arguments are parallel arrays."""
     order = np.argsort(times[mask], kind="stable")
     return PodEvents(times[mask][order], rows[mask][order], nodes[mask][order], died_s[mask][order])

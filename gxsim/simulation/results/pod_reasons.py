@@ -187,6 +187,7 @@ class PodReasons:
         return None
 
     def _final_level(self, name: str, blank: float) -> float:
+        """Return the last value that the Timeline recorded for the level *name*, or *blank* if there is none."""
         values = self.timeline.levels(name)[1]
         return float(values[-1]) if len(values) else blank
 
@@ -378,4 +379,5 @@ def _has_withdrawn_revision(state: ClusterState, pod: int) -> bool:
 
 
 def _last_s(event: Event) -> float:
+    """Return when *event* last occurred."""
     return event.time_s if event.last_s is None else event.last_s

@@ -317,6 +317,7 @@ class ReplacementMatcher:
 
 
 def _bound_s(timeline: Timeline, pod: int) -> float | None:
+    """Return when *pod* was scheduled, or None if it never was."""
     times, nodes = timeline.changes("pod_node").for_row(pod)
     bound = times[nodes != PENDING]
     return float(bound[0]) if len(bound) else None

@@ -224,6 +224,7 @@ class _RecoveryAnalysis:
         return max(ends_s, default=-math.inf)
 
     def _api_recovered_s(self, until_s: float) -> float:
+        """Return the last time up to *until_s* at which the API server came up; -inf if it never did."""
         times_s, up = self.timeline.levels("apiserver_up")
         return float(max(times_s[(up > 0) & (times_s <= until_s)], default=-math.inf))
 
@@ -234,6 +235,7 @@ class _RecoveryAnalysis:
         return float(times_s[last]) if last >= 0 and values[last] else -math.inf
 
     def _count_starts(self, pod: int, from_s: float, to_s: float) -> int:
+        """Count how often the containers of *pod* started from *from_s* to *to_s*, inclusive."""
         times_s, running = self.timeline.changes("pod_running").for_row(pod)
         return int(np.count_nonzero((running > 0) & (times_s >= from_s) & (times_s <= to_s)))
 

@@ -93,6 +93,7 @@ def resized_pods(state: ClusterState) -> tuple[set[int], set[int]]:
 
 
 def _added_and_removed(state: ClusterState, scalings: Sequence[ScalingDecision | Resize]) -> tuple[set[int], set[int]]:
+    """Return the rows of the pods that *scalings* created, and of those that they deleted."""
     added, removed = set[int](), set[int]()
     for scaling, pods in zip(scalings, _pods_by_scaling(state, scalings), strict=True):
         (added if scaling.after > scaling.before else removed).update(pods)
