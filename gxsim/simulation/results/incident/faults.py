@@ -98,7 +98,10 @@ def _describe_targets(context: IncidentContext, targets: list[str]) -> str:
 
 
 def _sentence(phrase: str, targets: str, count: int, amounts: list[str]) -> str:
-    """Fill in a fault's message template *phrase*. Return "" if it refers to targets and *count* is 0."""
+    """Fill in a fault's message template *phrase* with its *targets* and formatted *amounts*, such as a delay.
+
+    *count* is the number of targets. Return "" if it is 0 and the template refers to targets.
+    """
     if not count and "{t}" in phrase:
         return ""
     return phrase.format(t=targets, amount=listed(list(dict.fromkeys(amounts))))
@@ -110,6 +113,7 @@ def _events_at(events: PodEvents, time_s: float) -> PodEvents:
 
 
 def _describe_lost_pods(lost: PodEvents, fate: str) -> str:
+    """Return a clause such as ``3 pods on it are down``. *fate* is "down" or "unreachable"."""
     pronoun = "it" if len(np.unique(lost.nodes)) < 2 else "them"
     return f"{counted(len(lost), 'pod')} on {pronoun} {_be(len(lost))} {fate}"
 

@@ -65,6 +65,10 @@ def _simple_entries(
 def _entry(
     context: IncidentContext, burst: PodEvents, layer: str, event: str, sentence: str, detail: str = ""
 ) -> IncidentEntry:
+    """Build the entry for a *burst* of pod events of the type *event*, with the affected pods and Services.
+
+    *layer* fills the ``what`` column, such as "control plane". *detail* is attached to each pod.
+    """
     first_s, last_s = burst_span(burst)
     objects, services = context.objects(burst, detail), context.services_for_pods(burst.pods)
     subject = context.describe_pods(burst.pods)
