@@ -26,8 +26,10 @@ def format_byte_range(low: float, high: float) -> str:
 
 
 def _unit(amount: float) -> tuple[str, float]:
+    """Return the name and size in bytes of the largest unit of which *amount* is at least 1 after rounding."""
     return next((unit for unit in _UNITS if amount >= 0.9995 * unit[1]), _UNITS[-1])
 
 
 def _digits(number: float) -> str:
+    """Format *number* with three significant digits, or as a whole number from 100 on."""
     return f"{number:.0f}" if abs(number) >= 99.95 else f"{number:.3g}"

@@ -364,6 +364,7 @@ class _PlanBuilder:
         return weights
 
     def _row(self, location: VolumeLocation, kind: str, name: str, size_bytes: int) -> StorageRow:
+        """Build the plan row for the PVC at *location*, or for its backup space. A *size_bytes* of 0 means unknown."""
         return StorageRow(
             name=name,
             kind=kind,

@@ -276,7 +276,10 @@ class _ExposureCalculator:
         return lost, outage, exposed, how
 
     def from_replicas(self, restored: NDArray) -> tuple[NDArray, NDArray, NDArray, str]:
-        """Evaluate recovery from the other members. *restored* is the time to rebuild the lost one."""
+        """Return the RPO, RTO, time until all copies exist again, and explanation for recovery from other members.
+
+        *restored* holds the draws of the time to rebuild the lost member, in seconds.
+        """
         lag = self.between("replica lag", self.store.replica_lag_s)
         if self.store.failover_s is None:
             return lag, restored, restored, "rebuilt from a replica without automatic failover"
@@ -307,7 +310,10 @@ class _ExposureCalculator:
         return never_s, never_s, np.fmax(restored, empty_s), f"all data is lost: {why}"
 
     def crash_rpo(self, kind: str, loss_s: tuple[float, float]) -> tuple[NDArray, str]:
-        """Return the RPO, and an explanation, for a ``process`` or ``power`` failure that leaves the disk intact."""
+        """Return the RPO, and an explanation, for a ``process`` or ``power`` failure that leaves the disk intact.
+
+        *loss_s* is the range of seconds of writes that such a failure loses, unless the store persists by snapshots.
+        """
         if self.store.persistence == "snapshot" and not are_backups_known(self.model, self.store):
             return self.unknown(), NO_BACKUPS
         if self.store.persistence == "snapshot":

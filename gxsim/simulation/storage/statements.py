@@ -197,6 +197,7 @@ def _is_incomplete(pvcs: Sequence[RequestedPvc], statement: StorageStatement) ->
 
 
 def _backup(inputs: StorageInputs, statement: StorageStatement) -> Backup | None:
+    """Return the first backup of the Model that *statement* names, or None."""
     return next((backup for backup in inputs.model.backups if backup.name in statement.names), None)
 
 
@@ -229,7 +230,8 @@ def _compare_ranges(
 ) -> StatementCheck:
     """Compare two ranges. The statement holds if *documented* contains *derived*, and is contradicted if disjoint.
 
-    Documented values are rounded, so half a unit of the second digit counts as equal.
+    Documented values are rounded, so half a unit of the second digit counts as equal. *how* is the arithmetic behind
+    *derived*, as text.
     """
     slack = ROUNDING_TOLERANCE * max(documented)
     inside = documented[0] - slack <= derived[0] and derived[1] <= documented[1] + slack
@@ -264,6 +266,7 @@ def _check_upper_limit(
 
 
 def _not_checkable(statement: StorageStatement, why: str = "not fully deployed or modelled") -> StatementCheck:
+    """Return the verdict ``depends`` for a *statement* whose value cannot be derived, for the reason *why*."""
     return StatementCheck(
         statement=statement,
         stated="–",
