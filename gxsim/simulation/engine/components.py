@@ -270,6 +270,7 @@ class Components:
             self.leases.starting_s = now
 
     def _start_delay_s(self) -> float:
+        """Return the startup time of the controller manager or scheduler, which the run's offsets may override."""
         start_s = self.phases.component_start_s
         return self.control_plane.component_start_s if start_s is None else start_s
 
