@@ -163,6 +163,7 @@ class JobPods:
         return bool(((self.state.pod_created_s[pods] + LATE_S < time_s) & (until_s > time_s)).any())
 
     def _at(self, quantity: str, row: int, time_s: float, blank: float = 0) -> float:
+        """Return the Timeline column *quantity* of a pod or node *row* at *time_s*; *blank* if not yet recorded."""
         return float(at(*self.timeline.changes(quantity).for_row(row), time_s, blank))
 
     def routine_mask(self) -> NDArray[np.bool_]:
