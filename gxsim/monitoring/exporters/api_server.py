@@ -106,6 +106,7 @@ def _aggregated_apis(run: MonitoredRun) -> Mapping[str, Signal]:
 
 
 def _unavailable(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Return a series per APIService that is 1 while its Service is down."""
     return (ExposedSeries({"name": name}, fails) for name, fails in run.cached(_aggregated_apis).items())
 
 

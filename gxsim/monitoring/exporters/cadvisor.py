@@ -167,12 +167,14 @@ def _throttled_periods(run: MonitoredRun, cgroup: Cgroup) -> Signal | None:
 
 
 def _working_set(run: MonitoredRun, cgroup: Cgroup) -> Signal:
+    """Return the working set of *cgroup* in bytes: the node's usage, or its share of its pod's up to its limit."""
     if cgroup.pod == NONE:
         return run.cached(node_bytes, cgroup.node)
     return cap(run.cached(pod_bytes, cgroup.pod).scaled(cgroup.memory_share), cgroup.limit_bytes or np.inf)
 
 
 def _start_time(run: MonitoredRun, cgroup: Cgroup) -> Signal:
+    """Return when *cgroup* last started, in Unix seconds. Without a time in the snapshot, assume HISTORY_S ago."""
     pods = run.state.cluster.pods
     first_s = snapshot_s(run, pods[cgroup.pod].started_unix_s if 0 <= cgroup.pod < len(pods) else None)
     return start_time(run, cgroup.starts_s, first_s if np.isfinite(first_s) else -HISTORY_S)

@@ -126,7 +126,10 @@ def _max_submit_rate(baseline: Channel) -> float:
 
 
 def _max_commit_rate(channel: Channel, peer: str, pace: PeerSpeed, sizes: Signal) -> Signal:
-    """Return the maximum transactions per second that *peer* can commit in blocks of *sizes* commands."""
+    """Return the maximum transactions per second that *peer* can commit in blocks of *sizes* commands.
+
+    *pace* is the peer's speed without faults. The rate is 0 while the peer is down or no blocks can be delivered to it.
+    """
     rates = step_signal(
         sizes.times_s, [1 / max(pace.interval_s(round(size)), 1 / UNLIMITED_RATE) for size in sizes.values]
     )
@@ -180,7 +183,10 @@ def oldest_age_s(arrivals: Signal, departures: Signal, horizon_s: float) -> Sign
 
 
 def _time_to_reach_s(times_s: np.ndarray, sums: np.ndarray, wanted: np.ndarray) -> np.ndarray:
-    """Return when the piecewise linear, increasing *sums* reach each of *wanted*, or inf if they never do."""
+    """Return when a piecewise linear, increasing total reaches each of *wanted*, or inf if it never does.
+
+    *sums* holds the values of the total at *times_s*.
+    """
     return np.interp(wanted, sums, times_s, right=np.inf)
 
 

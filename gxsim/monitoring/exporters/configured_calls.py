@@ -54,7 +54,7 @@ def _is_up(states: StateSeries) -> Signal:
 def _answered_share(run: MonitoredRun, step: str) -> Signal:
     """Return the fraction of calls that the Service *step* itself answers.
 
-    Dead endpoints get calls until they are removed.
+    Endpoints that no longer answer keep getting calls until they are removed from the Service.
     """
     health = run.health
     if "/" not in step:

@@ -33,6 +33,7 @@ def _is_leader(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
 
 
 def _leader_status(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield ``leader_election_master_status``, or nothing if leader election is disabled."""
     if run.case.model.control_plane.leader_election:
         yield ExposedSeries({"name": endpoint.process}, _is_leader(run, endpoint))
 
@@ -55,6 +56,7 @@ def _unbound_pods(run: MonitoredRun) -> Signal:
 
 
 def _pending_pods(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield ``scheduler_pending_pods``: the pods without a node on the leading scheduler, and 0 on the others."""
     yield ExposedSeries({"queue": "unschedulable"}, run.cached(_unbound_pods).during(_is_leader(run, endpoint), 0.0))
 
 

@@ -50,7 +50,10 @@ def wanted_cores(run: MonitoredRun, pod: int) -> Signal:
 
 
 def node_cpu(run: MonitoredRun, node: int) -> NodeCpu:
-    """Share the cores of *node*. Each pod gets up to its limit, weighted by its requests if there are too few."""
+    """Return the CPU cores that are demanded and busy on *node*, and those that each of its pods gets.
+
+    Each pod gets what it wants up to its limit. If the node has too few cores, they are shared by requests.
+    """
     demand, cores = run.cached(baseline_demand), node_cores(run, node)
     pods = [pod for pod in pods_ever_on(run, node) if demand.used[pod] or pod in run.cached(_stresses_by_pod)]
     wanted = [cap(run.cached(wanted_cores, pod), demand.limit[pod] / 1000) for pod in pods]

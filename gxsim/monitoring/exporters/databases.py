@@ -35,7 +35,7 @@ ServerValue = Callable[[MonitoredRun, int], Signal | None]
 
 
 def _up_metric(database: DatabaseEngine) -> MetricFunction:
-    """Build the ``*_up`` metric of *database*. It has no series if the exporter's server is unknown."""
+    """Build the ``*_up`` metric of *database*. It has no series if it is unknown which server the exporter reads."""
 
     def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
         if (destination := find_database(run, endpoint, database)) is not None:

@@ -76,6 +76,7 @@ def _leader_changes(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Exp
 
 
 def _failed_proposals(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield the counter of failed proposals, which grows by WRITE_RATE per second while etcd requests time out."""
     time_out = run.cached(etcd_failures, endpoint_node(run, endpoint)).time_out
     yield ExposedSeries({}, counter(time_out.scaled(WRITE_RATE), restarts_s(run, endpoint)))
 

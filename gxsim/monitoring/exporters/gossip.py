@@ -71,6 +71,7 @@ def _count_up(windows: Iterable[Windows]) -> Signal:
 
 
 def _pull_targets(others: Floats) -> Floats:
+    """Return how many of *others* further peers a peer contacts in each pull."""
     return np.minimum(others, PULL_FAN_OUT)
 
 

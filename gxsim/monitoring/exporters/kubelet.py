@@ -60,6 +60,7 @@ def _node_name(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedS
 
 
 def _evictions(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield the kubelet's counter of evictions for each eviction signal that occurs on its node."""
     for signal, times_s in run.cached(_evictions_s).get(endpoint.node, {}).items():
         yield ExposedSeries({"eviction_signal": signal}, event_counter(times_s, restarts_s(run, endpoint)))
 

@@ -94,6 +94,7 @@ def _leader_terms(run: MonitoredRun, group: str) -> list[tuple[float, str]]:
 
 
 def _is_leader(run: MonitoredRun, member: ChannelMember) -> Signal:
+    """Return a signal that is 1 while the orderer *member* is the Raft leader of its channel."""
     terms, state = run.cached(_leader_terms, member.ledger.orderers), run.state
     names = state.pod_names[member.pod], state.pod_key(member.pod)
     return step_signal([from_s for from_s, _ in terms], [leader in names for _, leader in terms])
@@ -117,6 +118,7 @@ def _active_voters(run: MonitoredRun, member: ChannelMember) -> Signal:
 
 
 def _peer_height(run: MonitoredRun, member: ChannelMember) -> Signal:
+    """Return the ledger height of the peer *member*: its committed blocks plus the genesis block."""
     return counter(_flow(run, member).peer_blocks[member.peer]).scaled(1, 1)
 
 
@@ -125,6 +127,7 @@ def _peer_transactions(run: MonitoredRun, member: ChannelMember) -> Signal:
 
 
 def _last_block(run: MonitoredRun, member: ChannelMember) -> Signal:
+    """Return the number of the last block ordered in the channel of *member*."""
     return counter(_flow(run, member).blocks)
 
 

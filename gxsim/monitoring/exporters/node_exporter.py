@@ -91,6 +91,8 @@ def _memory_metric(capacity_factor: float, used_factor: float) -> MetricFunction
 
 
 def _file_system_metric(amount: Callable[[FileSystem], Signal]) -> MetricFunction:
+    """Build a metric with the *amount* of the node's root file system. It has no series if the size is unknown."""
+
     def series(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
         if disk := run.cached(node_file_system, endpoint_node(run, endpoint)):
             yield ExposedSeries(ROOT, amount(disk))
@@ -104,6 +106,7 @@ def _writes_in_flight(run: MonitoredRun, node: int) -> Signal:
 
 
 def _disk_utilisation(run: MonitoredRun, node: int) -> Signal:
+    """Return the fraction of the time in which the disk of *node* is busy: its outstanding writes, capped at 1."""
     return combine(lambda writes: np.minimum(writes, 1.0), _writes_in_flight(run, node))
 
 

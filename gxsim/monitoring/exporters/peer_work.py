@@ -29,7 +29,7 @@ def compute_peer_work(flow: ChannelFlow) -> list[PeerWork]:
 
 
 def _proposal_share(channel: Channel, paces: SpeedHistory, peer: str) -> Signal:
-    """Return the fraction of all proposals that *peer* receives.
+    """Return the fraction of all proposals that *peer* receives. *paces* holds the channel's speeds over time.
 
     The running peers of an organisation share its proposals in proportion to their CPUs.
     """

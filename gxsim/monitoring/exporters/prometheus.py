@@ -57,7 +57,10 @@ ALWAYS_ZERO = {
 
 
 def _alertmanagers(run: MonitoredRun, prometheus: Prometheus | None, pod: int) -> AlertmanagerSignals:
-    """Return the Alertmanagers to which the replica of *prometheus* in *pod* ever posts, by address."""
+    """Return the Alertmanagers to which the replica of *prometheus* in *pod* ever posts, by address.
+
+    Each has two signals: one that is 1 while it is discovered, and one that is 1 while it answers.
+    """
     by_address: AlertmanagerSignals = {}
     for alertmanager in prometheus.alertmanagers if prometheus else ():
         if alertmanager.why_unreached and not alertmanager.may_be_reached:

@@ -174,7 +174,8 @@ def _has_reached(time_s: Signal, limit_s: float) -> Signal:
 def _slot_metric(value: Callable[[ReplicationGroup, StoreMember, Signal], Signal | None]) -> MetricFunction:
     """Build a metric with a series per replication slot of the primary.
 
-    *value* receives the group, the standby and the seconds of WAL that it has missed.
+    *value* receives the group, the standby and the seconds of WAL that it has missed. It returns the slot's signal, or
+    None for no series.
     """
 
     def series(run: MonitoredRun, _: ScrapeEndpoint, pod: int) -> Iterator[ExposedSeries]:

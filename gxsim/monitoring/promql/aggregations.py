@@ -47,6 +47,7 @@ def _sum(values: Floats, present: Bools, *, is_compensated: bool = True) -> Floa
 
 
 def _mean(values: Floats, present: Bools) -> Floats:
+    """Average the *present* values of each group. A sum that overflows is repeated with scaled values."""
     count = present.sum(axis=0)
     mean = _sum(values, present) / count
     overflows = ~np.isfinite(mean) & (count > 0)
@@ -110,9 +111,9 @@ def _group_by_labels(labels: list[Labels], names: tuple[str, ...], is_without: b
 
 
 def _limit_series(context: EvalContext, operator: str, vectors: Vectors, groups: LabelGroups, limit: Floats) -> Vectors:
-    """Keep the series that ``topk``, ``bottomk``, ``limitk`` or ``limit_ratio`` selects.
+    """Keep the series in each of *groups* that ``topk``, ``bottomk``, ``limitk`` or ``limit_ratio`` selects.
 
-    The first series wins a tie.
+    *limit* is the operator's k or ratio, with shape (times,). The first series wins a tie.
     """
     if (fails := np.isnan(limit)).any():
         raise QueryError(f"the parameter of {operator} is NaN", fails)

@@ -135,8 +135,9 @@ class PromQLEngine:
         return self._selections.select(selector.matchers).runs
 
     def is_always_empty(self, expression: Expression) -> bool:
-        """Return True if *expression* is guaranteed to give neither a sample nor an error because its metrics have no
-        series.
+        """Return True if *expression* is guaranteed to give neither a sample nor an error.
+
+        This is detected only where none of its metrics has any series. False is inconclusive.
         """
         needed = _required_selectors(expression, self.version)
         return needed is not None and not any(self.store.candidates(selector.matchers) for selector in needed)

@@ -113,8 +113,9 @@ def _quantile(buckets: Buckets, phi: Floats, version: int) -> Floats:
 
 
 def histogram_fraction(context: EvalContext, lower: Floats, upper: Floats, vectors: Vectors) -> Vectors:
-    """Evaluate ``histogram_fraction``, the fraction of observations between *lower* and *upper*, each of shape
-    (times,).
+    """Evaluate ``histogram_fraction``, the fraction of observations between *lower* and *upper*.
+
+    Both bounds have shape (times,).
     """
 
     def fraction(buckets: Buckets) -> Floats:

@@ -77,6 +77,7 @@ def _clamp(context: EvalContext, vectors: Vectors, lower: Floats, upper: Floats)
 
 
 def _scalar(context: EvalContext, vectors: Vectors) -> Vectors:
+    """Evaluate ``scalar``: the value of the only series at each time, or NaN unless there is exactly one."""
     return scalar(np.where(vectors.present.sum(axis=0) == 1, vectors.values.sum(axis=0, where=vectors.present), np.nan))
 
 
@@ -89,6 +90,7 @@ def _sort(sign: int, context: EvalContext, vectors: Vectors) -> Vectors:
 
 
 def _sort_by_label(sign: int, context: EvalContext, vectors: Vectors, *names: str) -> Vectors:
+    """Sort rows by the labels *names* in natural order, ascending if *sign* is 1 and descending if it is -1."""
     return take_rows(vectors, np.array(order_by_labels(vectors.labels, list(names))[::sign], np.int64))
 
 

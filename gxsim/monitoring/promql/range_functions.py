@@ -207,11 +207,16 @@ def _variance(windows: RangeWindows) -> Floats:
 
 
 def _deriv(windows: RangeWindows) -> Floats:
+    """Return the slope per second of the least-squares line through each window."""
     *_, time_squares, products, _ = windows.summarize(_MOMENTS)
     return products * 1000 / time_squares
 
 
 def _predict_linear(windows: RangeWindows, ahead_s: Floats, times_ms: Floats) -> Floats:
+    """Return the value of each window's least-squares line *ahead_s* seconds after its evaluation time.
+
+    *ahead_s* and the evaluation times *times_ms* have shape (times,).
+    """
     _, origin_ms, mean_ms, mean, time_squares, products, _ = windows.summarize(_MOMENTS)
     slope = products * 1000 / time_squares
     intercept = mean + slope * ((windows.per_window(times_ms) - origin_ms - mean_ms) / 1000)

@@ -123,8 +123,9 @@ class RunTable:
         return self.series * len(starts_ms) + rank, starts_ms
 
     def run_at(self, times_ms: Floats) -> Ints:
-        """Return the index of the last run that starts at or before each of the sorted *times_ms*, with shape (series,
-        times).
+        """Return the index of the last run that starts at or before each of the sorted *times_ms*.
+
+        The result has shape (series, times).
         """
         shape = self.series_count, len(times_ms)
         if len(self.series) < 4 * shape[0] * shape[1]:
@@ -197,8 +198,9 @@ class RunTable:
         return result
 
     def _tree_level(self, summary: MergeableSummary, depth: int) -> Floats:
-        """Return the level of the segment tree whose nodes each summarize ``2 ** depth`` runs, with shape (fields,
-        nodes).
+        """Return the level of the segment tree whose nodes each summarize ``2 ** depth`` runs.
+
+        The result has shape (fields, nodes).
         """
         levels = self._trees.setdefault(summary, [])
         if not levels:
@@ -245,10 +247,10 @@ class RangeWindows:
         return self.runs.summarize(summary, self.first, self.last)
 
     def iter_samples(self, windows: Ints) -> Iterator[tuple[Ints, SamplePosition]]:
-        """Yield batches of *windows* that have equal sample counts, with their sample positions of shape (samples,
-        windows).
+        """Yield batches of the window indices *windows*, each with the positions of its samples.
 
-        The size of a batch is bounded.
+        The windows in a batch have equal sample counts, and the positions have shape (samples, windows). The size of a
+        batch is bounded.
         """
         before = self.runs.samples_before
         windows = windows[np.argsort(self.count[windows], kind="stable")]

@@ -139,6 +139,7 @@ def _strip_port(address: str) -> str:
 
 
 def _strip_domain(address: str) -> str:
+    """Implement ``stripDomain``: keep the first label of the host and the port. An IP address stays unchanged."""
     host, port = _split_host_port(address)
     try:
         ipaddress.ip_address(host)
@@ -160,7 +161,10 @@ def _to_float(value: object) -> float:
 
 
 def _humanize(number: float, base: int, large: Sequence[str], small: Sequence[str] = ()) -> str:
-    """Format *number* with four significant digits and the unit prefix that scales it to between 1 and *base*."""
+    """Format *number* with four significant digits and the unit prefix that scales it to between 1 and *base*.
+
+    *large* holds the prefixes for successive powers of *base*, and *small* those for its negative powers.
+    """
     prefix = ""
     if number and math.isfinite(number):
         is_small = abs(number) < 1

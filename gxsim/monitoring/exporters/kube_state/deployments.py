@@ -36,6 +36,7 @@ def _available_replicas(controller: WorkloadHistory) -> Signal:
 
 
 def _unavailable_replicas(deployment: WorkloadHistory) -> Signal:
+    """Count the pods that the ReplicaSets of *deployment* want beyond those that are available."""
     desired = sum_counts(child.replicas for child in deployment.children)
     return combine(lambda total, available: np.maximum(total - available, 0), desired, _available_replicas(deployment))
 

@@ -54,7 +54,7 @@ def _final_condition(job: WorkloadHistory, *, complete: bool) -> Iterator[Expose
 
 
 def _ended_pods(job: WorkloadHistory, *, succeeded: bool) -> Signal:
-    """Count the pods of *job* that have succeeded or, without *succeeded*, failed or been deleted.
+    """Count the pods of *job* that have succeeded or, if *succeeded* is False, have failed or been deleted.
 
     The count never exceeds that of the Job's final status.
     """

@@ -125,6 +125,7 @@ def _ready(pod: PodHistory) -> Iterator[ExposedSeries]:
 
 
 def _started(pod: PodHistory) -> Iterator[ExposedSeries]:
+    """Yield the last start time of each container of *pod* in Unix seconds, while it is running or terminated."""
     has_started = any_of_many(_in_state(pod, state) for state in (RUNNING, TERMINATED))
     return _per_container(pod, pod_times.container_start_time(pod).during(has_started))
 
@@ -148,6 +149,7 @@ def _status_metric(samples: Callable[[ContainerStatus], Iterable[Sample]]) -> Po
 
 
 def _reason_metric(state: str) -> PodMetric:
+    """Build a per-container metric that is 1, labeled with the reason, while the container is in *state*."""
     return _status_metric(lambda status: [({"reason": status.reason}, 1)] if status.state == state else [])
 
 

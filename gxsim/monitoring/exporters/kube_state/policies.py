@@ -61,6 +61,7 @@ def _scale_target(autoscaler: HorizontalPodAutoscaler) -> Iterator[Sample]:
 
 
 def _target_metrics(autoscaler: HorizontalPodAutoscaler) -> Iterator[Sample]:
+    """Yield the target of each metric of the HPA: a utilization unchanged, any other converted from milli-units."""
     for metric in autoscaler.metrics:
         labels = {"metric_name": metric.name, "metric_target_type": TARGET_TYPES[metric.target_type]}
         yield labels, metric.target if metric.target_type == UTILIZATION else metric.target / 1000

@@ -75,7 +75,10 @@ def _resource(name: str) -> str:
 
 
 def _has_metric(name: str, filters: MetricFilters, version: tuple[int, int] | None) -> bool:
-    """Return True if the metric *name* is exposed. An unknown *version* is current and has the flags that it needs."""
+    """Return True if kube-state-metrics exposes the metric *name* with *filters* in its (major, minor) *version*.
+
+    If the version is unknown, it is assumed to be current and to have the flags that enable the metric.
+    """
     resource, old = _resource(name), version or (2, 0)
     if name.endswith("_labels") and old >= LABELS_ON_REQUEST and not {resource, "*"} & filters.labels.keys():
         return False
@@ -89,6 +92,7 @@ def _has_metric(name: str, filters: MetricFilters, version: tuple[int, int] | No
 
 
 def _matches(patterns: list[str], name: str) -> bool:
+    """Return True if one of the regular expressions *patterns* occurs in *name*. An invalid one ends the search."""
     try:
         return any(re.search(pattern, name) for pattern in patterns)
     except re.error:

@@ -28,6 +28,7 @@ def _ready_replicas(stateful_set: WorkloadHistory) -> Signal:
 
 
 def _update_revisions(stateful_set: WorkloadHistory) -> dict[str, Signal]:
+    """Map each revision to a signal that is 1 while it is ``updateRevision``."""
     return stateful_set.revision_signals(revision_label)
 
 
