@@ -162,10 +162,11 @@ class MixChecker:
         ]
 
     def cheapest(self, mixes: MixSolver, *, by_patterns: bool = False) -> Ints | None:
-        """Return the cheapest node counts per kind that have enough total resources, or None if there are none.
+        """Return the cheapest node counts per node type that pass the capacity checks, or None if none do.
 
-        Each mix that falls short adds constraints to the solver *mixes*. With *by_patterns*, up to ``MAX_CUTS`` mixes
-        are also checked by column generation, which accounts for how pods fit on single nodes.
+        Total resources and anti-affinity are checked after each failure to tolerate. Passing does not prove that the
+        pods fit. Each rejected mix adds constraints to *mixes*. With *by_patterns*, column generation also checks
+        per-node fit for up to ``MAX_CUTS`` mixes; if all are rejected, the last one is still returned.
         """
         for _ in range(MAX_CUTS):
             while (counts := mixes.cheapest()) is not None and self.is_ruled_out(counts, mixes):

@@ -55,7 +55,10 @@ def with_request_traces(model: Model, document: Document, digests: dict[str, str
 
 
 def _with_trace(population: Population, folder: Path, path: str, digests: dict[str, str]) -> Population:
-    """Return *population* with its trace loaded and its rate set to the trace's mean. *path* is for errors."""
+    """Return *population* with its request trace, if any, loaded and its rate set to the trace's mean.
+
+    The trace file is read relative to *folder*, and its digest is recorded in *digests*. Errors name the field *path*.
+    """
     trace = population.trace
     if trace is None:
         return population

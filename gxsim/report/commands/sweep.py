@@ -256,6 +256,7 @@ def _details(result: Sweep) -> Iterator[Grid]:
 
 
 def _points_grid(result: Sweep) -> Grid:
+    """Build the table of the sweep's parameter combinations, best first, with at most ``MAX_ROWS`` rows."""
     plan, expectations = result.plan, _expectations(result).values()
     first, *others = map(result.of_measure, _metrics(result))
     points = [*result.ranking, *(point for point in first[1:] if not point["rank"])][:MAX_ROWS]

@@ -123,11 +123,11 @@ class ReferenceFinder:
     def _scan_init_container(
         self, settings: ContainerSettings, template: PodTemplate, container: str, called: Collection[tuple[str, str]]
     ) -> Iterator[Reference]:
-        """Yield the references of an init container, marking those that block start-up.
+        """Yield an init container's Service references, marking those that block pod start-up.
 
-        These are the Services that it waits for, and those that only it names, as a migration needs its database. The
-        latter does not apply if the script tolerates failure or writes the name to a file. Nor does it apply to
-        Services *called* by other containers, because containers often share all their variables.
+        A Service blocks start-up if the container waits for it. If the container waits for none, a required Service
+        (such as a migration's database) also does, unless the script tolerates failure or writes files, or the Service
+        is in *called*: the (namespace, name) of the Services that other containers call.
         """
         waits = list(self._scan_waits(settings, template, container))
         yield from waits

@@ -142,10 +142,12 @@ class StatefulSet:
     def _update_with_max_unavailable(
         self, state: ClusterState, owner: int, pods: dict[int, int], now: float, *, first: int
     ) -> bool:
-        """Run one rolling update step with ``maxUnavailable``, for ordinals of at least *first*.
+        """Delete outdated pods for one rolling update step, and return True if any were deleted.
 
-        Unavailable old pods are deleted at once. Source: updateStatefulSetAfterInvariantEstablished in
-        stateful_set_control.go, and getStatefulSetMaxUnavailable in stateful_set_utils.go.
+        *pods* maps ordinals to pods; only ordinals of at least *first* are deleted. Unavailable outdated pods are
+        deleted at once, and available ones from the highest ordinal down, within ``maxUnavailable``.
+        Source: updateStatefulSetAfterInvariantEstablished in stateful_set_control.go, and
+        getStatefulSetMaxUnavailable in stateful_set_utils.go.
         """
         stateful_set = state.owners[owner]
         max_unavailable = max(
