@@ -128,6 +128,7 @@ class ReferenceFinder:
         A Service blocks start-up if the container waits for it. If the container waits for none, a required Service
         (such as a migration's database) also does, unless the script tolerates failure or writes files, or the Service
         is in *called*: the (namespace, name) of the Services that other containers call.
+        Those are excluded because containers often share all their variables.
         """
         waits = list(self._scan_waits(settings, template, container))
         yield from waits
