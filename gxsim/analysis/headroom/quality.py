@@ -51,9 +51,9 @@ METRICS: Mapping[str, tuple[str, str]] = {
 }
 # Metrics of a simulated hour after each single-node failure, summed over all failures.
 SIMULATED_METRICS: Mapping[str, tuple[str, str]] = {
-    "clock_quorum_lost": (LOWER, "single losses that cost a majority"),
-    "clock_services_lost": (LOWER, "Services lost for good, over single losses"),
-    "clock_pods_short": (LOWER, "pods short after an hour, over single losses"),
+    "clock_quorum_lost": (LOWER, "simulated failures that break quorum"),
+    "clock_services_lost": (LOWER, "Services down until repair, summed over failures"),
+    "clock_pods_short": (LOWER, "pods missing after an hour, summed over failures"),
 }
 # Metrics of the distance to the optimal placement. Smaller requests let more nodes be emptied, which is not a
 # regression.
