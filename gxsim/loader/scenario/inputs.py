@@ -15,6 +15,7 @@ from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.files import read_text_file
 from gxsim.loader.files.monitoring_files import detect_monitoring_format, named_rule_files, note_on_monitoring_file
 from gxsim.loader.files.skipped_files import record_skipped
+from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.scenario.kinds import (
     API_VERSION,
     CLUSTER,
@@ -51,6 +52,7 @@ class InputDocuments:
     digests: dict[str, str] = field(default_factory=dict)
     notes: list[Note] = field(default_factory=list)
     named_files: set[str] = field(default_factory=set)
+    unrendered: list[Unrendered] = field(default_factory=list)
     whole: bool = False
 
     def copy(self) -> "InputDocuments":

@@ -40,6 +40,7 @@ class NoteCode(Enum):
     MANIFEST_ADDS = auto()  # a manifest adds a workload to a snapshot
     MANIFEST_CHANGES = auto()  # a manifest changes an object of a snapshot
     SCALED_UNDER_HPA = auto()  # a workload with an HPA is scaled manually
+    UNRENDERED = auto()  # a release could not be rendered
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,0 +1,45 @@
+"""The user's rendering options, which apply to all input that is loaded within a context."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from pathlib import Path
+from typing import NamedTuple
+
+
+class RenderOptions(NamedTuple):
+    """How to render the input.
+
+    ``values`` are files for the charts among the inputs. ``fetch_charts`` allows downloads into the chart cache.
+    ``destination`` selects one of the clusters to which Argo CD deploys.
+    """
+
+    values: tuple[Path, ...] = ()
+    fetch_charts: bool = False
+    destination: str = ""
+
+
+_OPTIONS: ContextVar[RenderOptions] = ContextVar("render options")
+
+
+@contextmanager
+def use_render_options(
+    *, values: Sequence[str | Path] = (), fetch_charts: bool = False, destination: str = ""
+) -> Iterator[None]:
+    """Set rendering options within this context. Those that are not given keep their current value."""
+    outer = current_render_options()
+    token = _OPTIONS.set(
+        RenderOptions(
+            tuple(map(Path, values)) or outer.values,
+            fetch_charts or outer.fetch_charts,
+            destination or outer.destination,
+        )
+    )
+    try:
+        yield
+    finally:
+        _OPTIONS.reset(token)
+
+
+def current_render_options() -> RenderOptions:
+    return _OPTIONS.get(RenderOptions())

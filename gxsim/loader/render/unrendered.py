@@ -1,0 +1,143 @@
+"""Describe what may create pods but could not be rendered, and how to fix that."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import Enum
+from typing import NamedTuple
+
+from gxsim.errors import ScenarioError
+from gxsim.model.base.notes import UNKNOWN, Note, NoteCode
+
+
+class UnrenderedCause(Enum):
+    """Why an object was not rendered. Each member has the ``problem`` and its ``fix``."""
+
+    NOT_CACHED = "not in the chart cache", "run with --fetch-charts"
+    FETCH_FAILED = "download failed", "check the address, version and credentials"
+    MISSING_TOOL = "a program is not on the PATH", "install helm and kustomize"
+    MISSING_SOURCE = "source not found", "pass the cluster's folder with -f, or correct the reference"
+    REMOTE_BASE = "remote bases are not fetched", "copy the base into the repository"
+    PLUGIN = "plugins are not run", "render it yourself and pass the output with -f"
+    UNSUPPORTED = "not supported", "render it yourself and pass the output with -f"
+    RENDER_FAILED = "rendering failed", "correct the error that -v shows"
+
+    def __init__(self, problem: str, fix: str):
+        self.problem, self.fix = problem, fix
+
+
+class RemoteSource(NamedTuple):
+    """A ``chart`` at a ``version`` in a Helm or OCI ``repository``, or a path at a revision of a Git repository."""
+
+    chart: str = ""
+    version: str = ""
+    repository: str = ""
+
+    def __str__(self) -> str:
+        name = " ".join(filter(None, (self.chart, self.version)))
+        return " from ".join(filter(None, (name, self.repository)))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Unrendered:
+    """An object that may create pods but was not rendered, or only in part. It has one entry for each gap.
+
+    Attributes
+    ----------
+    kind, namespace, name
+        A HelmRelease, Kustomization, Application or ApplicationSet. The kind is ``chart`` or ``kustomization`` for a
+        folder that the user passed.
+    file, line
+        Where the user declares it.
+    cause, detail
+        Why it was not rendered, and the specifics, such as Helm's error.
+    remote
+        The chart or repository that is missing, if any.
+    target_namespace
+        The namespace of its pods, or "" if unknown.
+    digest
+        A hash of all known inputs. It does not depend on where the repository is checked out.
+    """
+
+    kind: str
+    namespace: str = ""
+    name: str
+    file: str
+    line: int = 1
+    cause: UnrenderedCause
+    detail: str = ""
+    remote: RemoteSource | None = None
+    target_namespace: str = ""
+    digest: str = ""
+
+    @property
+    def key(self) -> tuple[str, str, str]:
+        return self.kind, self.namespace, self.name
+
+    @property
+    def subject(self) -> str:
+        """A label such as ``HelmRelease shop/web``."""
+        return f"{self.kind} {self.namespace}/{self.name}" if self.namespace else f"{self.kind} {self.name}"
+
+    @property
+    def problem(self) -> str:
+        """The missing chart, the cause and the detail."""
+        return ": ".join(filter(None, (str(self.remote or ""), self.cause.problem, self.detail)))
+
+
+class Gap(NamedTuple):
+    """A part of a release that cannot be rendered. It becomes an `Unrendered` once the release is known."""
+
+    cause: UnrenderedCause
+    detail: str = ""
+    remote: RemoteSource | None = None
+
+
+class CannotRender(Exception):
+    """Raised when a gap prevents all rendering of a release."""
+
+    def __init__(self, cause: UnrenderedCause, detail: str = "", remote: RemoteSource | None = None):
+        super().__init__(cause, detail, remote)
+        self.gap = Gap(cause, detail, remote)
+
+
+def notes_on_unrendered(unrendered: Sequence[Unrendered]) -> list[Note]:
+    """Return a leading note with the count and the most common fix, and a note for each entry."""
+    if not unrendered:
+        return []
+    count = len({entry.key for entry in unrendered})
+    [(cause, _)] = Counter(entry.cause for entry in unrendered).most_common(1)
+    subject = f"the pods of {unrendered[0].subject if count == 1 else f'{count} releases'}"
+    summary = Note(
+        category=UNKNOWN, subject=subject, reason=f"not rendered; {cause.fix}", first=True, code=NoteCode.UNRENDERED
+    )
+    details = (
+        Note(
+            category=UNKNOWN,
+            subject=entry.subject,
+            reason=entry.problem,
+            source=f"{entry.file}:{entry.line}",
+            code=NoteCode.UNRENDERED,
+        )
+        for entry in unrendered
+    )
+    return [summary, *details]
+
+
+def no_workload_error(unrendered: Sequence[Unrendered]) -> ScenarioError:
+    """Build the error for an input in which every workload is *unrendered*. It lists what is missing, by cause."""
+    count = len({entry.key for entry in unrendered})
+    releases = unrendered[0].subject if count == 1 else f"{count} releases"
+    error = ScenarioError("", f"the input has no workload, because {releases} could not be rendered")
+    for cause in UnrenderedCause:
+        lines = {
+            ": ".join(filter(None, (str(entry.remote or entry.subject), entry.detail)))
+            for entry in unrendered
+            if entry.cause is cause
+        }
+        if lines:
+            fix = "correct the error" if cause is UnrenderedCause.RENDER_FAILED else cause.fix
+            error.add_note(f"{cause.problem[0].upper()}{cause.problem[1:]}; {fix}:")
+            for line in sorted(lines):
+                error.add_note(f"  {line}")
+    return error
