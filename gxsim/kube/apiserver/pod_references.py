@@ -11,6 +11,7 @@ FieldPath = tuple[str | int, ...]
 ACCOUNT = "ServiceAccount"
 NO_ACCOUNT = "error looking up service account"
 IN_EACH_NAMESPACE = {ACCOUNT: "default", "ConfigMap": "kube-root-ca.crt"}
+MANAGED_BY = "gxsim/managed-by"  # annotation of a Secret that a controller fills, so that its keys are unknown
 _REFERENCES = {
     **dict.fromkeys(("configMap", "configMapRef", "configMapKeyRef"), "ConfigMap"),
     **dict.fromkeys(("secret", "secretRef", "secretKeyRef"), "Secret"),
@@ -84,6 +85,8 @@ def find_absent_references(cluster: Cluster, template: PodTemplate) -> Iterator[
         obj = cluster.configurations.get((kind, namespace, name))
         if obj is None:
             yield RequiredObject(kind, namespace, name)
+            continue
+        if isinstance(annotations := obj["metadata"].get("annotations"), dict) and MANAGED_BY in annotations:
             continue
         parts = [part for part in map(obj.get, ("data", "binaryData", "stringData")) if isinstance(part, dict)]
         absent_keys = [key for key in _keys_in(reference) if not any(key in part for part in parts)]
