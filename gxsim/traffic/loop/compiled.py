@@ -3,6 +3,10 @@
 A struct is a row of 64-bit words. A number, a bool or a pointer to another struct (0 for None) takes one word. An array
 or list takes its address and its shape. Arrays are not copied, so Python sees what the loop counts. Numba caches the
 machine code on disk until a source file changes.
+
+All functions go into one LLVM module, with the types of their annotations. ``numba.njit`` would optimise and assemble
+each function together with everything that it calls, once per combination of literal and optional arguments. That takes
+several times as long.
 """
 
 import hashlib
@@ -12,31 +16,30 @@ import operator
 import sys
 import types as python_types
 import typing
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
 import numba
 import numpy as np
 from llvmlite import ir
-from numba.core import cgutils, event, types
+from numba.core import cgutils, compiler, types
 from numba.core.imputils import lower_builtin, lower_cast, lower_getattr_generic, lower_setattr_generic
-from numba.core.typing.templates import AttributeTemplate
-from numba.extending import infer_getattr, intrinsic, models, overload, register_jitable, register_model
+from numba.core.typeconv import Conversion
+from numba.core.typing.templates import AbstractTemplate, AttributeTemplate, Signature, infer_global
+from numba.extending import infer_getattr, intrinsic, models, register_model
 from numpy.typing import NDArray
 
-from gxsim.traffic.loop import calls, events, links, queues, structs
-from gxsim.traffic.loop import event_heap as agenda
-from gxsim.util.kernels import keyed, upstream
+from gxsim.traffic.loop import events, structs
+from gxsim.util.kernels import keyed
 from gxsim.util.kernels.arrays import Floats, Ints
+from gxsim.util.progress import step
 
-# Nothing here owns an array, so reference counting is off, and so are checks for division by zero. No function is
-# called from C, and a C wrapper would be another copy of everything that is inlined.
-OPTIONS = {"_nrt": False, "error_model": "numpy", "no_cfunc_wrapper": True}
 WORD, ADDRESS = ir.IntType(64), ir.IntType(8).as_pointer()
-NUMBERS = {int: types.int64, float: types.float64, bool: types.boolean}
+SCALARS = {int: types.int64, float: types.float64, bool: types.boolean, type(None): types.none}
+TRANSLATION_SHARE = 0.7  # of the compilation time; LLVM takes the rest and reports no progress
 LoopEntry = Callable[[int, NDArray, NDArray, float], int]
 
 
@@ -49,6 +52,9 @@ class StructType(types.Type):
 
     def unify(self, context: Any, other: types.Type) -> "StructType | None":
         return self if other == types.none else None
+
+    def can_convert_from(self, context: Any, other: types.Type) -> Conversion | None:
+        return Conversion.safe if other == types.none else None
 
 
 @cache
@@ -69,7 +75,7 @@ def _numba_type(hint: Any) -> types.Type:
         return types.Array(StructType(arguments[0]), 1, "C")
     if origin in (python_types.UnionType, typing.Union):
         return _numba_type(arguments[0])
-    return NUMBERS.get(hint) or StructType(hint)
+    return SCALARS.get(hint) or StructType(hint)
 
 
 # ---- structs in memory -----------------------------------------------------------------------------------------------
@@ -207,43 +213,23 @@ def _is_same(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
 # ---- functions that differ between Python and machine code ----------------------------------------------------------
 
 
-def _allocation(struct: type) -> Any:
-    """Return a numba overload that allocates a zeroed *struct* with calloc."""
-
-    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-        calloc = cgutils.get_or_insert_function(builder.module, ir.FunctionType(ADDRESS, [WORD, WORD]), "calloc")
-        address = builder.call(calloc, [WORD(layout(struct)[1]), WORD(8)])
-        with cgutils.if_unlikely(builder, cgutils.is_null(builder, address)):
-            context.call_conv.return_user_exc(builder, MemoryError, ())
-        return builder.bitcast(address, WORD.as_pointer())
-
-    allocate = intrinsic(lambda context: (StructType(struct)(), generate))
-    return lambda: lambda: allocate()
+def _allocate(context: Any, builder: Any, signature: Signature, arguments: Any) -> Any:
+    """Emit a call to calloc for a zeroed struct of the return type."""
+    calloc = cgutils.get_or_insert_function(builder.module, ir.FunctionType(ADDRESS, [WORD, WORD]), "calloc")
+    address = builder.call(calloc, [WORD(layout(signature.return_type.struct)[1]), WORD(8)])
+    with cgutils.if_unlikely(builder, cgutils.is_null(builder, address)):
+        context.call_conv.return_user_exc(builder, MemoryError, ())
+    return builder.bitcast(address, WORD.as_pointer())
 
 
-@intrinsic
-def _free(context: Any, struct_type: StructType) -> Any:
-    """Emit a call to free for a struct that ``_allocation`` created."""
-
-    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-        free = cgutils.get_or_insert_function(builder.module, ir.FunctionType(ir.VoidType(), [ADDRESS]), "free")
-        builder.call(free, [builder.bitcast(arguments[0], ADDRESS)])
-        return context.get_dummy_value()
-
-    return types.none(struct_type), generate
+def _free(context: Any, builder: Any, signature: Signature, arguments: Any) -> Any:
+    """Emit a call to free for a struct that ``_allocate`` created."""
+    free = cgutils.get_or_insert_function(builder.module, ir.FunctionType(ir.VoidType(), [ADDRESS]), "free")
+    builder.call(free, [builder.bitcast(arguments[0], ADDRESS)])
+    return context.get_dummy_value()
 
 
-@intrinsic
-def _world_at(context: Any, address: types.Type) -> Any:
-    """Emit a cast from the integer *address* to a pointer to the ``World`` struct."""
-
-    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-        return builder.inttoptr(arguments[0], WORD.as_pointer())
-
-    return StructType(structs.World)(address), generate
-
-
-def _uniform(salt, ident, draw):  # type: ignore[no-untyped-def]  # numba requires the signature of the lambda below
+def _uniform(salt: int, ident: int, draw: int) -> float:
     """Compute ``keyed.uniform`` with unsigned 64-bit integers, which wrap around without masking."""
     hashed = np.uint64(ident) * keyed.GOLDEN + np.uint64(salt) + np.uint64(draw) * np.uint64(keyed.DRAW)
     hashed = (hashed ^ (hashed >> keyed.MIX[0][0])) * keyed.MIX[0][1]
@@ -251,36 +237,93 @@ def _uniform(salt, ident, draw):  # type: ignore[no-untyped-def]  # numba requir
     return np.int64((hashed ^ (hashed >> keyed.LAST_SHIFT)) >> keyed.TO_53_BITS) * 2.0**-53
 
 
-REPLACED: dict[Callable, Callable] = {
-    structs.new_call: _allocation(structs.LoopCall),
-    structs.new_event: _allocation(structs.LoopEvent),
-    structs.dispose: lambda made: lambda made: _free(made),
-    keyed.uniform: lambda salt, ident, draw: _uniform,
-}
+EMITTED: dict[Callable, Callable] = {structs.new_call: _allocate, structs.new_event: _allocate, structs.dispose: _free}
+REPLACED: dict[Callable, Callable] = {keyed.uniform: _uniform}
 
 
 # ---- compiling -------------------------------------------------------------------------------------------------------
 
-# Inlining the loop into one function saves a third of its time. These functions are large, and either rare or called
-# from many places, so inlining them would only slow down compilation.
-NOT_INLINED = (
-    *(
-        agenda.reschedule_event,
-        agenda.cancel,
-        links.is_severed,
-        upstream.choose_peer,
-        upstream.set_peers,
-        upstream.release_peer,
-    ),
-    *(calls.on_timeout, queues.on_change, queues.on_wake, queues.drop_calls, events.run),
-)
+
+def _signature(function: Callable, given: Sequence[types.Type]) -> Signature:
+    """Return the signature of a call to *function* with arguments of the types *given*.
+
+    The annotations decide. Only a parameter that accepts any array or several structs takes the type of its argument.
+    """
+    hints = typing.get_type_hints(function, include_extras=True)
+    result = _numba_type(hints.pop("return"))
+    parameters = []
+    for hint, kind in zip(hints.values(), given, strict=True):
+        is_generic = hint in (NDArray, structs.LoopCall | structs.LoopEvent)
+        parameters.append(kind if is_generic else _numba_type(hint))
+    return result(*parameters)
+
+
+def _flags() -> compiler.Flags:
+    """Return the options for a function that only compiled code calls."""
+    flags = compiler.Flags()
+    flags.no_compile = flags.no_cpython_wrapper = flags.no_cfunc_wrapper = True
+    flags.nrt = False  # nothing here owns an array, so no references are counted
+    flags.error_model = "numpy"  # no checks for division by zero
+    return flags
+
+
+class _ModuleBuilder:
+    """Translates *functions* as numba meets calls to them, and adds them to the LLVM module of the entry point."""
+
+    def __init__(self, functions: list[Callable]):
+        self.functions = functions
+        self.translated: dict[tuple[Callable, tuple[types.Type, ...]], Any] = {}
+
+    def share_done(self) -> float:
+        """Estimate how much of the compilation is done."""
+        return TRANSLATION_SHARE * len(self.translated) / len(self.functions)
+
+    def emit_entry(self, context: Any, builder: Any, signature: Signature, arguments: Any) -> Any:
+        """Emit a call to ``events.run``, whose first argument is given as an address."""
+        logging.getLogger("gxsim").warning("compiling the request simulator (first run only)")
+        for function in self.functions:
+            self._declare(function)
+        world = builder.inttoptr(arguments[0], WORD.as_pointer())
+        signature = _signature(events.run, signature.args)
+        result = self._emit_call(events.run, context, builder, signature, [world, *arguments[1:]])
+        # LLVM inlines an internal function into its only caller, and does not assemble it separately.
+        for (function, _), descriptor in self.translated.items():
+            if function is not events.run:
+                context.active_code_library.get_function(descriptor.mangled_name).linkage = "internal"
+        return result
+
+    def _declare(self, function: Callable) -> None:
+        """Tell numba how to type and emit calls to *function*."""
+
+        @infer_global(function)
+        class Template(AbstractTemplate):
+            def generic(self, given: Sequence[types.Type], keywords: object) -> Signature:
+                return _signature(function, given)
+
+        emit = EMITTED.get(function) or partial(self._emit_call, function)
+        lower_builtin(function, types.VarArg(types.Any))(emit)
+
+    def _emit_call(self, function: Callable, context: Any, builder: Any, signature: Signature, arguments: Any) -> Any:
+        key = function, signature.args
+        if key not in self.translated:
+            self.translated[key] = compiler.compile_extra(
+                context.typing_context,
+                context,
+                REPLACED.get(function, function),
+                signature.args,
+                signature.return_type,
+                _flags(),
+                locals={},
+                library=context.active_code_library,
+            ).fndesc
+        return context.call_internal(builder, self.translated[key], signature, arguments)
 
 
 def _reachable_functions(root: Callable) -> list[Callable]:
     """List *root* and all Python functions that it calls, directly or indirectly."""
     functions = [root]
     for function in functions:
-        called = () if function in REPLACED else map(function.__globals__.get, function.__code__.co_names)
+        called = () if function in EMITTED | REPLACED else map(function.__globals__.get, function.__code__.co_names)
         functions += [callee for callee in dict.fromkeys(filter(inspect.isfunction, called)) if callee not in functions]
     return functions
 
@@ -294,40 +337,30 @@ def _sources(functions: list[Callable]) -> Iterator[bytes]:
         yield repr([value for value in used if isinstance(value, int | float | tuple)]).encode()
 
 
-class _CompileNotice(event.Listener):
-    """Logs one warning when numba starts to compile."""
+_MODULE = _ModuleBuilder(_reachable_functions(events.run))
+ENTRY_SIGNATURE = types.int64(types.int64, types.int64, _numba_type(Floats), _numba_type(Ints), types.float64)
 
-    is_logged = False
 
-    def on_start(self, _: object) -> None:
-        if not self.is_logged:
-            logging.getLogger("gxsim").warning("compiling the request simulator (about 30s, first run only)")
-        self.is_logged = True
-
-    def on_end(self, _: object) -> None:
-        """Do nothing; numba's listener interface requires this method."""
+@intrinsic
+def _run(context: Any, address: Any, job: Any, times_s: Any, idents: Any, until_s: Any) -> Any:
+    """Stand for ``events.run`` in the entry point, as a global name because numba cannot cache closures."""
+    return ENTRY_SIGNATURE, _MODULE.emit_entry
 
 
 @cache
 def compile_entry_point() -> Any:
     """Compile ``events.run`` to take the address of a ``World``, or load it from numba's cache."""
-    functions = _reachable_functions(events.run)
-    for function in functions:
-        if function in REPLACED:
-            overload(function, jit_options=OPTIONS)(REPLACED[function])
-        else:
-            register_jitable(**OPTIONS, forceinline=function not in NOT_INLINED)(function)
-    digest = hashlib.sha256(b"".join(_sources(functions))).hexdigest()
+    digest = hashlib.sha256(b"".join(_sources(_MODULE.functions))).hexdigest()
 
     def run_at(address: int, job: int, times_s: NDArray, idents: NDArray, until_s: float) -> int:
-        return events.run(_world_at(address), job, times_s, idents, until_s)
+        return _run(address, job, times_s, idents, until_s)
 
     run_at.__qualname__ += f"_{digest[:16]}"  # numba keys its cache by this name, and checks only this file's age
     compiled = numba.njit(error_model="numpy", no_cfunc_wrapper=True)(run_at)
     with suppress(RuntimeError):  # no writable cache folder: each process compiles for itself
         compiled.enable_caching()
-    with event.install_listener("numba:compile", _CompileNotice()):
-        compiled.compile((types.int64, types.int64, _numba_type(Floats), _numba_type(Ints), types.float64))
+    with step("compile", "the request simulator", _MODULE.share_done):
+        compiled.compile(ENTRY_SIGNATURE.args)
     return compiled
 
 
