@@ -42,11 +42,12 @@ def check_fixes(state: ClusterState, model: Model, fixes: Iterable[Fix], pod: in
 def check_edit(obj: Workload | PodDisruptionBudget | HorizontalPodAutoscaler) -> Objection | None:
     """Reject an edit of an object that a controller reconciles.
 
-    Any owner counts, not only a custom resource: Rook's CSI provisioners belong to the operator's own Deployment.
+    Any owner counts, not only a custom resource: a workload may belong to the operator's own Deployment.
     """
     if isinstance(obj, Workload) and not obj.is_reconciled:
         return None
-    return Objection(ObjectionCode.OPERATOR_OWNED, f"{obj.owner.kind} {obj.owner.name}") if obj.owner else None
+    owner = (obj.operator_owner or obj.owner) if isinstance(obj, Workload) else obj.owner
+    return Objection(ObjectionCode.OPERATOR_OWNED, f"{owner.kind} {owner.name}") if owner else None
 
 
 def check_scale_up(state: ClusterState, pod: int, *, allow_standby: bool = False) -> Objection | None:

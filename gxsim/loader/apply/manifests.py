@@ -76,6 +76,8 @@ from gxsim.loader.objects.priorities import (
     notes_on_explicit_priorities,
 )
 from gxsim.loader.objects.unmodelled_pod_fields import notes_on_missing_runtime_classes
+from gxsim.loader.operators.detection import with_operators
+from gxsim.loader.operators.documents import is_operator_profile
 from gxsim.loader.usage.metrics import is_metrics, with_metrics
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, Note, NoteCode
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
@@ -129,6 +131,8 @@ def build_cluster(
 def _build_uncached(documents: list[Document], overlays: list[Document], flaws: ProblemCollector) -> Cluster:
     """Merge, admit and convert the documents. Notes and rejections are collected in *flaws*."""
     replaced: Applied = {}
+    profiles = list(filter(is_operator_profile, (*documents, *overlays)))
+    documents, overlays = (list(filterfalse(is_operator_profile, part)) for part in (documents, overlays))
     metrics = list(filter(is_metrics, documents))
     documents = list(filterfalse(is_metrics, documents)) if metrics else documents
     documents = in_apply_order(documents, flaws.notes)
@@ -214,6 +218,7 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
     flaws.notes += notes_on_missing_namespaces(result, (document for document, _ in objects))
     if replaced:
         result = _link_live_versions(result, replaced, stored, context)
+    result = with_operators(result, profiles, (document for document, _ in objects))
     return replace(
         result,
         autoscalers=autoscalers,

@@ -25,6 +25,7 @@ from gxsim.loader.scenario.kinds import (
     suggest_scenario,
 )
 from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.model.k8s.operator_profile import KIND as OPERATOR_PROFILE
 from gxsim.util.units import listed
 
 Input = str | Path
@@ -74,10 +75,11 @@ class InputDocuments:
                 [resolve_input_path(path)], digests, self.variables, self.notes, whole=self.whole
             )
             already_read = {_normalize_path(name) for name in self.digests}
+            files = {name: _normalize_path(name) for name in {document.file for document in documents}}
             for document in documents:
                 if document.named:
-                    self.named_files.add(_normalize_path(document.file))
-                if _normalize_path(document.file) in already_read or self._add_if_monitoring(document):
+                    self.named_files.add(files[document.file])
+                if files[document.file] in already_read or self._add_if_monitoring(document):
                     continue
                 if document.named or _is_object(document):
                     self._classify(document)
@@ -210,7 +212,7 @@ class InputDocuments:
             self.own[SCHEDULER].append(document)
         elif version.lower().startswith("gxsim") and not version.startswith("gxsim/"):
             raise document.error(("apiVersion",), f"expected {API_VERSION!r}, got {version!r}")
-        elif not version.startswith("gxsim/"):
+        elif not version.startswith("gxsim/") or kind == OPERATOR_PROFILE:  # a profile travels with the objects
             self.objects.append(document)
         elif kind == "Model" and has_only_dependencies(document):
             self.needs.append(document)
@@ -218,7 +220,7 @@ class InputDocuments:
             self.own[kind].append(document)
         elif kind not in NON_CLUSTER_KINDS and not kind.endswith("Result"):
             raise document.error(
-                ("kind",), f"unknown kind {kind!r}; {suggest_name(kind, [*KINDS, *NON_CLUSTER_KINDS])}"
+                ("kind",), f"unknown kind {kind!r}; {suggest_name(kind, [*KINDS, OPERATOR_PROFILE, *NON_CLUSTER_KINDS])}"
             )
         elif document.named:
             raise document.error(("kind",), f"a {kind} does not describe a cluster; expected one of {', '.join(KINDS)}")
@@ -253,7 +255,8 @@ def _is_object(document: Document) -> bool:
 
 def _is_configuration(document: Document) -> bool:
     """Return True if *document* configures gxsim or the scheduler and is not a cluster object."""
-    return str(document.value.get("apiVersion")).startswith("gxsim/") or document.kind == SCHEDULER
+    is_own_kind = str(document.value.get("apiVersion")).startswith("gxsim/") and document.kind != OPERATOR_PROFILE
+    return is_own_kind or document.kind == SCHEDULER
 
 
 def _is_schema(document: Document) -> bool:

@@ -207,12 +207,12 @@ class Workload(NamespacedName):
     @property
     def operator_owner(self) -> OwnerReference | None:
         """The custom resource whose operator manages this workload and reverts manual edits, if any."""
-        return self.owner if self.owner and self.owner.is_custom_resource else None
+        return self.owner if self.owner and self.owner.is_custom_resource else self.template.managed_by
 
     @property
     def is_reconciled(self) -> bool:
         """True if an owner would revert manual edits. A ReplicaSet stands in for a Deployment that the input lacks."""
-        return bool(self.operator_owner if self.kind == "ReplicaSet" else self.owner)
+        return bool(self.operator_owner or (self.owner and self.kind != "ReplicaSet"))
 
     @property
     def on_disruption(self) -> str:

@@ -7,6 +7,7 @@ from typing import Any
 from gxsim.model.k8s import never_ready
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.node import Taint
+from gxsim.model.k8s.operator_profile import ManagedGroup, Recreation
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorTerm
 
 # Annotation of pods whose requests a VerticalPodAutoscaler set (kubernetes/autoscaler, its admission controller).
@@ -231,6 +232,10 @@ class PodTemplate:
         Why admission rejects the spec in ``written``, or None.
     unconfigured
         The kubelet's message about a missing ConfigMap or Secret, or "".
+    managed, recreation
+        The group that an operator profile puts its pods in, and how the operator replaces them if no workload does.
+    operator_of
+        The name of the profile whose operator runs in its pods, or "".
     """
 
     namespace: str
@@ -269,6 +274,14 @@ class PodTemplate:
     refusal: Denial | None = None
     unconfigured: str = ""
     saved_needs: str = field(default="", repr=False)  # the SAVED_DEPENDENCIES annotation of its workload
+    managed: ManagedGroup | None = field(default=None, repr=False)
+    recreation: Recreation | None = field(default=None, repr=False)
+    operator_of: str = field(default="", repr=False)
+
+    @property
+    def managed_by(self) -> "OwnerReference | None":
+        """The operator with a profile that manages its pods, in place of an owner reference."""
+        return OwnerReference(kind=self.managed.profile.title, name=self.managed.name) if self.managed else None
 
     def for_pod(self, name: str) -> "PodTemplate":
         """Return this template with the PVC names that the pod *name* gets for its ephemeral volumes.

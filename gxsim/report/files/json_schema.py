@@ -18,6 +18,8 @@ from gxsim.analysis.review.suite.suite import KIND as SUITE
 from gxsim.loader.files.fields import format_in_unit
 from gxsim.loader.scenario.kinds import API_VERSION, KINDS
 from gxsim.model.base.fields import unit_of, yaml_name
+from gxsim.model.k8s.operator_profile import KIND as OPERATOR_PROFILE
+from gxsim.model.k8s.operator_profile import OperatorProfile
 from gxsim.model.spec.expectation import COMPARISONS, MEASURES, CitedExpectation, Expectation
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.study import KIND as STUDY
@@ -29,7 +31,7 @@ from gxsim.util.units import DURATION_UNITS
 Schema = dict[str, Any]
 
 DRAFT = "http://json-schema.org/draft-07/schema#"  # the newest that all editors support; an identifier, never fetched
-SPECS: Mapping[str, type] = {**KINDS, SUITE: BenchSuite, STUDY: Study}
+SPECS: Mapping[str, type] = {**KINDS, SUITE: BenchSuite, STUDY: Study, OPERATOR_PROFILE: OperatorProfile}
 TYPES = {str: "string", int: "integer", float: "number", bool: "boolean"}
 BOUNDS = {"gt": ("exclusiveMinimum", "more than"), "ge": ("minimum", "at least"), "le": ("maximum", "at most")}
 _NUMBER = r"(\d+\.?\d*|\.\d+)"

@@ -1,6 +1,6 @@
 """The replicas that are still down at the end of a run: since when, why, and the fix."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -17,7 +17,6 @@ from gxsim.kube.state import (
     pod_workload_key,
     pod_workload_kind,
 )
-from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resized
@@ -25,6 +24,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.reasons.causes import REMEDIES
 from gxsim.simulation.results.pod_reasons import PodReasons
+from gxsim.simulation.results.pods import pod_table
 from gxsim.simulation.results.ranges import NOT_RECOVERED
 from gxsim.util.kernels.intervals import at, runs
 
@@ -61,12 +61,15 @@ class DownReplica(NamedTuple):
     has_answered: bool = False
 
 
-def unrecovered_table(timeline: Timeline, fates: Table, reasons: PodReasons) -> Table:
+def unrecovered_table(timeline: Timeline, reasons: PodReasons) -> Table:
     """Build the table ``unrecovered``: one row per pod that is down, and one per workload with missing pods.
 
-    *fates* is the table ``pods``. ``since_s`` is when the replica went down or, if it never served, when its workload
-    was created or scaled up. It is at least 0.
+    ``since_s`` is when the replica went down or, if it never served, when its workload was created or scaled up. It is
+    at least 0.
     """
+    if not (replicas := list(_find_down_replicas(timeline, reasons))):
+        return UNRECOVERED.table(())
+    fates = pod_table(timeline, reasons, {replica.workload for replica in replicas})
     down_since_s = {
         (row["workload"], row["successor"] or row["pod"]): row["lost_s"]
         for row in fates.rows()
@@ -75,7 +78,7 @@ def unrecovered_table(timeline: Timeline, fates: Table, reasons: PodReasons) -> 
     for row in sorted(fates.rows(), key=lambda row: row["lost_s"]):
         if row["serving_s"] is None and not row["successor"] and row["outcome"] != "no longer wanted":
             down_since_s.setdefault((row["workload"], ""), row["lost_s"])  # the key for pods that were never created
-    order, rows, replicas = list(REMEDIES), list[dict[str, Any]](), list(_find_down_replicas(timeline, reasons))
+    order, rows = list(REMEDIES), list[dict[str, Any]]()
     named = {(replica.workload, replica.pod) for replica in replicas if replica.pod}
     unreplaced = Counter(
         row["workload"]
@@ -116,15 +119,18 @@ def _find_down_replicas(timeline: Timeline, reasons: PodReasons) -> Iterator[Dow
     for pod in np.flatnonzero(state.pod_active & ~answering & ~is_one_off).tolist():
         if pod_workload_kind(state, pod) not in BATCH_KINDS:
             yield _down_pod(timeline, pod, reasons)
-    pods_by_owner, is_active = pods_by_top_owner(state), state.pod_active.tolist()
-    for index, owner in enumerate(state.owners):
-        if owner.parent != NO_OWNER or owner.deleted or owner.kind in (*BATCH_KINDS, "DaemonSet"):
+    is_active = state.pod_active & (root != NO_OWNER)
+    active_counts = np.bincount(root[is_active], minlength=len(state.owners)).tolist()
+    ordinals, is_numbered = defaultdict[int, set[int]](set), is_active & (state.pod_ordinal >= 0)
+    for index, ordinal in zip(root[is_numbered].tolist(), state.pod_ordinal[is_numbered].tolist(), strict=True):
+        ordinals[index].add(ordinal)
+    for index, (owner, active) in enumerate(zip(state.owners, active_counts, strict=True)):
+        if owner.parent != NO_OWNER or owner.deleted:
             continue
-        active = [pod for pod in pods_by_owner[index] if is_active[pod]]
         if owner.kind == "StatefulSet":
-            yield from _missing_ordinals(timeline, index, set(state.pod_ordinal[active].tolist()), reasons)
-        elif owner.replicas > len(active):
-            yield _uncreated_replicas(state, index, owner.replicas - len(active), reasons)
+            yield from _missing_ordinals(timeline, index, ordinals[index], reasons)
+        elif owner.replicas > active and owner.kind not in (*BATCH_KINDS, "DaemonSet"):
+            yield _uncreated_replicas(state, index, owner.replicas - active, reasons)
     at_start = timeline.at("pod_serving", 0.0) > 0
     for pod in np.flatnonzero(at_start & (root == NO_OWNER) & ~is_one_off & ~state.pod_active).tolist():
         if state.pod_phase[pod] != PHASE_SUCCEEDED:
@@ -180,7 +186,7 @@ def _remedy(state: ClusterState, root: int, reason: Reason | None, *, is_writing
     if reason is None:
         return ""
     workload = None if root == NO_OWNER else state.owners[root].workload
-    owner = workload.owner if workload and workload.is_reconciled else None
+    owner = (workload.operator_owner or workload.owner) if workload and workload.is_reconciled else None
     return reason.with_details(managed_by=owner and f"{owner.kind} {owner.name}", is_writing=is_writing).remedy
 
 

@@ -1,0 +1,4 @@
+"""Operator profiles: read them (``documents``), and find the pods that they describe (``detection``).
+
+The built-in profiles are in the folder ``profiles``.
+"""

@@ -1,0 +1,196 @@
+"""Find the pods that operator profiles describe, and record that in their templates."""
+
+import json
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.loader.files.documents import Document
+from gxsim.loader.operators.documents import (
+    Setting,
+    decode_setting,
+    read_profiles,
+    resource_name,
+    value_at,
+    with_settings,
+)
+from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Note
+from gxsim.model.k8s.cluster import KIND_NOT_MODELLED, Cluster, PodDisruptionBudget, Workload
+from gxsim.model.k8s.operator_profile import Component, ManagedGroup, OperatorProfile, Override
+from gxsim.model.k8s.pod import OwnerReference, PodTemplate
+
+BATCH_KINDS = frozenset({"Job", "CronJob"})  # Their pods may carry the labels of a component, but are not members.
+
+
+def with_operators(cluster: Cluster, given: Sequence[Document], documents: Iterable[Document]) -> Cluster:
+    """Return *cluster* with ``managed`` and ``operator_of`` set in the templates that a profile describes.
+
+    *given* are the user's profiles. *documents* are the cluster's objects, from which profiles read their overrides.
+    Raises ScenarioError for an invalid profile.
+    """
+    profiles = read_profiles(given, (template.labels for template in cluster.templates))
+    if not profiles:
+        return cluster
+    detector = _Detector(cluster, profiles, list(documents))
+    workloads = {id(old): new for old in cluster.workloads if (new := detector.mark_workload(old))}
+    pods = {id(pod): new for pod in cluster.pods if (new := detector.mark(pod.template, pod.owner))}
+    if not (workloads or pods):
+        return cluster
+    marked = [*(workload.template for workload in workloads.values()), *pods.values()]
+    read = {document.source for documents in detector.resources.values() for document in documents}
+    covered = [
+        entry for entry in cluster.unmodelled if entry.source in read and _is_read(entry.kind, entry.reason, profiles)
+    ]
+    covered_notes = {entry.note for entry in covered}
+    return replace(
+        cluster,
+        workloads=tuple(workloads.get(id(workload), workload) for workload in cluster.workloads),
+        pods=tuple(replace(pod, template=pods[id(pod)]) if id(pod) in pods else pod for pod in cluster.pods),
+        disruption_budgets=tuple(_with_owner(pdb, marked) for pdb in cluster.disruption_budgets),
+        unmodelled=tuple(entry for entry in cluster.unmodelled if entry.note not in covered_notes),
+        notes=(*(note for note in cluster.notes if note not in covered_notes), *dict.fromkeys(detector.notes)),
+    )
+
+
+def _is_read(kind: str, reason: str, profiles: Iterable[OperatorProfile]) -> bool:
+    """Return True if an object that is reported for this *reason* is a custom resource that a profile reads."""
+    kinds = {resource.partition(".")[0] for profile in profiles for resource in profile.resource_fields}
+    return reason == KIND_NOT_MODELLED and kind in kinds
+
+
+def _with_owner(pdb: PodDisruptionBudget, templates: Iterable[PodTemplate]) -> PodDisruptionBudget:
+    """Name the operator as the owner of *pdb* if it maintains it. Several operators set no owner reference."""
+    if pdb.owner or pdb.selector is None:
+        return pdb
+    for template in templates:
+        group = template.managed
+        if group and group.maintains(pdb.namespace, pdb.name) and pdb.selector.matches(template.labels):
+            return replace(pdb, owner=template.managed_by)
+    return pdb
+
+
+class _Detector:
+    """Matches pod templates against *profiles*, and builds each ManagedGroup once."""
+
+    def __init__(self, cluster: Cluster, profiles: Sequence[OperatorProfile], documents: Sequence[Document]):
+        self.profiles, self._documents = profiles, documents
+        self.notes: list[Note] = []
+        self.resources: dict[str, list[Document]] = {}  # those that have been read, by Kind.group
+        self._workloads: dict[Any, Workload] = {workload.full_key: workload for workload in cluster.workloads}
+        self._groups: dict[tuple[str, str, str, str], ManagedGroup] = {}
+        self._marked: dict[tuple[PodTemplate, bool], PodTemplate | None] = {}
+
+    def mark_workload(self, workload: Workload) -> Workload | None:
+        """Return *workload* with marked templates, or None if no profile describes it."""
+        template = self.mark(workload.template, workload.owner, workload.kind)
+        if template is None:
+            return None
+        live = workload.live and (self.mark_workload(workload.live) or workload.live)
+        return replace(workload, template=template, live=live)
+
+    def mark(self, template: PodTemplate, owner: OwnerReference | None, kind: str = "Pod") -> PodTemplate | None:
+        """Return the marked *template* of an object of this *kind* and *owner*, or None if no profile describes it."""
+        key = template, kind == "Pod" and owner is not None and owner.is_custom_resource
+        if key not in self._marked:
+            self._marked[key] = self._match(template, owner, kind, is_direct=key[1])
+        return self._marked[key]
+
+    def _match(
+        self, template: PodTemplate, owner: OwnerReference | None, kind: str, *, is_direct: bool
+    ) -> PodTemplate | None:
+        """Do the work of ``mark``. *is_direct* means that a custom resource owns the pod without a workload between."""
+        kinds = {kind, *self._owner_kinds(template.namespace, owner)}
+        if kinds & BATCH_KINDS:
+            return None
+        images = [container.image_name for container in template.containers]
+        for profile in self.profiles:
+            if any(match.matches(template.labels, images, kinds) for match in profile.operator):
+                return replace(template, operator_of=profile.name)
+            for component in profile.components:
+                if component.match.matches(template.labels, images, kinds):
+                    group = self._group(profile, component, template)
+                    recreation = group.component.recreate if is_direct else None
+                    return replace(template, managed=group, recreation=recreation)
+        return None
+
+    def _owner_kinds(self, namespace: str, owner: OwnerReference | None) -> set[str]:
+        kinds = set[str]()
+        while owner and owner.kind not in kinds:
+            kinds.add(owner.kind)
+            workload = self._workloads.get((owner.kind, namespace, owner.name))
+            owner = workload.owner if workload else None
+        return kinds
+
+    def _group(self, profile: OperatorProfile, component: Component, template: PodTemplate) -> ManagedGroup:
+        """Return the group of the pods of *template*, with the overrides that apply to it."""
+        namespace, name = template.namespace, template.labels.get(component.group_label, component.name)
+        key = profile.name, component.name, namespace, name
+        if key in self._groups:
+            return self._groups[key]
+        settings = defaultdict[str, list[Setting]](list)  # by the name of a group or pool; "" for all
+        for override in component.overrides:
+            for scope, subject, value in self._find_values(override, template):
+                try:
+                    settings[scope].append(decode_setting(component, override, value))
+                except ValueError as error:
+                    reason = f"{error}; the default of {profile.title} is assumed"
+                    self.notes.append(Note(category=NOT_MODELLED, subject=subject, reason=reason, first=True))
+        shared = with_settings(component, settings.pop("", ()))
+        pools = {scope: with_settings(shared, entries) for scope, entries in settings.items()}
+        if component.assumes:
+            subject = f"{profile.title} {component.name}s"
+            self.notes.append(Note(category=ASSUMED, subject=subject, reason=component.assumes))
+        self._groups[key] = ManagedGroup(
+            profile=profile,
+            namespace=namespace,
+            name=name,
+            component=pools.get(name, shared),
+            pools=pools if component.volumes else {},
+            copy_nodes=self._find_copy_nodes(component, namespace),
+        )
+        return self._groups[key]
+
+    def _find_values(self, override: Override, template: PodTemplate) -> Iterator[tuple[str, str, Any]]:
+        """Yield each value for *override*: the group or pool that it is limited to, where it is from, and itself."""
+        if override.env:
+            if (value := _env_value(template, override)) is not None:
+                yield "", f"variable {override.env} in {template.namespace}", value
+            return
+        for obj in self._read(override.resource, template.namespace):
+            name = object_name(obj)
+            if override.name in ("", name) and (value := value_at(obj, override.field)) not in (None, ""):
+                yield "" if override.name else name, f"{obj['kind']} {template.namespace}/{name}", value
+
+    def _find_copy_nodes(self, component: Component, namespace: str) -> dict[str, tuple[str, ...]]:
+        if not (component.volumes and (replicas := component.volumes.replicas)):
+            return {}
+        nodes = defaultdict[str, set[str]](set)
+        for obj in self._read(replicas.resource, namespace):
+            has_failed = replicas.failed_field and value_at(obj, replicas.failed_field)
+            if not has_failed and (node := value_at(obj, replicas.node_field)):
+                nodes[str(value_at(obj, replicas.volume_field))].add(str(node))
+        return {volume: tuple(sorted(names)) for volume, names in nodes.items()}
+
+    def _read(self, resource: str, namespace: str) -> Iterator[Mapping[str, Any]]:
+        """Yield the custom resources of the ``Kind.group`` *resource* in *namespace*."""
+        if resource not in self.resources:
+            kind = resource.partition(".")[0]
+            of_kind = (document for document in self._documents if document.kind == kind)
+            self.resources[resource] = [document for document in of_kind if resource_name(document.value) == resource]
+        objects = (document.value for document in self.resources[resource])
+        return (obj for obj in objects if object_namespace(obj) == namespace)
+
+
+def _env_value(template: PodTemplate, override: Override) -> Any:
+    """Return the value that *override* reads from the environment of pods of *template*, or None."""
+    containers = (template.manifest.get("spec") or {}).get("containers") or ()
+    variables = (variable for container in containers for variable in container.get("env") or ())
+    text = next((variable.get("value") for variable in variables if variable.get("name") == override.env), None)
+    if not text or not override.field:
+        return text or None
+    try:
+        return value_at(json.loads(text), override.field)
+    except ValueError:
+        return None

@@ -1,0 +1,31 @@
+apiVersion: gxsim/v1alpha1
+kind: OperatorProfile
+metadata:
+  name: cloudnative-pg
+spec:
+  title: CloudNativePG
+  operator:
+    - images: [cloudnative-pg]
+  components:
+    - name: instance
+      source: >-
+        cloudnative-pg/cloudnative-pg: docs/src/failover.md, docs/src/kubernetes_upgrade.md,
+        internal/controller/replicas.go and pkg/specs/poddisruptionbudget.go
+      match:
+        labels: {cnpg.io/cluster: "*"}
+        owners: [Cluster]
+        withoutLabels: {cnpg.io/jobRole: "*", cnpg.io/poolerName: "*"}
+      groupLabel: cnpg.io/cluster
+      datastore: {name: PostgreSQL}
+      role:
+        labels: [cnpg.io/instanceRole, role]
+        leader: [primary]
+        standby: replica
+        # Issues 6154 and 6168 report 40 to 80 s after a node failure, with a node monitor grace period of 40 s.
+        failover: {detection: Readiness, delay: 0s, promotion: 15s}
+        switchover: {downtime: 10s, singlePod: Block}
+      recreate: {like: StatefulSet}
+      pdbs: {}
+      overrides:
+        - {set: role.failover.delay, resource: Cluster.postgresql.cnpg.io, field: spec.failoverDelay}
+      assumes: any Ready replica can be promoted; promotion takes 15s and a switchover 10s

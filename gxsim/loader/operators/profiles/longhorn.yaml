@@ -1,0 +1,72 @@
+apiVersion: gxsim/v1alpha1
+kind: OperatorProfile
+metadata:
+  name: longhorn
+spec:
+  title: Longhorn
+  operator:
+    - labels: {app: longhorn-manager}
+  components:
+    - name: engine manager  # Up to release 1.4, engines and replicas ran in separate pods.
+      source: "longhorn/longhorn-manager: canDeleteInstanceManagerPDB in controller/instance_manager_controller.go"
+      match:
+        labels: {longhorn.io/component: instance-manager, longhorn.io/instance-manager-type: engine}
+      internal: true
+      recreate: {like: OnSameNode}
+      pdbs: {names: ["instance-manager-*"], release: AfterDetach}
+
+    - name: instance manager
+      source: >-
+        longhorn/longhorn-manager: controller/instance_manager_controller.go, handlePodDeletionIfNodeDown in
+        controller/kubernetes_pod_controller.go, and types/setting.go
+      match:
+        labels: {longhorn.io/component: instance-manager}
+      internal: true
+      recreate: {like: OnSameNode}
+      pdbs: {names: ["instance-manager-*"], release: AfterDetach, lastCopy: Block}
+      volumes:
+        drivers: [driver.longhorn.io]
+        layout: Replicas
+        copies: 3
+        copiesAttribute: numberOfReplicas
+        localAttributes: {dataLocality: strict-local}
+        replicas:
+          resource: Replica.longhorn.io
+          volumeField: spec.volumeName
+          nodeField: spec.nodeID
+          failedField: spec.failedAt
+      overrides:
+        - set: pdbs.lastCopy
+          resource: Setting.longhorn.io
+          name: node-drain-policy
+          field: value
+          values: {block-if-contains-last-replica: Block, always-allow: Allow}
+        - set: volumes.forceDelete
+          resource: Setting.longhorn.io
+          name: node-down-pod-deletion-policy
+          field: value
+          values:
+            do-nothing: []
+            delete-statefulset-pod: [StatefulSet]
+            delete-deployment-pod: [Deployment]
+            delete-both-statefulset-and-deployment-pod: [Deployment, StatefulSet]
+      assumes: a replica is usable as soon as its node is back; rebuilds are not simulated
+
+    - name: share manager
+      source: "longhorn/longhorn-manager: controller/share_manager_controller.go"
+      match:
+        labels: {longhorn.io/component: share-manager}
+      groupLabel: longhorn.io/share-manager
+      internal: true
+      recreate: {like: StatefulSet, forceDelete: true}
+      volumes:
+        drivers: [driver.longhorn.io]
+        layout: Server
+        recovery: 90s  # the NFS grace period
+      overrides:
+        - set: volumes.recovery
+          resource: Setting.longhorn.io
+          name: rwx-volume-fast-failover
+          field: value
+          values: {"true": 30s, "false": 90s}
+      assumes: clients of an RWX volume wait for the whole NFS grace period

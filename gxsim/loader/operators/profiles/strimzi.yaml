@@ -1,0 +1,52 @@
+apiVersion: gxsim/v1alpha1
+kind: OperatorProfile
+metadata:
+  name: strimzi
+spec:
+  title: Strimzi
+  operator:
+    - labels: {strimzi.io/kind: cluster-operator}
+  # Only the operator recreates the pods of a StrimziPodSet (issue 6541). One PDB covers all node pools (issue 11562).
+  components:
+    - name: controller
+      source: Kafka documentation, "KRaft"; Strimzi documentation, "StrimziPodSet"
+      match:
+        labels: {strimzi.io/controller-role: "true"}
+      groupLabel: strimzi.io/cluster
+      datastore: {name: Kafka, votes: true}
+      recreate: {like: StatefulSet}
+      pdbs: {names: ["*-kafka"]}
+
+    - name: ZooKeeper server  # up to release 0.45
+      source: ZooKeeper Administrator's Guide; Strimzi documentation, "StrimziPodSet"
+      match:
+        labels: {strimzi.io/component-type: zookeeper}
+      groupLabel: strimzi.io/cluster
+      datastore: {name: ZooKeeper, votes: true}
+      recreate: {like: StatefulSet}
+      pdbs: {names: ["*-zookeeper"]}
+
+    - name: broker
+      source: Strimzi documentation, "StrimziPodSet"
+      match:
+        labels: {strimzi.io/component-type: kafka}
+      groupLabel: strimzi.io/cluster
+      datastore: {name: Kafka}
+      recreate: {like: StatefulSet}
+      pdbs: {names: ["*-kafka"]}
+      assumes: any Ready broker serves every partition; Drain Cleaner is not simulated
+
+    - name: Kafka client  # Connect, MirrorMaker and Kafka Exporter run from the broker's image.
+      source: "strimzi/strimzi-kafka-operator: COMPONENT_TYPE in cluster-operator's model classes"
+      match:
+        labels: {strimzi.io/component-type: "kafka-*"}
+      groupLabel: strimzi.io/name
+      storesData: false
+      recreate: {like: StatefulSet}
+
+    - name: Cruise Control
+      source: "strimzi/strimzi-kafka-operator: COMPONENT_TYPE in cluster-operator's model classes"
+      match:
+        labels: {strimzi.io/component-type: cruise-control}
+      groupLabel: strimzi.io/cluster
+      storesData: false

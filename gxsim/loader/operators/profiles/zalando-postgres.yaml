@@ -1,0 +1,35 @@
+apiVersion: gxsim/v1alpha1
+kind: OperatorProfile
+metadata:
+  name: zalando-postgres
+spec:
+  title: Zalando Postgres Operator
+  operator:
+    - images: [postgres-operator]
+      withoutLabels: {postgres-operator.crunchydata.com/control-plane: "*"}
+  components:
+    - name: Patroni member
+      source: >-
+        Patroni documentation, "Dynamic configuration settings" and "DCS failsafe mode"; zalando/postgres-operator:
+        pkg/controller/node.go, MigrateMasterPod in pkg/cluster/pod.go, and pkg/util/config/config.go
+      match:
+        labels: {application: spilo, cluster-name: "*"}
+      groupLabel: cluster-name
+      datastore: {name: PostgreSQL}
+      role:
+        labels: [spilo-role]
+        leader: [master, primary]
+        standby: replica
+        failover: {detection: Lock, delay: 30s, promotion: 5s, needsOperator: false}  # ttl
+        switchover: {downtime: 10s, singlePod: Delete}
+        lock: {needsAPIServer: true, retry: 10s, failsafe: false}  # retry_timeout, failsafe_mode
+      pdbs: {names: ["postgres-*-pdb"]}
+      overrides:
+        - {set: role.failover.delay, env: SPILO_CONFIGURATION, field: bootstrap.dcs.ttl}
+        - {set: role.lock.retry, env: SPILO_CONFIGURATION, field: bootstrap.dcs.retry_timeout}
+        - {set: role.lock.failsafe, env: SPILO_CONFIGURATION, field: bootstrap.dcs.failsafe_mode}
+        - {set: role.lock.needsAPIServer, env: ETCD_HOST, values: {"*": false}}
+        - {set: role.failover.delay, resource: postgresql.acid.zalan.do, field: spec.patroni.ttl}
+        - {set: role.lock.retry, resource: postgresql.acid.zalan.do, field: spec.patroni.retry_timeout}
+        - {set: role.lock.failsafe, resource: postgresql.acid.zalan.do, field: spec.patroni.failsafe_mode}
+      assumes: any Ready replica can be promoted, in 5s; a cordon triggers a switchover of 10s
