@@ -15,7 +15,7 @@ def main() -> None:
     if handler is signal.default_int_handler:  # a job in the background ignores the signal
         signal.signal(signal.SIGINT, _stop)
     gc.set_threshold(FIRST_COLLECTION, 20, 20)
-    gc.callbacks.append(lambda *_: gc.set_threshold(LATER_COLLECTIONS))
+    gc.callbacks.append(_skip_first_collection)
     if sys.argv[1:2] == ["diff"]:
         gc.disable()  # diff pauses the collector anyway, and a collection afterwards only delays the output
     from gxsim import cli  # imported late, so that the signal handler covers it
@@ -27,6 +27,13 @@ def main() -> None:
         cli.main()
     finally:
         gc.freeze()  # skip the collections that Python runs on exit
+
+
+def _skip_first_collection(*_: object) -> None:
+    """Exempt all objects so far from garbage collection. They are the modules and the input, which stay to the end."""
+    gc.callbacks.remove(_skip_first_collection)
+    gc.freeze()
+    gc.set_threshold(LATER_COLLECTIONS)
 
 
 def _stop(number: int, _: object) -> None:

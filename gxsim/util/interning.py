@@ -42,11 +42,14 @@ class Interner:
 
     def add(self, obj: dict[str, Any]) -> None:
         """Replace, in place, the parts of *obj* that equal those of earlier objects."""
-        self._share(obj, self._previous.get(obj["kind"], {}))
+        self.share(obj, self._previous.get(obj["kind"], {}))
         self._previous[obj["kind"]] = obj
 
-    def _share(self, value: dict[str, Any], earlier: dict[str, Any]) -> None:
-        """Replace the parts of *value* with those of *earlier* that are equal and at the same path."""
+    def share(self, value: dict[str, Any], earlier: dict[str, Any], skip: str = "") -> None:
+        """Replace the parts of *value* with those of *earlier* that are equal and at the same path.
+
+        The field *skip* is only replaced as a whole.
+        """
         for key, part in value.items():
             other = earlier.get(key)
             if part == other:
@@ -56,10 +59,10 @@ class Interner:
             elif key in RECURRING:
                 value[key] = self._known.setdefault(encode(part), part)
             elif type(part) is dict is type(other):
-                self._share(part, other)
-            elif type(part) is list is type(other):
+                self.share(part, other)
+            elif type(part) is list is type(other) and key != skip:
                 for index, (element, other_element) in enumerate(zip(part, other, strict=False)):
                     if element == other_element:
                         part[index] = other_element
                     elif type(element) is dict is type(other_element):
-                        self._share(element, other_element)
+                        self.share(element, other_element)

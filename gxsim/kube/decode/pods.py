@@ -6,6 +6,9 @@ from datetime import datetime
 from functools import lru_cache
 from typing import Any
 
+from msgspec import to_builtins
+from msgspec.structs import replace
+
 from gxsim.kube.apiserver.pod_defaults import default_image_pull_policy
 from gxsim.kube.apiserver.pod_requests import (
     effective_limits,
@@ -34,7 +37,7 @@ from gxsim.model.k8s.pod import (
     Toleration,
     TopologySpreadConstraint,
 )
-from gxsim.model.k8s.selectors import LabelSelector, Requirement
+from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, Requirement
 from gxsim.util.interning import cache_by_content
 
 # Excludes a sleep inside a loop.
@@ -70,7 +73,6 @@ def parse_pre_stop(command: Iterable[Any]) -> PreStop:
 Object = Mapping[str, Any]
 MIRROR = "kubernetes.io/config.mirror"  # Annotation on the mirror of a static pod (pkg/kubelet/types/pod_update.go).
 WRITTEN = "written"  # Key under which the loader keeps a spec as it was before admission.
-NO_AFFINITY = PodAffinity()
 
 
 def decode_pod(obj: Object, source: str = "") -> Pod:
@@ -81,37 +83,22 @@ def decode_pod(obj: Object, source: str = "") -> Pod:
         decoded.spec or kubernetes.PodSpec(),
         decoded.status or kubernetes.PodStatus(),
     )
-    ready = next((c for c in status.conditions or () if c.type == "Ready"), None)
-    scheduled = next((c for c in status.conditions or () if c.type == "PodScheduled" and c.status == "True"), None)
-    unschedulable = next(
-        (c for c in status.conditions or () if c.reason == "Unschedulable" and c.status == "False"), None
-    )
-    init_s = _init_s(status)
-    started_s = _latest(
-        c.state.running.started_at for c in status.container_statuses or () if c.state and c.state.running
-    )
+    conditions, containers = _Conditions(status), _ContainerStates(status)
+    ready, scheduled, unschedulable = conditions.ready, conditions.scheduled, conditions.unschedulable
+    init_s, restarted = _init_s(status), containers.most_restarted
     owner = owner_reference(metadata)
     deletion_s, grace_s = epoch_s(metadata.deletion_timestamp), metadata.deletion_grace_period_seconds
-    containers = [
-        *(status.container_statuses or ()),
-        *(c for c in status.init_container_statuses or () if c.state and c.state.waiting),
-    ]
-    initialising = [c for c in status.init_container_statuses or () if c.state and not c.state.terminated]
-    restarted = max((*containers, *initialising), key=lambda c: c.restart_count or 0, default=None)
-    states = [c.state for c in containers if c.state]
-    ended = [s.terminated for s in (*states, *(c.last_state for c in containers if c.last_state)) if s.terminated]
-    waiting = [state.waiting.reason or "Waiting" for state in states if state.waiting]
-    template = _build_template(obj, metadata, spec)
+    ips = [status.pod_ip, *[address.ip for address in status.pod_ips or ()]]
     return Pod(
         name=metadata.name,
-        template=template,
+        template=_build_template(obj, metadata, spec),
         uid=metadata.uid or "",
         node_name=spec.node_name or "",
         owner=owner,
         phase=status.phase or "Pending",
         ready=ready.status == "True" if ready else _is_ready_by_containers(status),
         terminating=bool(metadata.deletion_timestamp),
-        disrupted=any(c.type == "DisruptionTarget" and c.status == "True" for c in status.conditions or ()),
+        disrupted="DisruptionTarget" in conditions.true_since,
         start_s=epoch_s(status.start_time),
         nominated_node_name=status.nominated_node_name or "",
         static=MIRROR in (metadata.annotations or {}) or (owner is not None and owner.kind == "Node"),
@@ -120,27 +107,81 @@ def decode_pod(obj: Object, source: str = "") -> Pod:
         deleted_unix_s=None if deletion_s is None else deletion_s - (grace_s or 0.0),
         deletion_grace_s=grace_s,
         ready_since_unix_s=epoch_s(ready.last_transition_time) if ready else None,
-        started_unix_s=_latest(state.running.started_at for state in states if state.running),
-        start_up_s=_start_up_s(spec, status, started_s),
+        started_unix_s=containers.started_s,
+        start_up_s=_start_up_s(spec, status, conditions, containers),
         init_s=init_s,
-        pull_s=_pull_s(spec, status, started_s, init_s),
+        pull_s=_pull_s(spec, status, conditions, containers, init_s),
         ran_s=_ran_s(status),
-        exited_unix_s=_latest(end.finished_at for end in ended),
+        exited_unix_s=containers.exited_s,
         restarts=restarted.restart_count or 0 if restarted else 0,
         last_run_s=_last_run_s(restarted) if restarted else None,
-        waiting=next((reason for reason in waiting if reason not in STARTING), waiting[0] if waiting else ""),
+        waiting=containers.waiting,
         unschedulable=unschedulable.message or "Unschedulable" if unschedulable else "",
         unschedulable_since_unix_s=epoch_s(unschedulable.last_transition_time) if unschedulable else None,
-        ips=tuple({ip: None for ip in (status.pod_ip, *(address.ip for address in status.pod_ips or ())) if ip}),
+        ips=tuple(dict.fromkeys(filter(None, ips))),
         source=source,
     )
 
 
+class _Conditions:
+    """A pod's conditions, read in one pass. ``true_since`` has the transition time of each true one, by type."""
+
+    __slots__ = ("ready", "scheduled", "true_since", "unschedulable")
+
+    def __init__(self, status: kubernetes.PodStatus) -> None:
+        self.ready: kubernetes.Condition | None = None
+        self.scheduled: kubernetes.Condition | None = None
+        self.unschedulable: kubernetes.Condition | None = None
+        self.true_since: dict[str, str | None] = {}
+        for condition in status.conditions or ():
+            if condition.type == "Ready":
+                self.ready = self.ready or condition
+            if condition.status == "True":
+                self.true_since[condition.type] = condition.last_transition_time
+                if condition.type == "PodScheduled":
+                    self.scheduled = self.scheduled or condition
+            elif condition.status == "False" and condition.reason == "Unschedulable":
+                self.unschedulable = self.unschedulable or condition
+
+
+class _ContainerStates:
+    """The states of a pod's containers and waiting init containers, read in one pass. Times are Unix seconds."""
+
+    __slots__ = ("exited_s", "most_restarted", "started_s", "waiting")
+
+    def __init__(self, status: kubernetes.PodStatus) -> None:
+        containers = candidates = status.container_statuses or []
+        if status.init_container_statuses:
+            initialising = [(c, c.state) for c in status.init_container_statuses if c.state]
+            containers = [*containers, *(c for c, state in initialising if state.waiting)]
+            candidates = [*containers, *(c for c, state in initialising if not state.terminated)]
+        self.most_restarted: kubernetes.ContainerStatus | None = None
+        for container in candidates:
+            if not self.most_restarted or (container.restart_count or 0) > (self.most_restarted.restart_count or 0):
+                self.most_restarted = container
+        started, exited, self.waiting = [], [], ""
+        for container in containers:
+            if state := container.state:
+                if state.running:
+                    started.append(state.running.started_at)
+                if state.terminated:
+                    exited.append(state.terminated.finished_at)
+                if state.waiting:
+                    reason = state.waiting.reason or "Waiting"
+                    if not self.waiting or (self.waiting in STARTING and reason not in STARTING):
+                        self.waiting = reason
+            if container.last_state and container.last_state.terminated:
+                exited.append(container.last_state.terminated.finished_at)
+        self.started_s, self.exited_s = _latest(started), _latest(exited)
+
+
 def _last_run_s(container: kubernetes.ContainerStatus) -> float | None:
     """Return the duration of the container's last finished run, or None if it is unknown."""
-    end = next((s.terminated for s in (container.state, container.last_state) if s and s.terminated), None)
-    started_s, finished_s = (epoch_s(end.started_at), epoch_s(end.finished_at)) if end else (None, None)
-    return None if started_s is None or finished_s is None else finished_s - started_s
+    for state in (container.state, container.last_state):
+        if state and state.terminated:
+            started_s, finished_s = epoch_s(state.terminated.started_at), epoch_s(state.terminated.finished_at)
+            return None if started_s is None or finished_s is None else finished_s - started_s
+    return None
 
 
 def _is_ready_by_containers(status: kubernetes.PodStatus) -> bool:
@@ -148,21 +189,24 @@ def _is_ready_by_containers(status: kubernetes.PodStatus) -> bool:
     return status.phase == "Running" and all(c.ready is not False for c in status.container_statuses or ())
 
 
-def _start_up_s(spec: kubernetes.PodSpec, status: kubernetes.PodStatus, started_s: float | None) -> float | None:
-    """Return the time from container start (*started_s*) until the pod last became Ready, or None if unknown.
+def _start_up_s(
+    spec: kubernetes.PodSpec, status: kubernetes.PodStatus, conditions: _Conditions, states: _ContainerStates
+) -> float | None:
+    """Return the time from container start until the pod last became Ready, or None if unknown.
 
     ContainersReady is preferred because a node failure changes only Ready (MarkPodsNotReady in kubernetes
     pkg/controller/util/node/controller_utils.go). Readiness gates, such as a load balancer's, must also be met. The
     time is unknown if one of several containers restarted. Without container statuses, the pod's start time is used.
     """
-    conditions = {c.type: c.last_transition_time for c in status.conditions or () if c.status == "True"}
-    gates = [conditions.get(gate.condition_type) for gate in spec.readiness_gates or ()]
-    ready_s = _latest([conditions.get("ContainersReady") or conditions.get("Ready"), *gates])
+    since = conditions.true_since
+    ready_times = [since.get("ContainersReady") or since.get("Ready")]
+    for gate in spec.readiness_gates or ():
+        ready_times.append(since.get(gate.condition_type))
+    ready_s = _latest(ready_times)
     containers = status.container_statuses or ()
     has_restarted = len(containers) > 1 and any(c.restart_count for c in containers)
-    if not containers:
-        started_s = epoch_s(status.start_time)
-    if ready_s is None or started_s is None or has_restarted or "Ready" not in conditions or ready_s < started_s:
+    started_s = states.started_s if containers else epoch_s(status.start_time)
+    if ready_s is None or started_s is None or has_restarted or "Ready" not in since or ready_s < started_s:
         return None
     return ready_s - started_s
 
@@ -179,21 +223,28 @@ def _init_s(status: kubernetes.PodStatus) -> float | None:
 
 
 def _pull_s(
-    spec: kubernetes.PodSpec, status: kubernetes.PodStatus, started_s: float | None, init_s: float | None
+    spec: kubernetes.PodSpec,
+    status: kubernetes.PodStatus,
+    conditions: _Conditions,
+    states: _ContainerStates,
+    init_s: float | None,
 ) -> float | None:
-    """Estimate the image pull time as the delay until *started_s* minus *init_s*, or return None if unknown.
+    """Estimate the image pull time as the delay until container start minus *init_s*, or return None if unknown.
 
     A pod with a PVC may have waited for its volume, so its delay counts from the PodReadyToStartContainers condition.
     That condition precedes image pulls only since kubernetes#134660, so older kubelets show no pull time.
     """
-    containers, began_s = status.container_statuses or (), epoch_s(status.start_time)
-    if any("persistentVolumeClaim" in volume or "ephemeral" in volume for volume in spec.volumes or ()):
-        conditions = {c.type: c.last_transition_time for c in status.conditions or () if c.status == "True"}
-        began_s = epoch_s(conditions.get("PodReadyToStartContainers"))
-    has_restarted = any(c.restart_count for c in (*containers, *(status.init_container_statuses or ())))
-    if began_s is None or started_s is None or init_s is None or has_restarted:
+    began_at = status.start_time
+    for volume in spec.volumes or ():
+        if "persistentVolumeClaim" in volume or "ephemeral" in volume:
+            began_at = conditions.true_since.get("PodReadyToStartContainers")
+    began_s = epoch_s(began_at)
+    if began_s is None or states.started_s is None or init_s is None:
         return None
-    return max(0.0, started_s - began_s - init_s)
+    for container in (*(status.container_statuses or ()), *(status.init_container_statuses or ())):
+        if container.restart_count:
+            return None
+    return max(0.0, states.started_s - began_s - init_s)
 
 
 def _ran_s(status: kubernetes.PodStatus) -> float | None:
@@ -221,53 +272,71 @@ def _build_template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec,
     plain_metadata, plain, status = obj["metadata"], obj.get("spec") or {}, obj.get("status")
     if plain_metadata.get("namespace") != namespace:
         plain_metadata = {**plain_metadata, "namespace": namespace}
-    affinity = spec.affinity or kubernetes.Affinity()
-    node_affinity = affinity.node_affinity or kubernetes.NodeAffinity()
-    pod_affinity, anti_affinity = affinity.pod_affinity, affinity.pod_anti_affinity
-    containers, init_containers, host_ports, named_ports = _containers(
-        spec.containers or (), spec.init_containers or ()
-    )
     labels = _strings(metadata.labels)
-    constraints = spec.topology_spread_constraints
-    requests, limits, scored = _resources(_resource_fields(resized_spec(plain, status) if status else plain))
+    fields = _shared_fields(replace(spec, node_name=None, affinity=None, volumes=None))
+    if spec.affinity:
+        fields = fields | _affinity_fields(namespace, labels, spec.affinity)
+    if status and (resized := resized_spec(plain, status)) is not plain:
+        fields = fields | _resource_totals(_resource_fields(resized))
+    claims, volumes = [], spec.volumes or ()
+    for volume in volumes:
+        if claim := volume.get("persistentVolumeClaim"):
+            claims.append(claim["claimName"])
     return PodTemplate(
+        **fields,
         namespace=namespace,
         manifest={"apiVersion": "v1", "kind": "Pod", "metadata": plain_metadata, "spec": plain},
         written=obj.get(WRITTEN, {}),
         node_name=node_name,
         labels=labels,
         annotations=_strings(metadata.annotations),
-        containers=containers,
-        init_containers=init_containers,
-        requests=requests,
-        limits=limits,
-        scored_requests=scored,
-        node_selector=_strings(spec.node_selector),
-        node_affinity=node_selector(node_affinity.required),
-        preferred_node_terms=tuple(
-            PreferredNodeTerm(p.weight, node_selector_term(p.preference)) for p in node_affinity.preferred or ()
-        ),
-        pod_affinity=_pod_affinity(namespace, labels, pod_affinity) if pod_affinity else NO_AFFINITY,
-        pod_anti_affinity=_pod_affinity(namespace, labels, anti_affinity) if anti_affinity else NO_AFFINITY,
-        tolerations=_tolerations(spec.tolerations or ()),
-        topology_spread_constraints=_spread(constraints) if constraints else (),
-        priority=spec.priority or 0,
-        priority_class_name=spec.priority_class_name or "",
-        preemption_policy=spec.preemption_policy,
-        host_ports=host_ports,
-        named_ports=named_ports,
-        claims=tuple(
-            v["persistentVolumeClaim"]["claimName"] for v in spec.volumes or () if v.get("persistentVolumeClaim")
-        ),
-        ephemeral_volumes=tuple(_ephemeral_volumes(spec.volumes or ())),
-        volumes=tuple(spec.volumes or ()),
-        scheduling_gates=tuple(gate.name for gate in spec.scheduling_gates or ()),
-        termination_grace_period_s=spec.termination_grace_period_seconds,
-        active_deadline_s=spec.active_deadline_seconds,
-        restart_policy=spec.restart_policy,
-        scheduler_name=spec.scheduler_name,
-        host_network=bool(spec.host_network),
+        claims=tuple(claims),
+        ephemeral_volumes=tuple(_ephemeral_volumes(volumes)),
+        volumes=tuple(volumes),
     )
+
+
+@cache_by_content
+def _shared_fields(spec: kubernetes.PodSpec) -> dict[str, Any]:
+    """Decode the PodTemplate fields that a workload shares with all its pods, once per distinct *spec*."""
+    containers, init_containers = spec.containers or (), spec.init_containers or ()
+    return {
+        **_resource_totals(_resource_fields(to_builtins(spec))),
+        "containers": tuple(map(_container, containers)),
+        "init_containers": tuple(map(_container, init_containers)),
+        "host_ports": tuple(_host_ports(containers, init_containers)),
+        "named_ports": tuple(sorted(set(_named_ports(containers, init_containers)))),
+        "node_selector": _strings(spec.node_selector),
+        "tolerations": _tolerations(spec.tolerations or ()),
+        "topology_spread_constraints": tuple(map(topology_spread_constraint, spec.topology_spread_constraints or ())),
+        "priority": spec.priority or 0,
+        "priority_class_name": spec.priority_class_name or "",
+        "preemption_policy": spec.preemption_policy,
+        "scheduling_gates": tuple(gate.name for gate in spec.scheduling_gates or ()),
+        "termination_grace_period_s": spec.termination_grace_period_seconds,
+        "active_deadline_s": spec.active_deadline_seconds,
+        "restart_policy": spec.restart_policy,
+        "scheduler_name": spec.scheduler_name,
+        "host_network": bool(spec.host_network),
+    }
+
+
+def _affinity_fields(namespace: str, labels: Mapping[str, str], affinity: kubernetes.Affinity) -> dict[str, Any]:
+    """Decode the PodTemplate fields for *affinity*, which may depend on the pod's labels or name its node."""
+    fields: dict[str, Any] = {}
+    if affinity.node_affinity:
+        fields["node_affinity"], fields["preferred_node_terms"] = _node_affinity(affinity.node_affinity)
+    if affinity.pod_affinity:
+        fields["pod_affinity"] = _pod_affinity(namespace, labels, affinity.pod_affinity)
+    if affinity.pod_anti_affinity:
+        fields["pod_anti_affinity"] = _pod_affinity(namespace, labels, affinity.pod_anti_affinity)
+    return fields
+
+
+@cache_by_content
+def _node_affinity(affinity: kubernetes.NodeAffinity) -> tuple[NodeSelector | None, tuple[PreferredNodeTerm, ...]]:
+    preferred = (PreferredNodeTerm(p.weight, node_selector_term(p.preference)) for p in affinity.preferred or ())
+    return node_selector(affinity.required), tuple(preferred)
 
 
 def storage_class_name(metadata: kubernetes.ObjectMeta, name: str | None) -> str | None:
@@ -318,17 +387,26 @@ def _resource_fields(spec: Object) -> Object:
 
 
 @cache_by_content
-def _resources(spec: Object) -> tuple[Mapping[str, int], Mapping[str, int], tuple[int, int]]:
-    """Return a pod's effective requests and limits, and the (millicores, memory bytes) that node scoring counts."""
-    return effective_requests(spec), effective_limits(spec), scored_requests(spec)
+def _resource_totals(spec: Object) -> dict[str, Any]:
+    """Return the PodTemplate fields for a pod's effective requests and limits, and for what node scoring counts."""
+    return {
+        "requests": effective_requests(spec),
+        "limits": effective_limits(spec),
+        "scored_requests": scored_requests(spec),
+    }
 
 
 def owner_reference(metadata: ObjectMeta) -> OwnerReference | None:
     """Return the object's controller reference, or None."""
     for reference in metadata.owner_references or ():
         if reference.controller:
-            return OwnerReference(kind=reference.kind, name=reference.name, uid=reference.uid)
+            return _owner(reference.kind, reference.name, reference.uid)
     return None
+
+
+@lru_cache(maxsize=1 << 6)
+def _owner(kind: str, name: str, uid: str) -> OwnerReference:
+    return OwnerReference(kind=kind, name=name, uid=uid)
 
 
 def decode_amounts(quantities: Object | None) -> dict[str, int]:
@@ -347,27 +425,15 @@ def epoch_s(timestamp: str | None) -> float | None:
     return None if not timestamp else datetime.fromisoformat(timestamp).timestamp()
 
 
-def _latest(timestamps: Iterable[str | None]) -> float | None:
+def _latest(timestamps: Sequence[str | None]) -> float | None:
     """Return the latest of *timestamps* in Unix seconds, or None if none is set."""
-    times_s = [epoch_s(timestamp) or 0.0 for timestamp in timestamps if timestamp]
-    return max(times_s) if times_s else None
+    if len(timestamps) < 2:
+        return epoch_s(timestamps[0]) if timestamps else None
+    return max([epoch_s(timestamp) or 0.0 for timestamp in timestamps if timestamp], default=None)
 
 
 def _strings(mapping: Object | None) -> dict[str, str]:
     return {key: "" if value is None else str(value) for key, value in mapping.items()} if mapping else {}
-
-
-@cache_by_content
-def _containers(
-    containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
-) -> tuple[tuple[Container, ...], tuple[Container, ...], tuple[HostPort, ...], tuple[tuple[str, str], ...]]:
-    """Decode a pod's containers, init containers, host ports and named ports."""
-    return (
-        tuple(map(_container, containers)),
-        tuple(map(_container, init_containers)),
-        tuple(_host_ports(containers, init_containers)),
-        tuple(sorted(set(_named_ports(containers, init_containers)))),
-    )
 
 
 def _container(container: kubernetes.Container) -> Container:
@@ -459,11 +525,6 @@ def _affinity_term(
         match_label_keys=match_keys,
         mismatch_label_keys=mismatch_keys,
     )
-
-
-@cache_by_content
-def _spread(constraints: Sequence[kubernetes.TopologySpreadConstraint]) -> tuple[TopologySpreadConstraint, ...]:
-    return tuple(map(topology_spread_constraint, constraints))
 
 
 def topology_spread_constraint(constraint: kubernetes.TopologySpreadConstraint) -> TopologySpreadConstraint:

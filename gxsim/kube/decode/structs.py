@@ -225,6 +225,8 @@ class PodSpec(Fields):
     restart_policy: str = DEFAULTS["PodSpec"]["restartPolicy"]
     scheduler_name: str = DEFAULTS["PodSpec"]["schedulerName"]
     host_network: bool | None = None
+    resources: Any = None
+    overhead: Any = None
 
 
 class Running(Fields):

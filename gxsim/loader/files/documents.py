@@ -14,8 +14,7 @@ import msgspec
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.decoding import read_json
 from gxsim.kube.apiserver.field_errors import FieldError
-from gxsim.kube.apiserver.kinds import KINDS, Identity, identity, lookup_kind
-from gxsim.kube.apiserver.live_types import find_type_error
+from gxsim.kube.apiserver.kinds import KINDS, Identity, identity
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.default_namespace import current_default_namespace, in_namespace
@@ -30,14 +29,13 @@ from gxsim.loader.files.files import (
     stat_large_file,
 )
 from gxsim.loader.files.list_metadata import PaginationTracker, read_snapshot_header
-from gxsim.loader.files.strip_fields import drop_unread
+from gxsim.loader.files.live_objects import LiveObjects, is_live_object
 from gxsim.loader.usage_formats.detect import QueriedUsage, is_usage, read_usage
 from gxsim.loader.usage_formats.series import USAGE_SERIES, UsageFile
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.k8s.export_command import SNAPSHOT
 from gxsim.model.k8s.metrics import GROUP
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
-from gxsim.util.interning import Interner
 
 __all__ = [
     "STDIN",
@@ -119,7 +117,7 @@ class Document:
         self.origin = origin
         kind = value.get("kind") if isinstance(value, dict) else None
         self.kind = kind if isinstance(kind, str) else ""
-        self.is_live = _is_live(value) and isinstance(value.get("apiVersion"), str)
+        self.is_live = is_live_object(value) and isinstance(value.get("apiVersion"), str)
 
     def __repr__(self) -> str:
         return f"<Document {self.source}>"
@@ -244,7 +242,7 @@ def read_documents(
     file_notes = [] if notes is None else notes
     documents: list[Document] = []
     damaged: list[tuple[Document, FieldError]] = []
-    pages, shared, cached = PaginationTracker(), Interner(), cache_for("read")
+    pages, live, cached = PaginationTracker(), LiveObjects(whole=whole), cache_for("read")
     for path in paths:
         if isinstance(path, QueriedUsage):
             documents.append(_usage_document(str(path), path.usage))
@@ -278,16 +276,11 @@ def read_documents(
                 documents += (document.in_file(text) for document in cached[key])
                 continue
             first, counts_before = len(documents), (len(file_notes), len(damaged), pages.seen)
-            for document in _parse_or_skip(text, variables or {}, file_notes, pages):
-                if _is_live(document.value):
-                    if problem := find_type_error(document.value):
-                        damaged.append((document, problem))
-                        continue
-                    if not whole:
-                        drop_unread(document.value)
-                    if lookup_kind(document.value):
-                        shared.add(document.value)
-                documents.append(document)
+            for document in _parse_or_skip(text, variables or {}, file_notes, pages, live):
+                if is_live_object(document.value) and (problem := live.add(document.value)):
+                    damaged.append((document, problem))
+                else:
+                    documents.append(document)
             # these name the file, so do not cache
             if cached is not None and counts_before == (len(file_notes), len(damaged), pages.seen):
                 cached[key] = documents[first:]
@@ -338,12 +331,6 @@ def _usage_document(name: str, usage: UsageFile, *, named: bool = True) -> Docum
     return Document(value, name, named=named)
 
 
-def _is_live(value: Any) -> bool:
-    """Return True if *value* is an object with a uid or resourceVersion, so an API server returned it."""
-    metadata = value.get("metadata") if isinstance(value, dict) and isinstance(value.get("kind"), str) else None
-    return isinstance(metadata, dict) and bool(metadata.get("uid") or metadata.get("resourceVersion"))
-
-
 def describe_document(document: Document) -> str:
     """Return a label such as ``Deployment shop/web``, omitting the parts that the object lacks."""
     value = document.value
@@ -385,13 +372,13 @@ def _substitute_variable(variable: re.Match[bytes], variables: Mapping[str, str]
 
 
 def _parse_or_skip(
-    text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker
+    text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker, live: LiveObjects
 ) -> Iterable[Document]:
     """Parse *text*, but skip it with a note if it is an invalid file of custom resources in a support bundle.
 
     Those files are optional, and the bundle's redactor can break their syntax.
     """
-    documents = _parse(text, variables, notes, pages)
+    documents = _parse(text, variables, notes, pages, live)
     if text.named or not _BUNDLED_CUSTOM_RESOURCES.search(Path(text.name).absolute().as_posix()):
         return documents
     try:
@@ -402,7 +389,7 @@ def _parse_or_skip(
 
 
 def _parse(
-    text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker
+    text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker, live: LiveObjects
 ) -> Iterator[Document]:
     """Substitute *variables* in *text* and parse it as JSON or YAML.
 
@@ -416,7 +403,7 @@ def _parse(
         data = _LOGS.sub(lambda match: b"\n" * match[0].count(b"\n"), data)
     if _JSON.match(data):
         try:
-            yield from _parse_json(text, data, values or list(_json_values(data)), notes, pages)
+            yield from _parse_json(text, data, values or list(_json_values(data)), notes, pages, live)
             return
         except RecursionError:
             raise ScenarioError(text.name, "nested too deeply") from None
@@ -641,14 +628,19 @@ def _json_value(data: bytes, begin: int, end: int, line: int) -> _JsonValue:
 
 
 def _parse_json(
-    text: InputText, data: bytes, values: list[_JsonValue], notes: list[Note], pages: PaginationTracker
+    text: InputText,
+    data: bytes,
+    values: list[_JsonValue],
+    notes: list[Note],
+    pages: PaginationTracker,
+    live: LiveObjects,
 ) -> Iterator[Document]:
     """Lazily decode *values* into documents, and note duplicate keys in files that may be hand-written."""
     is_short = len(data) < _MAX_HANDWRITTEN_BYTES
     may_be_manifests = is_short and b'"uid"' not in data
     for value in values:
         documents = []
-        for document in _json_documents(text, data, value, {}, pages):
+        for document in _json_documents(text, data, value, {}, pages, live):
             documents.append(document)
             yield document
         if may_be_manifests or (len(documents) == 1 and (is_short or _is_gxsim_document(documents[0].value))):
@@ -663,6 +655,7 @@ def _json_documents(
     outer: _JsonValue,
     header: Mapping[str, Any],
     pages: PaginationTracker,
+    live: LiveObjects,
     origin: SnapshotHeader | None = None,
 ) -> Iterator[Document]:
     """Yield each item of a JSON list as a document with its own line. Yield any other value as one document.
@@ -683,12 +676,14 @@ def _json_documents(
     offset = _first_item_offset(data, outer)
     for raw in outer.items:
         line += data.count(b"\n", begin, offset)
-        begin, end, value = offset, offset + len(raw), _decode(text.name, raw, line)
-        if isinstance(value, list) or (isinstance(value, dict) and "items" in value):
+        begin, end = offset, offset + len(raw)
+        location = FileRange(text.stored, begin, end) if text.stored and data is text.data else raw
+        if pod := live.decode_pod(raw, header):
+            yield Document(pod, text.name, None, line, raw=location, named=text.named, origin=origin)
+        elif isinstance(value := _decode(text.name, raw, line), list) or (isinstance(value, dict) and "items" in value):
             inner = _json_value(bytes(raw), 0, len(raw), line)
-            yield from _json_documents(text, bytes(raw), inner, header, pages, origin)
+            yield from _json_documents(text, bytes(raw), inner, header, pages, live, origin)
         else:
-            location = FileRange(text.stored, begin, end) if text.stored and data is text.data else raw
             yield _json_document(text, location, value, line, header, origin)
         offset = _skip_separator(data, end)
 

@@ -39,7 +39,9 @@ class _ContainerStatus(TypedDict, total=False):
     allocatedResources: Any
 
 
-class _PodStatus(TypedDict, total=False):
+class PodStatus(TypedDict, total=False):
+    """The fields of a pod's status that gxsim reads."""
+
     phase: Any
     podIP: Any
     podIPs: Any
@@ -54,15 +56,21 @@ class _PodStatus(TypedDict, total=False):
 
 def drop_unread(obj: dict[str, Any]) -> None:
     """Remove unused fields from the live *obj* in place. Its field types must already have been checked."""
-    kind, metadata = obj["kind"], obj["metadata"]
-    if kind != "Namespace" and isinstance(managers := metadata.get("managedFields"), list):
-        metadata["managedFields"] = [entry for entry in managers if isinstance(entry, dict) and is_applier_entry(entry)]
+    kind = obj["kind"]
+    drop_unread_metadata(obj)
     if kind == "Pod":
         if obj.get("apiVersion") == "v1" and obj.get("status"):
-            obj["status"] = msgspec.convert(obj["status"], _PodStatus)
+            obj["status"] = msgspec.convert(obj["status"], PodStatus)
     elif kind == "Secret" and obj.get("type") == _HELM_RELEASE:
         obj.pop("data", None)
     elif kind == "CustomResourceDefinition" and isinstance(spec := obj.get("spec"), dict):
         obj["spec"] = {name: spec[name] for name in _CRD_SPEC_FIELDS if name in spec}
     elif kind == "ControllerRevision" and str(obj.get("apiVersion")).startswith("apps/"):
         obj.pop("data", None)
+
+
+def drop_unread_metadata(obj: dict[str, Any]) -> None:
+    """Keep only the ``managedFields`` entries that show what was applied to the live *obj*."""
+    metadata = obj["metadata"]
+    if obj["kind"] != "Namespace" and isinstance(managers := metadata.get("managedFields"), list):
+        metadata["managedFields"] = [entry for entry in managers if isinstance(entry, dict) and is_applier_entry(entry)]

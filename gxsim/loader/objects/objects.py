@@ -568,9 +568,13 @@ def newest_unix_s(obj: Object) -> float:
     elif kind == "Event":
         times += [obj.get("lastTimestamp"), obj.get("eventTime"), (obj.get("series") or {}).get("lastObservedTime")]
     else:
-        times += map(status.get, ("startTime", "completionTime", "lastScheduleTime"))
+        times += status.get("startTime"), status.get("completionTime"), status.get("lastScheduleTime")
     for condition in status.get("conditions") or ():
-        times += map(condition.get, ("lastHeartbeatTime", "lastTransitionTime", "lastUpdateTime"))
+        times += (
+            condition.get("lastHeartbeatTime"),
+            condition.get("lastTransitionTime"),
+            condition.get("lastUpdateTime"),
+        )
     for container in status.get("containerStatuses") or ():
         for state in (container.get("state") or {}, container.get("lastState") or {}):
             for change in state.values():

@@ -55,6 +55,7 @@ class InputDocuments:
     named_files: set[str] = field(default_factory=set)
     unrendered: list[Unrendered] = field(default_factory=list)
     whole: bool = False
+    has_charts: bool = False  # Helm ran, so the objects may depend on the version and APIs of a snapshot
 
     def copy(self) -> "InputDocuments":
         """Return a copy with new containers that share the documents."""
