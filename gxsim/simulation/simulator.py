@@ -21,6 +21,7 @@ from gxsim.simulation.engine.components import Components
 from gxsim.simulation.engine.fast_forward import FastForward
 from gxsim.simulation.engine.rejections import LATE_ROUND, RejectionLoopGuard, check_preemption_loop
 from gxsim.simulation.engine.setup import Setup
+from gxsim.simulation.engine.wakeups import Wakeups
 from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 from gxsim.simulation.faults.kinds import find_fault_kind
 from gxsim.simulation.faults.parameters import read_parameters
@@ -69,6 +70,8 @@ class Simulation:
             settle=self.settle,
             domains=setup.model.failure_domains,
         )
+        self._wakeups = Wakeups(state)
+        self._steady_inputs: tuple[bytes, ...] | None = None
         self._checker = InvariantChecker(state)
         self._fast_forward = FastForward(self.components)
         self._rejections = RejectionLoopGuard(state, faults, start_s, self.kubelet)
@@ -147,11 +150,15 @@ class Simulation:
         Pass ``is_disturbed=False`` if nothing but the controllers has acted since the last call.
         """
         now = float(self.env.now)
-        self.components.update(now)
+        if is_disturbed:
+            self._wakeups.wake_all()
+        is_steady = not is_disturbed and self._is_control_plane_steady()
+        if not is_steady:
+            self.components.update(now)
+            self._steady_inputs = self.components.steady_inputs()
         for rounds in range(MAX_ROUNDS):
             earlier = len(self.state.events)
-            changes = [controller.reconcile(self.state, now) for controller in self.components.active_controllers(now)]
-            if not any(changes):
+            if not self._wakeups.reconcile(self.components.active_controllers(now), now):
                 break
             if rounds >= LATE_ROUND:
                 check_preemption_loop(self.state, self.state.events[earlier:])
@@ -160,10 +167,15 @@ class Simulation:
         self._checker.step()
         self._fast_forward.record_step(now, is_disturbed=is_disturbed)
         self.timeline.record(now)
-        for key, value in {**self.components.levels(now), **self._taint_levels()}.items():
+        levels = {} if is_steady and self._is_control_plane_steady() else self.components.levels(now)
+        for key, value in (levels | self._taint_levels()).items():
             self.timeline.level(key, now, value)
         if not self._wake.triggered:
             self._wake.succeed()
+
+    def _is_control_plane_steady(self) -> bool:
+        """Return True if neither time nor the controllers have changed the control plane since its last update."""
+        return self._steady_inputs is not None and self._steady_inputs == self.components.steady_inputs()
 
     def _taint_levels(self) -> dict[LevelKey, float]:
         """Return the values to record in the Timeline for the taints of the nodes that have changed.
@@ -186,12 +198,7 @@ class Simulation:
         while True:
             now = float(self.env.now)
             component_due_s = self.components.due(now)
-            due_s = min(
-                [
-                    component_due_s,
-                    *[controller.due(self.state, now) for controller in self.components.active_controllers(now)],
-                ]
-            )
+            due_s = min(component_due_s, self._wakeups.due_s(self.components.active_controllers(now), now))
             self._wake = self.env.event()
             if math.isinf(due_s):
                 yield self._wake
@@ -204,7 +211,9 @@ class Simulation:
             instant = float(self.env.now)
             if rounds > MAX_ROUNDS:
                 raise InvariantError(f"a controller is repeatedly due at {instant} s")
-            if rounds or not self._fast_forward.skip_idle_retries(instant, self.env.peek()):
+            if not rounds and self._fast_forward.skip_idle_retries(instant, self.env.peek()):
+                self._wakeups.wake_all()  # their timers have moved
+            else:
                 self.settle(is_disturbed=component_due_s <= instant + TOLERANCE_S)
                 self._rejections.check(instant, until_s)
 

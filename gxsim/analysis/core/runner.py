@@ -17,7 +17,9 @@ from gxsim.kube.controllers.disruption.pdb import pdbs_with_current_status
 from gxsim.kube.kubelet.disks import DiskContents
 from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
 from gxsim.kube.scheduler import Framework
-from gxsim.kube.state import ClusterState
+from gxsim.kube.scheduler.trial_state import build_scheduler_indexes
+from gxsim.kube.state import ClusterState, pod_top_owners
+from gxsim.kube.state.selection import service_member_periods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.loader.cost_warnings import warn_of_crash_loops, warn_of_run
@@ -118,6 +120,7 @@ class SimulationStart:
 
         If that sync changes pods or owners, this is ``state`` itself, because faults select their targets beforehand.
         """
+        _build_indexes(self.state)
         state = self.state.copy()
         create_simulation(self, state, Streams(self.seed), ()).settle()
         is_at_rest = (len(state.touched), len(state.revised)) == (len(self.state.touched), len(self.state.revised))
@@ -160,6 +163,13 @@ class SimulationStart:
     @property
     def _etcd_groups(self) -> list[ConsensusGroup]:
         return [group for group in self.case.model.consensus_groups if group.control_plane]
+
+
+def _build_indexes(state: ClusterState) -> None:
+    """Build the indexes that every run reads. A copy of *state* then only adds the pods that it creates."""
+    build_scheduler_indexes(state)
+    service_member_periods(state)
+    pod_top_owners(state)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

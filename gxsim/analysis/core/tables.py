@@ -170,7 +170,7 @@ TABLE_BUILDERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "incident": _incident,
     "incident_objects": _incident,
     "pods": lambda run: pod_table(run.timeline, run.causes),
-    "unrecovered": lambda run: unrecovered_table(run.timeline, run["pods"], run.causes),
+    "unrecovered": lambda run: unrecovered_table(run.timeline, run.causes),
     "events": _events,
     "services": lambda run: service_table(run.services, run.timeline.horizon_s, run.health),
     "failing": lambda run: failing_table(run.health, SOONEST_S),

@@ -282,9 +282,12 @@ def _endpoint_metrics(
 def _count_missing_pods(tables: RunTables, namespace: str) -> int:
     """Count how many fewer pods are serving at the end than at the start, summed over workloads."""
     return sum(
-        max(at_start - at_end, 0)
+        at_start - at_end
         for owner, at_start, at_end in zip(tables.state.owners, *count_serving_by_owner(tables.timeline), strict=True)
-        if owner.kind in SCALABLE_KINDS and not owner.deleted and namespace in ("", owner.namespace)
+        if at_start > at_end
+        and owner.kind in SCALABLE_KINDS
+        and not owner.deleted
+        and namespace in ("", owner.namespace)
     )
 
 

@@ -74,7 +74,7 @@ class _Replicas:
     is_data: bool = False
 
     def count_on(self, nodes: Nodes) -> int:
-        return sum(self.per_node[node] for node in nodes)
+        return sum([self.per_node.get(node, 0) for node in nodes])
 
 
 class FailureScreen:
@@ -98,15 +98,18 @@ class FailureScreen:
             for node in replicas.per_node:
                 self._on_node[node].append(replicas)
         self._impacts: dict[frozenset[_Replicas], GraphImpact] = {}
+        self._impacts_by_nodes: dict[Nodes, GraphImpact] = {}
 
     def impact(self, nodes: Nodes) -> GraphImpact:
         """Return what goes down when *nodes* fail, leaving out what is down already."""
-        failed = frozenset(
-            replicas for replicas in self._replicas_on(nodes) if replicas.count_on(nodes) > replicas.spare >= 0
-        )
-        if failed not in self._impacts:
-            self._impacts[failed] = self._propagate(failed)
-        return self._impacts[failed]
+        if nodes not in self._impacts_by_nodes:
+            failed = frozenset(
+                replicas for replicas in self._replicas_on(nodes) if replicas.count_on(nodes) > replicas.spare >= 0
+            )
+            if failed not in self._impacts:
+                self._impacts[failed] = self._propagate(failed)
+            self._impacts_by_nodes[nodes] = self._impacts[failed]
+        return self._impacts_by_nodes[nodes]
 
     def added_outages(self, failure: Failure) -> tuple[frozenset[Vertex], frozenset[Vertex]]:
         """Return the objects that *failure* takes down, and those that it puts at risk.

@@ -11,7 +11,12 @@ def trial_state(state: ClusterState) -> ClusterState:
 
     The scheduler's indexes are first built in *state* itself, so that all such copies share them.
     """
+    build_scheduler_indexes(state)
+    return state.copy(same_owners=True)
+
+
+def build_scheduler_indexes(state: ClusterState) -> None:
+    """Index the nodes, pod templates and Services of *state*. Later copies of it share these indexes."""
     NodeTable(state)
     state.records.get_or_create(KnownSignatures).template_signatures(state)
     state.records.get_or_create(KnownServices).catch_up(state)
-    return state.copy(same_owners=True)

@@ -1,12 +1,20 @@
 """Resolve pods to their top-level workload by following owner references."""
 
 from collections import defaultdict
+from dataclasses import dataclass, field
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import NO_OWNER
+
+
+@dataclass(slots=True)
+class TopOwners:
+    """State record of the top-level owner of each owner seen so far. The extra last entry is for NO_OWNER (-1)."""
+
+    rows: NDArray[np.int64] = field(default_factory=lambda: np.array([NO_OWNER], np.int64))
 
 
 def pod_top_owner(state: ClusterState, pod: int) -> int:
@@ -26,13 +34,10 @@ def top_owner(state: ClusterState, owner: int) -> int:
 
 def pod_top_owners(state: ClusterState) -> NDArray[np.int64]:
     """Return the row of each pod's top-level owner, or NO_OWNER, with shape (pods,)."""
-    top: list[int] = []
-    for index, owner in enumerate(state.owners):
-        if owner.parent == NO_OWNER:
-            top.append(index)
-        else:
-            top.append(top[owner.parent] if owner.parent < index else owner.parent)
-    return np.array([*top, NO_OWNER], np.int64)[state.pod_owner]
+    known = state.records.get_or_create(TopOwners)
+    if unseen := range(len(known.rows) - 1, len(state.owners)):
+        known.rows = np.append(known.rows[:-1], [*(top_owner(state, owner) for owner in unseen), NO_OWNER])
+    return known.rows[state.pod_owner]
 
 
 def pods_by_top_owner(state: ClusterState) -> defaultdict[int, list[int]]:

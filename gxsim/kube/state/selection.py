@@ -40,6 +40,18 @@ class ServiceIndex:
         )
 
 
+@dataclass(slots=True)
+class SelectedPods:
+    """State record of the pods that each Service's selector has reached. Copies share its parts, which never change."""
+
+    services: tuple[Service, ...] = ()
+    by_service: Mapping[str, MemberPeriods] = field(default_factory=dict)  # by Service key, in input order
+    templates: bytes = b""  # The column ``pod_template``, as far as it has been read.
+
+    def copy(self) -> "SelectedPods":
+        return replace(self)
+
+
 def service_index(state: ClusterState) -> ServiceIndex:
     """Return the Service index, updated for the state's current Services and templates."""
     index = state.records.get_or_create(ServiceIndex)
@@ -111,23 +123,41 @@ def service_membership(state: ClusterState, service: Service) -> PodMembership:
     return PodMembership(np.array(times_s), np.array(masks))
 
 
-def service_member_periods(state: ClusterState, services: Iterable[Service]) -> dict[str, MemberPeriods]:
-    """Return the pod rows behind each of *services* over the run, by Service key."""
-    index, selected_rows = service_index(state), defaultdict[str, list[int]](list)
-    for pod, template in enumerate(state.pod_template.tolist()):
-        for key in index.services_by_template[template]:
-            selected_rows[key].append(pod)
+def service_member_periods(state: ClusterState, services: Iterable[Service] | None = None) -> dict[str, MemberPeriods]:
+    """Return the pod rows behind each of *services* (by default all) over the run, by Service key.
+
+    The lists are shared and must not be modified.
+    """
+    selected = _select_pods(state)
+    if services is None:
+        services, rows = state.cluster.services, dict(selected)
+    else:
+        services = list(services)
+        rows = {service.key: selected.get(service.key, [(0.0, [])]) for service in services}
     changed = {change.after.key for change in state.records.get_or_create(AppliedObjects).services}
-    rows = {}
     for service in services:
-        key = service.key
-        if service.selector is None or key in changed:
+        if service.selector is None or (changed and service.key in changed):
             members = service_membership(state, service)
             masks = zip(members.from_s.tolist(), members.pods, strict=True)
-            rows[key] = [(from_s, np.flatnonzero(mask).tolist()) for from_s, mask in masks]
-        else:
-            rows[key] = [(0.0, selected_rows[key])]
+            rows[service.key] = [(from_s, np.flatnonzero(mask).tolist()) for from_s, mask in masks]
     return rows
+
+
+def _select_pods(state: ClusterState) -> Mapping[str, MemberPeriods]:
+    """Return the pods that each Service's current selector reaches, matching only those that are new."""
+    known, templates = state.records.get_or_create(SelectedPods), state.pod_template.tobytes()
+    if known.services is not state.cluster.services or not templates.startswith(known.templates):
+        known.services, known.templates = state.cluster.services, b""
+        known.by_service = {service.key: [(0.0, [])] for service in known.services}
+    first = len(known.templates) // state.pod_template.itemsize
+    if first < len(state.pod_names):
+        services_by_template, added = service_index(state).services_by_template, defaultdict[str, list[int]](list)
+        for pod, template in enumerate(state.pod_template[first:].tolist(), first):
+            for key in services_by_template[template]:
+                added[key].append(pod)
+        grown = {key: [(0.0, all_member_pods(known.by_service[key]) + pods)] for key, pods in added.items()}
+        known.by_service, known.templates = {**known.by_service, **grown}, templates
+    return known.by_service
 
 
 def all_member_pods(periods: MemberPeriods) -> list[int]:
@@ -192,11 +222,13 @@ def _has_local_volume(state: ClusterState, pod: int) -> bool:
 
 def long_running_services(state: ClusterState) -> dict[str, MemberPeriods]:
     """Return each Service's pod rows over the run by ``namespace/name``, excluding Services of one-off work."""
-    members = service_member_periods(state, state.cluster.services)
+    members = service_member_periods(state)
     owned = [service.key for service in state.cluster.services if service.owner is not None]
     one_off = one_off_pods(state) if owned else np.zeros(0, bool)
-    temporary = {name for name in owned if (pods := all_member_pods(members[name])) and one_off[pods].all()}
-    return {name: periods for name, periods in members.items() if name not in temporary}
+    for name in owned:
+        if (pods := all_member_pods(members.get(name, []))) and one_off[pods].all():
+            del members[name]
+    return members
 
 
 def long_running_workloads(state: ClusterState, *, but: Collection[str] = ("Job", "CronJob")) -> dict[str, list[int]]:
@@ -213,7 +245,7 @@ def long_running_workloads(state: ClusterState, *, but: Collection[str] = ("Job"
 
 def workloads_without_service(state: ClusterState) -> dict[str, list[int]]:
     """Return the pod rows of each long-running workload that no Service selects, excluding DaemonSets."""
-    served = set[int]().union(*map(all_member_pods, long_running_services(state).values()))
+    served = {pod for periods in long_running_services(state).values() for _, pods in periods for pod in pods}
     workloads = long_running_workloads(state, but=ONLY_WITH_SERVICE)
     return {name: pods for name, pods in workloads.items() if served.isdisjoint(pods)}
 

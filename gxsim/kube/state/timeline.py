@@ -4,7 +4,9 @@ The Timeline stores raw columns rather than metrics. Every metric is computed fr
 no change to the engine.
 """
 
+from array import array
 from collections.abc import Sequence
+from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
@@ -66,8 +68,15 @@ class Changes:
         self.times_s = times_s  # (changes,) float64
         self.rows = rows  # (changes,) int64
         self.values = values  # (changes,)
-        self._order = np.argsort(rows, kind="stable")  # Sorted by row, then by time.
-        self._sorted = rows[self._order]
+
+    @cached_property
+    def _order(self) -> NDArray[np.intp]:
+        """The indices of the changes, sorted by row and then by time."""
+        return np.argsort(self.rows, kind="stable")
+
+    @cached_property
+    def _sorted(self) -> NDArray:
+        return self.rows[self._order]
 
     def at(self, time_s: float, count: int, blank: float = 0) -> NDArray:
         """Return the values of all *count* rows at *time_s*, including changes at that instant.
@@ -84,6 +93,38 @@ class Changes:
         first, past = self._sorted.searchsorted((row, row + 1)).tolist()
         points = self._order[first:past]
         return self.times_s[points], self.values[points]
+
+
+class _PodSamples:
+    """All ``POD_QUANTITIES`` of the pods that may have changed at each step.
+
+    Most steps touch one or two pods, so the values that did change are picked out afterwards, in bulk.
+    """
+
+    def __init__(self) -> None:
+        self._times_s, self._rows, self._values = array("d"), array("q"), array("i")
+        self._previous = np.empty(0, np.intp)  # For each sample, the one before it of the same pod, or -1.
+
+    def add(self, state: ClusterState, now: float, pods: NDArray[np.int64]) -> None:
+        """Sample the sorted rows *pods* at *now*."""
+        columns = [
+            state.are_serving(pods) if quantity == "pod_serving" else getattr(state, quantity)[pods]
+            for quantity in POD_QUANTITIES
+        ]
+        self._times_s.extend([now] * len(pods))
+        self._rows.frombytes(pods.tobytes())
+        self._values.frombytes(np.array(columns, np.intc).tobytes("F"))
+
+    def find_changes(self, quantity: str, dtype: np.dtype) -> Changes:
+        """Return the samples in which *quantity* differs from the pod's previous value."""
+        rows = np.asarray(self._rows)
+        if len(self._previous) != len(rows):
+            order = np.argsort(rows, kind="stable")
+            self._previous = np.full(len(rows), -1)
+            self._previous[order[1:]] = np.where(rows[order[1:]] == rows[order[:-1]], order[:-1], -1)
+        values = np.asarray(self._values)[POD_QUANTITIES.index(quantity) :: len(POD_QUANTITIES)]
+        is_new = values != np.append(values, BLANKS.get(quantity, 0))[self._previous]
+        return Changes(np.asarray(self._times_s)[is_new], rows[is_new], values[is_new].astype(dtype))
 
 
 class Timeline:
@@ -104,54 +145,39 @@ class Timeline:
         self.objects = ObjectHistory()
         self.taints: dict[int, set[Taint]] = {}  # Every taint that each node has ever had.
         self.horizon_s = 0.0
-        self._log: dict[str, tuple[list[float], list[NDArray], list[NDArray]]] = {q: ([], [], []) for q in QUANTITIES}
-        self._last: dict[str, NDArray] = {}
+        # The time, the rows and the new values of each change to a node column.
+        self._node_log: dict[str, list[tuple[float, NDArray, NDArray]]] = {name: [] for name in NODE_QUANTITIES}
+        self._last: dict[str, NDArray] = {}  # The node columns as last recorded.
+        self._pods = _PodSamples()
         self._touched = self._published = 0  # Positions in the state's change logs.
         self._levels: dict[LevelKey, tuple[list[float], list[float]]] = {}
         self._changes: dict[str, Changes] = {}
 
     # ---- written while the clock runs ---------------------------------------------------------------------------
 
-    def record(self, now: float) -> bool:
-        """Log the column values that changed since the last call, and return True if any did.
+    def record(self, now: float) -> None:
+        """Log the column values that changed since the last call.
 
-        Only pods in the change logs and pods on nodes that failed or recovered are compared.
+        Only pods in the change logs and pods on nodes that failed or recovered are looked at.
         """
         state = self.state
-        is_first = not self._last
-        touched, self._touched = state.touched[self._touched :], len(state.touched)
-        published, self._published = state.published[self._published :], len(state.published)
+        pods = {*state.touched[self._touched :], *state.published[self._published :]} if self._last else None
+        self._touched, self._published = len(state.touched), len(state.published)
         self.objects.record(state, now)
-        changed = False
         for quantity in NODE_QUANTITIES:
-            column = getattr(state, quantity)
-            if is_first or arrays_differ(self._last[quantity], column):
-                if quantity == "node_down" and not is_first:
-                    flipped = np.append(column != self._last[quantity], False)  # The extra entry is for PENDING (-1).
-                    touched += flipped[state.pod_node].nonzero()[0].tolist()
-                changed |= self._record(now, quantity, np.arange(len(column)), column)
-        if is_first or touched or published:
-            pods = np.arange(len(state.pod_names)) if is_first else np.array(sorted({*touched, *published}), np.intp)
-            for quantity in POD_QUANTITIES:
-                values = state.are_serving(pods) if quantity == "pod_serving" else getattr(state, quantity)[pods]
-                changed |= self._record(now, quantity, pods, values)
-        return changed
-
-    def _record(self, now: float, quantity: str, rows: NDArray[np.intp], values: NDArray) -> bool:
-        """Log the *values* that differ from the last logged ones, and return True if any did. *rows* must be sorted."""
-        last = self._last.get(quantity)
-        if last is None or (len(rows) and len(last) <= rows[-1]):
-            last = self._last[quantity] = self._grow_buffer(quantity, last, values.dtype)
-        if not arrays_differ(last[rows], values):
-            return False
-        is_new = last[rows] != values
-        rows, values = rows[is_new], values[is_new]
-        last[rows] = values
-        times, indices, logged = self._log[quantity]
-        times.append(now)
-        indices.append(rows)
-        logged.append(values)
-        return True
+            column, last = getattr(state, quantity), self._last.get(quantity)
+            if last is not None and not arrays_differ(last, column):
+                continue
+            is_new = column != (0 if last is None else last)
+            self._node_log[quantity].append((now, np.flatnonzero(is_new), column[is_new]))
+            self._last[quantity] = column.copy()
+            if quantity == "node_down" and pods is not None:
+                flipped = np.append(is_new, False)  # The extra entry is for PENDING (-1).
+                pods.update(np.flatnonzero(flipped[state.pod_node]).tolist())
+        if pods is None:
+            self._pods.add(state, now, np.arange(len(state.pod_names), dtype=np.int64))
+        elif pods:
+            self._pods.add(state, now, np.array(sorted(pods), np.int64))
 
     def level(self, key: LevelKey, now: float, value: float) -> None:
         """Record that the time series *key* has *value* from *now* on. Consecutive equal values are stored once."""
@@ -185,14 +211,16 @@ class Timeline:
     def changes(self, quantity: str) -> Changes:
         """Return all changes to the column *quantity*, including its initial values at time 0."""
         if quantity not in self._changes:
-            times, rows, values = self._log[quantity]
-            dtype = self._last[quantity].dtype if quantity in self._last else np.dtype(float)
-            self._changes[quantity] = Changes(
-                np.repeat(np.array(times, float), np.array([len(batch) for batch in rows], np.intp)),
-                np.concatenate([*rows, np.empty(0, np.int64)]).astype(np.int64),
-                np.concatenate([*values, np.empty(0, dtype)]).astype(dtype),
-            )
+            dtype = np.dtype(bool) if quantity == "pod_serving" else getattr(self.state, quantity).dtype
+            find = self._find_node_changes if quantity in NODE_QUANTITIES else self._pods.find_changes
+            self._changes[quantity] = find(quantity, dtype)
         return self._changes[quantity]
+
+    def _find_node_changes(self, quantity: str, dtype: np.dtype) -> Changes:
+        times_s, rows, values = zip(
+            (0.0, np.empty(0, np.int64), np.empty(0, dtype)), *self._node_log[quantity], strict=True
+        )
+        return Changes(np.repeat(times_s, list(map(len, rows))), np.concatenate(rows), np.concatenate(values))
 
     def at(self, quantity: str, time_s: float) -> NDArray:
         """Return the column *quantity* at *time_s*, with shape (nodes,) or (pods,)."""
@@ -229,11 +257,3 @@ class Timeline:
         """Return the sorted, distinct times at which any of *quantities* changed, plus 0 and the horizon."""
         logged = [self.changes(q).times_s for q in quantities]
         return np.unique(np.concatenate([*logged, [0.0, self.horizon_s]]))
-
-    def _grow_buffer(self, quantity: str, last: NDArray | None, dtype: np.dtype) -> NDArray:
-        """Return *last* padded with blank values, leaving spare capacity for new pods."""
-        capacity = len(self.node_names) if quantity in NODE_QUANTITIES else 2 * len(self.state.pod_names)
-        grown = np.full(capacity, BLANKS.get(quantity, 0), dtype)
-        if last is not None:
-            grown[: len(last)] = last
-        return grown

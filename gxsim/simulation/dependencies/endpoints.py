@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 
 import numpy as np
 from numpy.typing import NDArray
@@ -17,6 +18,7 @@ from gxsim.util.kernels.intervals import at, combine, count, durations, steps
 
 STATES = ("whole", "degraded", "none")
 WHOLE, DEGRADED, NONE = range(3)  # indices into STATES
+MAX_SHARED_SERIES = 16_384  # more than the Services of the largest supported cluster
 Points = tuple[NDArray, NDArray, NDArray]  # times, rows and values of change-points
 
 
@@ -242,22 +244,39 @@ def _count_endpoints(
     """
     from_s, pods = periods[0]
     if len(periods) == 1 and believed_pods.changing.isdisjoint(pods) and answering_pods.changing.isdisjoint(pods):
-        grid = np.array([from_s])
-        believed = np.array([len(believed_pods.at_start.intersection(pods))])
-        answering = np.array([len(answering_pods.at_start.intersection(pods))])
-    else:
-        counts = [[counted.count_over_time(pods) for _, pods in periods] for counted in (believed_pods, answering_pods)]
-        begins_s = np.array([from_s for from_s, _ in periods])
-        changes = (times for period_counts in counts for times, _ in period_counts)
-        grid = np.unique(np.concatenate([begins_s[np.isfinite(begins_s)], *changes]))
-        active_period = np.searchsorted(begins_s, grid, side="right") - 1, np.arange(len(grid))
-        believed, answering = (
-            np.array([at(times, levels, grid) for times, levels in period_counts], np.int64)[active_period]
-            for period_counts in counts
-        )
+        ready, serving = believed_pods.at_start.intersection(pods), answering_pods.at_start.intersection(pods)
+        return _constant_series(name, from_s, len(ready), len(serving))
+    counts = [[counted.count_over_time(pods) for _, pods in periods] for counted in (believed_pods, answering_pods)]
+    begins_s = np.array([from_s for from_s, _ in periods])
+    changes = (times for period_counts in counts for times, _ in period_counts)
+    grid = np.unique(np.concatenate([begins_s[np.isfinite(begins_s)], *changes]))
+    active_period = np.searchsorted(begins_s, grid, side="right") - 1, np.arange(len(grid))
+    believed, answering = (
+        np.array([at(times, levels, grid) for times, levels in period_counts], np.int64)[active_period]
+        for period_counts in counts
+    )
     return ServiceSeries(
         name=name, answering_at_start=int(answering[0]), times_s=grid, believed=believed, answering=answering
     )
+
+
+@lru_cache(MAX_SHARED_SERIES)
+def _constant_series(name: str, from_s: float, believed: int, answering: int) -> ServiceSeries:
+    """Return a series without changes. Runs share it, because a failure leaves most Services untouched."""
+    return ServiceSeries(
+        name=name,
+        answering_at_start=answering,
+        times_s=_read_only_array(from_s),
+        believed=_read_only_array(believed),
+        answering=_read_only_array(answering),
+    )
+
+
+@lru_cache(typed=True)
+def _read_only_array(value: float) -> NDArray:
+    array = np.array([value])
+    array.flags.writeable = False
+    return array
 
 
 def series_since(service: ServiceSeries, time_s: float) -> ServiceSeries:

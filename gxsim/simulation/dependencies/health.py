@@ -92,6 +92,10 @@ class Health:
         """Return the reported state of *vertex*: the worst of its own state, its dependencies and missing data."""
         return worst(self.states.overall(vertex), self.missing_data(vertex))
 
+    def is_unaffected(self, vertex: Vertex) -> bool:
+        """Return True if *vertex* is sure to work throughout the run. False is inconclusive."""
+        return self.states.overall(vertex) is WORKING and vertex not in self.graph.unreplicated
+
     def missing_data(self, vertex: Vertex) -> StateSeries:
         """Return a series that is ``FAILS`` while the Service *vertex* lacks a pod with the only copy of some data.
 

@@ -15,7 +15,7 @@ from gxsim.kube.state.lost_disks import LostDisks, LostVolume
 from gxsim.kube.state.selection import service_membership
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import disk_nodes, volume_nodes
-from gxsim.model.k8s.cluster import Volume
+from gxsim.model.k8s.cluster import Service, Volume
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.build import node_zone
 from gxsim.simulation.dependencies.channels import idle_projections
@@ -57,6 +57,7 @@ from gxsim.simulation.raft.write_stalls import LEADERLESS
 from gxsim.util.kernels.intervals import combine, count, steps
 from gxsim.util.kernels.quorum import majority
 
+NODE_STATES = {"node_down": FAILS, "node_kubelet_down": DEGRADED, "unschedulable": DEGRADED}  # while the column is set
 ANSWERING = ("pod_ready", "pod_serving", "pod_terminating")
 DISK_PRESSURE = "node.kubernetes.io/disk-pressure"
 
@@ -84,11 +85,11 @@ class IntrinsicHealth:
     def __init__(self, timeline: Timeline, graph: Graph, model: Model, services: Sequence[ServiceSeries]):
         self.timeline, self.state, self.graph = timeline, timeline.state, graph
         self.series = {series.name: series for series in services}
-        self.services = {service.key: service for service in self.state.cluster.services}
         self.groups = {group_vertex(group.name): group for group in voting_groups(self.state, model)}
         self.domains = {domain.name: domain for domain in model.failure_domains}
         self.entries = EntryNodes(timeline, model)
         self._cache: dict[Vertex, StateSeries] = dict.fromkeys(idle_projections(model), FAILING)
+        self._member_pods: dict[Vertex, list[int]] = {}
         self._nodes: dict[Hashable, list[Vertex]] = {}  # this and the next two caches are keyed by _nodes_key
         self._failed_nodes: dict[tuple[Hashable, float], Vertex | None] = {}
         self._all_down: dict[Hashable, StateSeries] = {}
@@ -101,6 +102,11 @@ class IntrinsicHealth:
             steps = compute(self, vertex) if compute else WORKING
             self._cache[vertex] = steps if steps is not WORKING and steps.states.any() else WORKING
         return self._cache[vertex]
+
+    @cached_property
+    def services(self) -> dict[str, Service]:
+        """The Services by ``namespace/name``."""
+        return {service.key: service for service in self.state.cluster.services}
 
     # ---- pods ---------------------------------------------------------------------------------------------------
 
@@ -125,9 +131,11 @@ class IntrinsicHealth:
 
     def pods(self, vertex: Vertex) -> list[int]:
         """Return the rows of all pods that a workload, Service or consensus group has had during the run."""
-        if vertex not in self._pods:
-            self._pods[vertex] = self._find_member_pods(vertex)
-        return self._pods[vertex]
+        if vertex.kind not in (SERVICE, GROUP):
+            return self._pods.get(vertex, [])
+        if vertex not in self._member_pods:
+            self._member_pods[vertex] = self._find_member_pods(vertex)
+        return self._member_pods[vertex]
 
     def _find_member_pods(self, vertex: Vertex) -> list[int]:
         """Return the rows of all pods that a Service or consensus group has had; empty for other vertices."""
@@ -267,11 +275,22 @@ class IntrinsicHealth:
     def _node_state(self, node: Vertex) -> StateSeries:
         """Return FAILS while *node* is down or cut off, and DEGRADED while it is cordoned or its kubelet is stopped."""
         row, series = self.state.node_index.get(node.name, PENDING), []
-        for quantity, state in (("node_down", FAILS), ("node_kubelet_down", DEGRADED), ("unschedulable", DEGRADED)):
+        if row not in self._affected_nodes:
+            return WORKING
+        for quantity, state in NODE_STATES.items():
             times_s, values = self.timeline.changes(quantity).for_row(row)
             if len(times_s):
                 series.append(StateSeries.from_changes(times_s, np.where(values > 0, state, WORKS)))
         return worst(*series)
+
+    @cached_property
+    def _affected_nodes(self) -> set[int]:
+        """The rows of the nodes that are unhealthy at some time."""
+        return {row for quantity in NODE_STATES for row in self.timeline.changes(quantity).rows.tolist()}
+
+    def _align_nodes(self, vertex: Vertex) -> tuple[NDArray, NDArray]:
+        """Call ``align_series`` on the states of the nodes of *vertex*, with one row for all that always work."""
+        return align_series(list({id(steps): steps for steps in map(self, self.nodes(vertex))}.values()))
 
     def nodes(self, vertex: Vertex) -> list[Vertex]:
         """Return the nodes of a zone, failure domain or consensus group, or the nodes to which a volume is pinned."""
@@ -313,7 +332,7 @@ class IntrinsicHealth:
 
     def _zone_state(self, zone: Vertex) -> StateSeries:
         """Return the state of the healthiest node of *zone*, but at least DEGRADED while any node is unhealthy."""
-        times_s, states = align_series([self(node) for node in self.nodes(zone)])
+        times_s, states = self._align_nodes(zone)
         return StateSeries.from_changes(
             times_s, np.maximum(states.min(axis=0), np.minimum(states.max(axis=0), DEGRADED))
         )
@@ -380,7 +399,7 @@ class IntrinsicHealth:
         """Return a state that fails while all nodes of *volume* are down."""
         key = self._nodes_key(volume)
         if key not in self._all_down:
-            times_s, states = align_series([self(node) for node in self.nodes(volume)])
+            times_s, states = self._align_nodes(volume)
             is_down = (states == FAILS).all(axis=0)
             self._all_down[key] = (
                 StateSeries.from_changes(times_s, np.where(is_down, FAILS, WORKS)) if is_down.any() else WORKING

@@ -120,6 +120,8 @@ def find_outages(
     get_baseline = cache(baseline) if callable(baseline) else lambda: baseline
     outages = []
     for vertex in outage_candidates(health) if vertices is None else vertices:
+        if vertex != CONTROL_PLANE and health.is_unaffected(vertex):
+            continue
         compare = partial(_compare_with_baseline, health, get_baseline, vertex, from_s)
         outage = compare(measure=_unhealthy_intervals, state=FAILS)
         if outage and outage.is_preexisting and vertex != CONTROL_PLANE:

@@ -117,7 +117,8 @@ class PropagatedStates:
     def overall(self, vertex: Vertex) -> StateSeries:
         """Return the state of *vertex*: the worse of its intrinsic state and that caused by its dependencies."""
         if vertex not in self._combined:
-            self._combined[vertex] = worst(self.intrinsic(vertex), self.from_dependencies(vertex))
+            intrinsic, inherited = self.intrinsic(vertex), self._from_dependencies.get(vertex)
+            self._combined[vertex] = intrinsic if inherited is None else worst(intrinsic, inherited)
         return self._combined[vertex]
 
     def from_dependencies(self, vertex: Vertex) -> StateSeries:
@@ -187,9 +188,17 @@ class PropagatedStates:
         partial = np.minimum(np.where(is_up, from_dependencies, WORKS).max(axis=0), DEGRADED)
         return StateSeries.from_changes(times_s, np.where(is_up.any(axis=0), np.maximum(best, partial), WORKS))
 
+    def _can_inherit(self, vertex: Vertex) -> bool:
+        """Return False for a Service that only selects workloads without dependencies. They pass nothing on to it."""
+        for dependency in self._edges[vertex]:
+            if dependency.target in self._edges or not is_selector(dependency):
+                return True
+        return False
+
     def _solve(self) -> None:
         """Propagate states to dependents until nothing changes."""
-        waiting, visits = deque(self._edges), dict.fromkeys(self._edges, 0)
+        visits = dict.fromkeys(filter(self._can_inherit, self._edges), 0)
+        waiting = deque(visits)
         queued = set(waiting)
         while waiting:
             vertex = waiting.popleft()

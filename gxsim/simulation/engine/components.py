@@ -83,7 +83,8 @@ COMPONENTS = (APISERVER, CONTROLLERS, SCHEDULER, ETCD, REGISTRY)
 class Controller(Protocol):
     """A clock-free control loop.
 
-    ``reconcile`` returns True if it changed the state; ``due`` says when to call it next.
+    ``reconcile`` returns True if it changed the state; ``due`` says when to call it next. A controller that
+    declares ``watches`` is called only when it may have work (see ``wakeups``).
     """
 
     def reconcile(self, state: ClusterState, now: float) -> bool: ...
@@ -367,6 +368,16 @@ class Components:
             if self.status.api_up and start_s <= now + TOLERANCE_S:
                 del self.status.starts_s[name]
                 self._start_process(name, now)
+
+    def steady_inputs(self) -> tuple[bytes, ...] | None:
+        """Return all that ``update`` and ``levels`` read and that a controller can change.
+
+        While it stays equal and no fault acts, they need not be called again. None means that they change with time.
+        """
+        state, status = self.state, self.status
+        if not status.api_up or status.starts_s or self.storage.watched or state.degradations.open:
+            return None
+        return state.node_down.tobytes(), state.node_kubelet_down.tobytes(), state.node_exists.tobytes()
 
     def _update_cold_start(self, now: float) -> None:
         """Track a cold start: after all control-plane nodes stop, the first one back needs its start time."""

@@ -42,8 +42,14 @@ def select_pods(state: ClusterState, selector: FaultSelector, templates: list[bo
     *templates* is an optional cache for this selector, extended in place with whether each template matches.
     """
     templates = [] if templates is None else templates
-    templates += [_matches_template(selector, template) for template in state.templates[len(templates) :]]
-    candidates = np.flatnonzero(state.pod_active & np.array(templates, bool)[state.pod_template])
+    is_candidate = state.pod_active
+    if selector.namespaces or selector.label_selectors or selector.expression_selectors:
+        templates += [_matches_template(selector, template) for template in state.templates[len(templates) :]]
+        is_candidate &= np.array(templates, bool)[state.pod_template]
+    if selector.pods:
+        names = set[str]().union(*selector.pods.values())
+        is_candidate &= np.fromiter(map(names.__contains__, state.pod_names), bool)
+    candidates = np.flatnonzero(is_candidate)
     if selector.nodes or selector.node_selectors:
         candidates = candidates[np.isin(state.pod_node[candidates], select_nodes(state, selector))]
     if not (selector.pods or selector.workloads or selector.field_selectors):

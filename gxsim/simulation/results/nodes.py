@@ -89,8 +89,8 @@ class NodeLoad:
 def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
     """Compute the load of every node at each of *times_s*."""
     state = timeline.state
-    limits = np.array([[t.limits.get("cpu", 0), t.limits.get("memory", 0)] for t in state.templates], np.int64)
-    limits = limits.reshape(-1, 2)[state.pod_template]
+    by_template = [[template.limits.get(name, 0) for template in state.templates] for name in ("cpu", "memory")]
+    limits = np.array(by_template, np.int64).T[state.pod_template]
     requests = state.template_requests[state.pod_template][:, [CPU, MEMORY]]
     usage = pod_usage(state, model.usage)
     host, volumes = host_usage(state, model.host_usage), _volume_bytes(state)

@@ -1,8 +1,7 @@
 """The outcome for each pod that stopped serving: rescheduled, recovered in place, stuck or no longer wanted."""
 
 import math
-from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Any
 
 import numpy as np
@@ -17,7 +16,6 @@ from gxsim.kube.state import (
     pod_workload_key,
     pod_workload_kind,
 )
-from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.kube.state.timeline import Changes, Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
@@ -77,17 +75,19 @@ POD_COUNTS = TableSchema(
 )
 
 
-def pod_table(timeline: Timeline, reasons: PodReasons) -> Table:
+def pod_table(timeline: Timeline, reasons: PodReasons, workloads: Container[str] | None = None) -> Table:
     """Build the table ``pods``, with one row for each time a pod stopped serving, and its replacement.
 
     Durations end at the horizon. A pod that an HPA removes is not listed. One that an operator scales away counts as
-    down only until then.
+    down only until then. Pass the keys of *workloads* to list only their pods.
     """
     changes = [timeline.changes(q) for q in ("pod_serving", "pod_terminating")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
     # A pod is down when its deletion starts, not when its containers exit, because its replacement may start earlier.
     times, rows, step = steps(times, rows, (values[:, 0] > 0) & (values[:, 1] == 0))
     losses = list(zip(times[step < 0].tolist(), rows[step < 0].tolist(), strict=True))
+    if workloads is not None:
+        losses = [(lost_s, pod) for lost_s, pod in losses if pod_workload_key(timeline.state, pod) in workloads]
     undisturbed = JobPods(timeline).undisturbed_mask()
     losses = [
         (lost_s, pod) for lost_s, pod in losses if not undisturbed[pod] and not _has_succeeded_at(timeline, pod, lost_s)
@@ -213,20 +213,23 @@ class ReplacementMatcher:
         self.taken[list(added)] = True
         self._active = state.pod_active
         self._never_ran = ~self._active & np.isnan(state.pod_started_s)  # finished or deleted without ever starting
-        self._active_of_root = Counter(self.root[self._active].tolist())
-        self._pods_by_root = pods_by_top_owner(state)
+        self._by_root = np.argsort(self.root, kind="stable")
+        self._sorted_roots = self.root[self._by_root]
         self._slots: dict[tuple[int, int], NDArray[np.intp]] = {}
 
-    def _slot_pods(self, pod: int) -> NDArray[np.intp]:
-        """Return the rows of all pods that can replace *pod* or be replaced by it, including itself.
+    def _workload_pods(self, root: int) -> NDArray[np.intp]:
+        """Return the sorted rows of the pods whose top-level owner is *root*."""
+        first, past = self._sorted_roots.searchsorted((root, root + 1)).tolist()
+        return self._by_root[first:past]
 
-        A workload's pods are indexed on first use.
-        """
-        slots = defaultdict[tuple[int, int], list[int]](list)
-        for row in self._pods_by_root.pop(int(self.root[pod]), ()):
-            slots[self._slot(row)].append(row)
-        self._slots |= {slot: np.array(rows, np.intp) for slot, rows in slots.items()}
-        return self._slots[self._slot(pod)]
+    def _slot_pods(self, pod: int) -> NDArray[np.intp]:
+        """Return the rows of all pods that can replace *pod* or be replaced by it, including itself."""
+        if (slot := self._slot(pod)) not in self._slots:
+            rows, ordinals = self._workload_pods(int(self.root[pod])), self.state.pod_ordinal
+            if slot[1] >= 0:  # spares a look at every pod of a DaemonSet
+                rows = rows[ordinals[rows] == slot[1]]
+            self._slots[slot] = np.array([row for row in rows.tolist() if self._slot(row) == slot], np.intp)
+        return self._slots[slot]
 
     def _unmatched_after(self, pod: int) -> NDArray[np.intp]:
         """Return the later pods that could replace *pod* and do not yet replace another."""
@@ -313,7 +316,7 @@ class ReplacementMatcher:
             return not controller.deleted and int(state.pod_ordinal[pod]) in controller.ordinals
         if controller.kind not in ("Deployment", "ReplicaSet"):
             return True
-        return not controller.deleted and self._active_of_root[root] < controller.replicas
+        return not controller.deleted and int(self._active[self._workload_pods(root)].sum()) < controller.replicas
 
 
 def _bound_s(timeline: Timeline, pod: int) -> float | None:

@@ -21,7 +21,6 @@ from gxsim.model.spec.placement import PlacedPods, Placement
 from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_table
 from gxsim.simulation.results.unrecovered import unrecovered_table
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -576,7 +575,7 @@ def test_nothing_is_missing_where_ordinals_do_not_start_at_0(owner: str) -> None
     state = state_of(node("a"), *sets, *pods)
     timeline = Simulation(state, framework=Framework(state), streams=Streams(1)).run(600.0)
     causes = PodReasons(timeline)
-    assert not list(unrecovered_table(timeline, pod_table(timeline, causes), causes).rows())
+    assert not list(unrecovered_table(timeline, causes).rows())
 
 
 def test_replicas_of_a_snapshot_share_one_template_whatever_a_network_plugin_noted() -> None:

@@ -39,7 +39,7 @@ HORIZON_S = 9000.0
 def told(state: ClusterState, timeline: Timeline) -> dict[str, Table]:
     causes = PodReasons(timeline)
     fates = pod_table(timeline, causes)
-    missing = unrecovered_table(timeline, fates, causes)
+    missing = unrecovered_table(timeline, causes)
     series = service_series(timeline)
     tables = [fates, missing, *incident_tables(timeline, series, [], missing), event_table(timeline)]
     tables += [service_table(series, timeline.horizon_s), service_interval_table(series, timeline.horizon_s)]

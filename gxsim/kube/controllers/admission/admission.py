@@ -7,6 +7,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial, reduce
 from typing import Any
 
+import numpy as np
+
 from gxsim.kube.apiserver import limit_range
 from gxsim.kube.apiserver.admission_context import missing_priority_class, object_name, object_namespace
 from gxsim.kube.apiserver.pod_references import missing_service_account_error
@@ -110,12 +112,18 @@ class AdmissionVerdict:
 
 @dataclass(slots=True)
 class AdmissionCache:
-    """State record that caches admission verdicts by template. Copies share the cache until their policies change."""
+    """State record that caches admission verdicts and quota usage. Copies share it until their policies change."""
 
     by_template: dict[PodTemplate, AdmissionVerdict] = field(default_factory=dict)
+    # By namespace: the templates of the pods that were last counted from scratch, and their total usage.
+    totals: dict[str, tuple[list[PodTemplate], dict[str, Quantities]]] = field(default_factory=dict)
 
     def copy(self) -> "AdmissionCache":
-        return AdmissionCache(self.by_template)
+        return AdmissionCache(self.by_template, self.totals)
+
+    def detach(self) -> None:
+        """Start an empty cache, and leave the old one to the other copies."""
+        self.by_template, self.totals = {}, {}
 
 
 class Admission:
@@ -146,7 +154,7 @@ class Admission:
         self._stuck_s: dict[int, float] = {}  # Terminating pod -> when it stops being charged
         self._claims: dict[str, Claim] = {}  # Charged PVCs by key.
         self._pods, self._claim_keys = LogCursor(), LogCursor()
-        self._new_pods: dict[str, dict[int, None]] = defaultdict(dict)  # Unprocessed pod changes by namespace.
+        self._new_pods: dict[str, dict[int, None]] = {}  # Unprocessed pod changes of each namespace counted so far.
         # Unprocessed PVC creations and deletions by namespace.
         self._new_claims: dict[str, list[tuple[Claim, Combine]]] = defaultdict(list)
 
@@ -177,7 +185,7 @@ class Admission:
         before = {name: standard_from_labels(self._namespaces.get(name, {})) for name in applied.namespaces}
         relabelled = {name for name, standard in before.items() if standard != enforced_standard(state.cluster, name)}
         self._read_policies(state.cluster)
-        self._verdicts.by_template = {}
+        self._verdicts.detach()
         for quota in applied.quotas:
             self.set_quota(object_namespace(quota), object_name(quota), (quota.get("spec") or {}).get("hard") or {})
         limited = set(map(object_namespace, applied.limit_ranges))
@@ -199,8 +207,9 @@ class Admission:
             if (observed.namespace, observed.denial.exceeded_quota) != (namespace, name)
         }
         self._set_hard_limits(namespace, name, hard)
-        self._verdicts.by_template = {}
+        self._verdicts.detach()
         self.used.clear()
+        self._new_pods.clear()
         self._counted.clear()
         self._stored.clear()
         self._stuck_s.clear()
@@ -431,10 +440,10 @@ class Admission:
 
         New objects are charged. Finished, deleted and stuck terminating pods are released.
         """
-        pods, templates = self._pods.read_new(state.touched), state.templates
-        for pod, template in zip(pods, state.pod_template[pods].tolist(), strict=True):
-            self._new_pods[templates[template].namespace][pod] = None
-        for pod in self._new_pods.pop(namespace, ()):
+        self._queue_pod_changes(state)
+        changed = self._new_pods[namespace] if namespace in self._new_pods else self._count_namespace(state, namespace)
+        self._new_pods[namespace] = {}
+        for pod in changed:
             if pod in self._stored:
                 self._adjust_pod_count(state.templates[self._stored.pop(pod)], subtract_usage)
             if not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
@@ -448,6 +457,34 @@ class Admission:
         self._queue_claim_changes(state)
         for claim, combine in self._new_claims.pop(namespace, ()):
             self._adjust_usage(namespace, self._claim_demands(claim), combine)
+
+    def _queue_pod_changes(self, state: ClusterState) -> None:
+        """Queue the pods that changed since the last call for their namespace's next quota update."""
+        if not self._new_pods:
+            self._pods.seen = len(state.touched)
+        for pod in self._pods.read_new(state.touched):
+            queued = self._new_pods.get(state.templates[state.pod_template.item(pod)].namespace)
+            if queued is not None:
+                queued[pod] = None
+
+    def _count_namespace(self, state: ClusterState, namespace: str) -> list[int]:
+        """Charge all unfinished pods of *namespace*, and return those of its pods that are finished or terminating.
+
+        Runs from the same initial state usually find the same pods, so they share the total.
+        """
+        is_inside = np.zeros(len(state.templates), bool)
+        is_inside[list(state.templates_in(namespace))] = True
+        pods = np.flatnonzero(is_inside[state.pod_template] & state.pod_exists)
+        is_unfinished = state.pod_phase[pods] <= PHASE_RUNNING
+        rows = state.pod_template[pods[is_unfinished]].tolist()
+        self._counted.update(zip(pods[is_unfinished].tolist(), rows, strict=True))
+        templates, totals = [state.templates[row] for row in rows], self._verdicts.totals
+        if namespace not in totals or totals[namespace][0] != templates:
+            for template in templates:
+                self._adjust_usage(namespace, self._validate_template(template).demands, add_usage)
+            totals[namespace] = templates, self.used[namespace]
+        self.used[namespace] = totals[namespace][1]
+        return pods[~is_unfinished | state.pod_terminating[pods]].tolist()
 
     def _queue_claim_changes(self, state: ClusterState) -> None:
         """Queue the PVCs created or deleted since the last call for their namespace's next quota update."""

@@ -25,6 +25,8 @@ class TaintEviction:
     The timers are stored in the columns ``pod_tolerates_s`` and ``pod_evicted_s``.
     """
 
+    watches = frozenset({"Node", "Pod"})
+
     def __init__(
         self,
         state: ClusterState,

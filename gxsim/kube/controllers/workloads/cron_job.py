@@ -25,6 +25,8 @@ MANY_MISSED = 100  # More missed starts than this cause a warning. Only the last
 class CronJob:
     """Creates Jobs on schedule, and runs the most recent missed start if its deadline allows."""
 
+    watches = frozenset({"CronJob"})
+
     def __init__(self, control_plane: ControlPlane, *, admission: Admission, began_unix_s: float = 0.0):
         """Create the controller. Simulation time 0 is the Unix time *began_unix_s*."""
         self.control_plane, self.admission, self.began_unix_s = control_plane, admission, began_unix_s

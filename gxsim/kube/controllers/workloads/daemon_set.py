@@ -40,6 +40,8 @@ HOST_NETWORK_TOLERATED = ("node.kubernetes.io/network-unavailable", "NoSchedule"
 class DaemonSet:
     """Creates pods that are pinned to their node by a node affinity and then bound by the scheduler."""
 
+    watches = frozenset({"DaemonSet", "Node"})
+
     def __init__(
         self,
         control_plane: ControlPlane,

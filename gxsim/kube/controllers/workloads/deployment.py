@@ -28,6 +28,8 @@ class Deployment:
     rows of the others. The methods return True if they changed anything.
     """
 
+    watches = frozenset({"Deployment"})
+
     def __init__(
         self,
         control_plane: ControlPlane,

@@ -40,6 +40,8 @@ FIRST_WRITES = 2
 class Job:
     """Runs up to ``parallelism`` pods at once, and replaces failed pods up to ``backoffLimit`` times."""
 
+    watches = frozenset({"Job"})
+
     def __init__(
         self,
         state: ClusterState,
@@ -374,7 +376,7 @@ class DueSyncs:
     controller: Job
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        return self.controller.work(state, now)
+        return bool(self.controller.queue.due_s) and self.controller.work(state, now)
 
     def due(self, state: ClusterState, now: float) -> float:
         return math.inf

@@ -19,6 +19,8 @@ from gxsim.model.k8s.pod import PodTemplate
 class ReplicaSet:
     """Keeps the number of active pods, which are neither finished nor terminating, at ``replicas``."""
 
+    watches = frozenset({"ReplicaSet"})
+
     def __init__(
         self,
         control_plane: ControlPlane,

@@ -25,6 +25,8 @@ ORDINAL_LABELS = POD_NAME_LABEL, POD_INDEX_LABEL = "statefulset.kubernetes.io/po
 class StatefulSet:
     """With OrderedReady, waits for each ordinal in turn. With Parallel, waits only during rolling updates."""
 
+    watches = frozenset({"StatefulSet"})
+
     def __init__(self, control_plane: ControlPlane, *, informer: Informer, admission: Admission):
         self.informer, self.admission = informer, admission
         self.queue = WorkQueue("StatefulSet", control_plane)
