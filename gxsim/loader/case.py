@@ -31,6 +31,8 @@ from gxsim.loader.control_plane.scheduler_configuration import (
 )
 from gxsim.loader.control_plane.version_concerns import RuleContext
 from gxsim.loader.cost_warnings import warn_of_placement, warn_of_requests
+from gxsim.loader.custom_resources.argo_rollouts import with_rollouts_as_deployments
+from gxsim.loader.custom_resources.managed_secrets import with_managed_secrets
 from gxsim.loader.files.documents import Document, dotted_path
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.problems import raise_if_any_left_out
@@ -47,6 +49,7 @@ from gxsim.loader.objects.precedence import as_manifest, identity_of, in_apply_o
 from gxsim.loader.objects.priorities import notes_on_unknown_priorities
 from gxsim.loader.objects.unmodelled_pod_fields import notes_on_fractional_bytes, unmodelled_disk_limits
 from gxsim.loader.reading import ParsedInput, read_paths, with_referenced_files
+from gxsim.loader.render.unrendered import Unrendered, notes_on_unrendered
 from gxsim.loader.scenario.inputs import Input, InputDocuments
 from gxsim.loader.scenario.kinds import locate_errors, read_kind, with_dependencies_from
 from gxsim.loader.scenario.no_effect import notes_on_ignored_fields
@@ -116,6 +119,8 @@ class Case:
         The source documents of the cluster.
     monitoring_files : tuple of Document
         Standalone rule files, and Prometheus and Alertmanager configurations.
+    unrendered : tuple of Unrendered
+        The releases that could not be rendered. Their pods are missing from the cluster.
     draw_keys : mapping of str to sequence of int
         Keys that give a variant of an input the same random draws as the original.
 
@@ -142,6 +147,7 @@ class Case:
     own_documents: tuple[Document, ...] = field(default=(), repr=False)
     objects: tuple[Document, ...] = field(default=(), repr=False)
     monitoring_files: tuple[Document, ...] = field(default=(), repr=False)
+    unrendered: tuple[Unrendered, ...] = field(default=(), repr=False)
     draw_keys: Mapping[str, Sequence[int]] = field(default_factory=dict, repr=False)
 
     @property
@@ -285,6 +291,7 @@ def build_case(
     )
     partial = find_partial_kinds(inputs.objects)  # includes files whose pods a newer file supersedes
     inputs.objects = drop_outdated(inputs.objects, inputs.notes, files)
+    inputs.objects = with_managed_secrets(with_rollouts_as_deployments(inputs.objects, inputs.notes))
     inputs.objects = [*inputs.objects, *find_retained(inputs.objects, inputs.notes)]
     inputs.objects, node_shapes = expand_node_clones(inputs.objects, node_shapes)
     manifests = [manifest for manifest in inputs.objects if id(manifest) not in overlay_ids]
@@ -311,7 +318,7 @@ def build_case(
         profile = scheduling.profile()
         cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *scheduling.unmodelled))
     cluster = replace(cluster, unmodelled=(*unmodelled_autoscalers(cluster), *cluster.unmodelled))
-    notes = [*inputs.notes, *cluster.notes, *notes, *assumptions, *assumed]
+    notes = [*notes_on_unrendered(inputs.unrendered), *inputs.notes, *cluster.notes, *notes, *assumptions, *assumed]
     if strict:
         raise_if_any_left_out(notes)
     if scheduler is not None:
@@ -331,6 +338,7 @@ def build_case(
         ),
         objects=tuple(documents),
         monitoring_files=tuple(inputs.monitoring),
+        unrendered=tuple(inputs.unrendered),
     )
 
 

@@ -17,7 +17,7 @@ from gxsim.analysis.audit.tables import assertions_table, claims_table, contradi
 from gxsim.analysis.audit.verdicts import CONTRADICTED, DEPENDS
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.result import CommandResult
-from gxsim.analysis.review.suite.suite import has_kind
+from gxsim.analysis.review.suite.detection import has_kind
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case

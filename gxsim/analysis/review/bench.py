@@ -32,6 +32,7 @@ from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.diff_rules.failures import FailureSimulations
 from gxsim.analysis.review.suite.calibration import relative_duration
+from gxsim.analysis.review.suite.detection import has_kind
 from gxsim.analysis.review.suite.exceptions import EXCEPTIONS, ExceptionTracker
 from gxsim.analysis.review.suite.expectations import (
     RULE,
@@ -46,7 +47,6 @@ from gxsim.analysis.review.suite.suite import (
     BenchCase,
     BenchCaseError,
     BenchSuite,
-    has_kind,
     load_case,
     locate_case_errors,
     parse_suite,

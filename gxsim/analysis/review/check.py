@@ -13,7 +13,10 @@ from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table, build_restart_unknown_table
+from gxsim.analysis.rbac.add_ons import AddOn, classify_add_on
+from gxsim.analysis.review.base.assumed_cluster import on_assumed_nodes
 from gxsim.analysis.review.base.inspection import Inspection
+from gxsim.analysis.review.base.unrendered import demote_unrendered_notes, unrendered_findings, with_file_names
 from gxsim.analysis.review.check_rules import (
     access_rules,
     database_rules,
@@ -40,6 +43,7 @@ from gxsim.analysis.review.findings import (
     NOT_JUDGED,
     NOT_READY,
     SEVERITIES,
+    UNRENDERED,
     WARNING,
     Finding,
     check_fail_on,
@@ -53,6 +57,8 @@ from gxsim.analysis.review.suite.suite import read_suite_file
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
+from gxsim.loader.render.options import use_render_options
+from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Workload
@@ -85,6 +91,12 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     quota_rules.quota_findings,
     drain_rules.drain_findings,
 ]
+# These rules need scheduled pods. Without nodes in the input they run on assumed ones, which the others never see.
+RESILIENCE_RULES = (
+    health_rules.health_findings,
+    workload_rules.workload_findings,
+    single_point_rules.single_point_findings,
+)
 # Order within one severity and verdict: what is broken, single points of failure, latent faults, security, hygiene.
 RULE_ORDER = (
     health_rules.NO_QUORUM,
@@ -110,6 +122,7 @@ RULE_ORDER = (
     workload_rules.PROBE,
     "priority",
     NOT_JUDGED,
+    UNRENDERED,
 )
 # Warnings of these rules come last: they take nothing else down, or only once a pod is compromised.
 LAST_WARNINGS = (restart_rules.RULE, *selector_rules.NAMES, access_rules.PRIVILEGE, pod_security_rules.RULE)
@@ -130,7 +143,8 @@ class CheckResult(CommandResult):
 
     ``workloads`` counts the user's workloads. ``lone_replicas`` are those with one ready pod and no known dependants.
     ``unknown`` has a sentence for each check that the input does not support. ``obstacles`` pairs each workload whose
-    pods could not restart with a short reason, worst first.
+    pods could not restart with a short reason, worst first. ``unrendered`` are the releases whose pods are unknown,
+    and ``is_unseen`` means that there is no other workload. ``is_capacity_judged`` requires all nodes in the input.
     """
 
     verdict: Verdict
@@ -150,11 +164,14 @@ class CheckResult(CommandResult):
     namespace: str
     beginning: InputSummary
     obstacles: tuple[tuple[str, str], ...] = ()
+    unrendered: tuple[Unrendered, ...] = ()
+    is_unseen: bool = False
+    is_capacity_judged: bool = True
     all_findings: tuple[Finding, ...] = field(default=(), repr=False)  # in the order of the table
 
     @property
     def fails(self) -> bool:
-        """Whether any finding has a severity that fails under ``fail_on``."""
+        """Whether any finding has a severity that fails under ``fail_on``, or no workload could be rendered."""
         return has_failing_finding(self.findings, self.fail_on)
 
 
@@ -169,13 +186,16 @@ def check(
     strict: bool = False,
     fail_on: str = "error",
     suite: str | Path | None = None,
+    fetch_charts: bool = False,
+    allow_unrendered: bool = False,
 ) -> CheckResult:
     """Find outages, single points of failure and latent faults, ordered by damage.
 
     Parameters
     ----------
     paths : Case, str, Path or sequence of paths
-        The cluster: a snapshot or manifests, optionally with a Model. Nodes are not required.
+        The cluster: a snapshot, manifests or a Flux or Argo CD repository, optionally with a Model. Without nodes,
+        three ample zones are assumed and capacity is not judged.
     namespace : str, optional
         Report only on this namespace and on cluster-scoped objects. Escalation paths may still cross namespaces.
     node_shapes : str or sequence of str, optional
@@ -190,6 +210,10 @@ def check(
         The lowest severity that sets ``fails``.
     suite : str or Path, optional
         A BenchSuite file whose exceptions accept findings.
+    fetch_charts : bool, default False
+        Download the remote charts that the chart cache lacks.
+    allow_unrendered : bool, default False
+        Do not set ``fails`` if no workload could be rendered.
 
     Returns
     -------
@@ -213,24 +237,32 @@ def check(
     check_fail_on(fail_on)
     accepted = read_suite_file(suite).suite.exceptions if suite else ()
     exceptions = ExceptionTracker(accepted, Path(suite or "").parent)
-    case = resolve_case(
-        paths,
-        node_shapes,
-        variables,
-        scheduler,
-        strict=strict,
-        missing_nodes=MissingNodes.RESCHEDULE,
-        allow_all_rejected=True,
-    )
-    if namespace and (problem := unknown_namespace(namespace, frozenset(case.cluster.namespaces))):
+    with use_render_options(fetch_charts=fetch_charts):
+        case = resolve_case(
+            paths,
+            node_shapes,
+            variables,
+            scheduler,
+            strict=strict,
+            missing_nodes=MissingNodes.RESCHEDULE,
+            allow_all_rejected=True,
+        )
+    namespaces = frozenset(case.cluster.namespaces).union(entry.target_namespace for entry in case.unrendered) - {""}
+    if namespace and (problem := unknown_namespace(namespace, namespaces)):
         raise ScenarioError(Argument("namespace"), problem)
 
     def is_in_scope(name: str) -> bool:
         return not namespace or namespace_in(name) in ("", namespace)
 
     inspection = Inspection(place_case(case), case.objects)
-    findings = [apply_exceptions(finding, exceptions) for rule in RULES for finding in rule(inspection)]
-    findings = [finding for finding in findings if is_in_scope(finding.object)]
+    [assumed] = on_assumed_nodes(case)
+    scheduled = inspection if assumed is case else Inspection(place_case(assumed), case.objects)
+    findings = [finding for rule in RULES for finding in rule(scheduled if rule in RESILIENCE_RULES else inspection)]
+    unrendered = _unrendered_in(inspection, namespace)
+    is_unseen = bool(unrendered) and not _has_rendered_workload(inspection, namespace)
+    findings += unrendered_findings(unrendered) if is_unseen and not allow_unrendered else ()
+    findings = [apply_exceptions(finding, exceptions) for finding in findings]
+    findings = [finding for finding in findings if not namespace or finding.namespace in ("", namespace)]
     findings.sort(key=lambda finding: (SEVERITIES.index(finding.severity), -finding.verdict, _sort_key(finding)))
     user_workloads = {group.workload for group in inspection.groups if not group.is_shipped and is_in_scope(group.name)}
     notes = [
@@ -240,13 +272,13 @@ def check(
         *exceptions.notes,
     ]
     return CheckResult(
-        verdict=worst_verdict(findings),
+        verdict=max(worst_verdict(findings), Verdict.UNKNOWN if is_unseen else Verdict.OK),
         findings=findings_table(findings, by_rule=False),
         all_findings=tuple(findings),
         escalation_paths=access_rules.paths_table(inspection).where(lambda row: is_in_scope(row["workload"])),
         powers=access_rules.privileges_table(inspection).where(lambda row: is_in_scope(row["subject"])),
         pod_security=pod_security_rules.violations_table(inspection).where(lambda row: is_in_scope(row["workload"])),
-        single_points=single_point_rules.single_points_table(inspection).where(lambda row: is_in_scope(row["object"])),
+        single_points=single_point_rules.single_points_table(scheduled).where(lambda row: is_in_scope(row["object"])),
         not_restartable=build_not_restartable_table(case, inspection.state, inspection.restarts, namespace),
         restart_unknown=build_restart_unknown_table(inspection.state, inspection.restarts, namespace),
         exceptions=exceptions.table().where(lambda row: any(fnmatchcase(rule, row["rule"]) for rule in RULE_ORDER)),
@@ -254,17 +286,32 @@ def check(
         workloads=len(user_workloads),
         lone_replicas=tuple(filter(is_in_scope, single_point_rules.find_single_replicas(inspection))),
         unknown=(
+            *single_point_rules.describe_node_gaps(scheduled),
             *access_rules.describe_access_gaps(inspection),
             *pod_security_rules.describe_pod_security_gaps(inspection),
-            *single_point_rules.describe_node_gaps(inspection),
             *restart_rules.describe_missing_nodes(inspection),
             *restart_rules.describe_restart_gaps(inspection, namespace),
         ),
         obstacles=_obstacles(findings),
+        unrendered=unrendered,
+        is_unseen=is_unseen,
+        is_capacity_judged=inspection.has_all_nodes,
         fail_on=fail_on,
         namespace=namespace,
         beginning=_summarise_input(inspection, findings).with_notes(notes),
     )
+
+
+def _unrendered_in(inspection: Inspection, namespace: str) -> tuple[Unrendered, ...]:
+    """Return the unrendered releases that may deploy to *namespace*, or all if that is empty."""
+    entries = with_file_names(inspection.case.unrendered, inspection.displayed_name)
+    return tuple(entry for entry in entries if not namespace or entry.target_namespace in ("", namespace))
+
+
+def _has_rendered_workload(inspection: Inspection, namespace: str) -> bool:
+    """Return True if *namespace*, or else the cluster, has a workload other than the controllers of Flux or Argo CD."""
+    groups = (group for group in inspection.groups if namespace in ("", group.workload[1]))
+    return any(classify_add_on(group) is not AddOn.GITOPS for group in groups)
 
 
 def _sort_key(finding: Finding) -> tuple[int, float]:
@@ -315,5 +362,7 @@ def _summarise_input(inspection: Inspection, findings: Sequence[Finding]) -> Inp
     )
     messages = " ".join(finding.message for finding in findings if finding.rule == CONNECTION)
     unreported = tuple(denied for denied in beginning.refused_needs if denied.why not in messages)
-    notes = tuple(demote_rejection_notes(beginning.notes, inspection.cached(manifest_rules.find_rejected)))
+    notes = demote_unrendered_notes(
+        demote_rejection_notes(beginning.notes, inspection.cached(manifest_rules.find_rejected))
+    )
     return replace(beginning, notes=notes, separate_databases=(), refused_needs=unreported)

@@ -19,12 +19,20 @@ from gxsim.analysis.edits.placement_diff import (
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import combine_steps, loses_control_plane
+from gxsim.analysis.review.base.assumed_cluster import on_assumed_nodes, without_capacity
 from gxsim.analysis.review.base.change import Change, SimulatedChange, simulate_change
 from gxsim.analysis.review.base.object_changes import ObjectChange, list_object_changes
+from gxsim.analysis.review.base.unrendered import (
+    demote_unrendered_notes,
+    find_changed,
+    unrendered_findings,
+    with_file_names,
+)
 from gxsim.analysis.review.check_rules.database_rules import new_database_findings
 from gxsim.analysis.review.check_rules.dns_name_rules import new_dns_name_findings
 from gxsim.analysis.review.check_rules.reference_rules import PRIORITY
 from gxsim.analysis.review.diff_rules.access_edits import can_affect_access
+from gxsim.analysis.review.diff_rules.assumptions import describe_assumed_input
 from gxsim.analysis.review.diff_rules.capacity import (
     capacity_findings,
     compare_headroom,
@@ -34,7 +42,7 @@ from gxsim.analysis.review.diff_rules.capacity import (
 from gxsim.analysis.review.diff_rules.connection_table import CONNECTION_CHANGES, filter_by_namespace
 from gxsim.analysis.review.diff_rules.cost import cost_findings
 from gxsim.analysis.review.diff_rules.failures import FailureSimulations, failure_findings
-from gxsim.analysis.review.diff_rules.ignored_edits import duplicate_findings, notes_on_ignored, schema_findings
+from gxsim.analysis.review.diff_rules.ignored_edits import duplicate_findings, schema_findings
 from gxsim.analysis.review.diff_rules.image_availability import lost_image_findings
 from gxsim.analysis.review.diff_rules.pdbs_and_quotas import pdb_and_quota_findings
 from gxsim.analysis.review.diff_rules.placement import placement_findings
@@ -58,19 +66,18 @@ from gxsim.analysis.review.findings import (
     rank_findings,
     worst_verdict,
 )
-from gxsim.analysis.review.source.chart_releases import ReleaseOptions, parse_release
 from gxsim.analysis.review.source.drift import Drift, drop_duplicate_notes
-from gxsim.analysis.review.source.sides import ChangeInputs, load_sides, load_sides_from_git
+from gxsim.analysis.review.source.sides import ChangeInputs, Sides, open_sides
+from gxsim.analysis.review.source.skipped_input import notes_on_ignored
+from gxsim.analysis.review.suite.detection import has_policy, is_suite
 from gxsim.analysis.review.suite.exceptions import EXCEPTIONS, ExceptionTracker
 from gxsim.analysis.review.suite.expectation_rules import EXPECTED, apply_exceptions, check_expectations
-from gxsim.analysis.review.suite.suite import SuiteFile, has_policy, is_suite, read_suite_file
-from gxsim.errors import Argument, ScenarioError
+from gxsim.analysis.review.suite.suite import SuiteFile, read_suite_file
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
-from gxsim.loader.apply.storage_classes import assume_platform_classes
 from gxsim.loader.case import Case
-from gxsim.loader.files.cache import shared_load_cache
-from gxsim.loader.files.fields import as_list
-from gxsim.loader.render.helm_capabilities import parse_api_versions
+from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, rollout_strategy
+from gxsim.loader.render.options import use_render_options
+from gxsim.loader.render.unrendered import Unrendered
 from gxsim.model.base.notes import NO_EFFECT, Note, NoteCode
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import KIND_NOT_MODELLED
@@ -85,7 +92,9 @@ class DiffResult(Difference):
     ``replaced`` are the workloads whose pods get a new template, which takes ``rollout_s``. ``has_effect`` is False if
     the cluster ends up as after a plain restart of those. ``unjudged`` are edited objects whose kind or fields gxsim
     does not model. ``lacking`` are objects that an edit depends on and the input lacks. ``expected`` and
-    ``exceptions`` come from the suite.
+    ``exceptions`` come from the suite. ``unrendered`` are the releases whose pods are unknown, and
+    ``changed_unrendered`` those of them that the change touches. With ``has_assumed_nodes``, the input has no nodes,
+    and the tables on capacity and cost are empty.
     """
 
     findings: Table = field(default_factory=lambda: FINDINGS.table(()))
@@ -100,6 +109,9 @@ class DiffResult(Difference):
     lacking: tuple[str, ...] = ()
     expected: Table = field(default_factory=lambda: EXPECTED.table(()))
     exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
+    unrendered: tuple[Unrendered, ...] = ()
+    changed_unrendered: tuple[Unrendered, ...] = ()
+    has_assumed_nodes: bool = False
     all_findings: tuple[Finding, ...] = field(default=(), repr=False)  # in the order of the table
     object_changes: tuple[ObjectChange, ...] = field(default=(), repr=False)
 
@@ -107,41 +119,45 @@ class DiffResult(Difference):
     def verdict(self) -> Verdict:
         """Return the worst effect of the change. Damage that any restart of the same pods causes is a warning."""
         is_disruptive = len(self.interrupted_services) + len(self.unready_rollouts) > 0
-        is_uncertain = bool(self.unjudged or self.lacking)
+        is_uncertain = bool(self.unjudged or self.lacking or self.changed_unrendered)
         return max(
             worst_verdict(self.all_findings), derive_verdict(is_uncertain=is_uncertain, has_warnings=is_disruptive)
         )
 
     @property
     def fails(self) -> bool:
-        """Whether any finding has a severity that fails under ``fail_on``."""
+        """Whether any finding has a severity that fails under ``fail_on``, or a changed release was not rendered."""
         return has_failing_finding(self.findings, self.fail_on)
 
     @property
     def namespaces(self) -> set[str]:
         """The namespaces that the change affects."""
-        with_findings = set(filter(None, map(namespace_in, self.findings.columns["object"])))
-        return with_findings | super(DiffResult, self).namespaces
+        names = {finding.namespace for finding in self.all_findings}
+        names |= {entry.target_namespace for entry in self.unrendered}
+        return (names - {""}) | super(DiffResult, self).namespaces
 
     def of_namespaces(self, namespaces: Collection[str]) -> "DiffResult":
         """Return a copy restricted to *namespaces* and cluster-scoped objects."""
         restricted = super(DiffResult, self).of_namespaces(namespaces)
         assert isinstance(restricted, DiffResult)
-        findings = self.findings.where(lambda row: namespace_in(row["object"]) in ("", *namespaces))
-        kept = tuple(finding for finding in self.all_findings if namespace_in(finding.object) in ("", *namespaces))
+        kept = tuple(finding for finding in self.all_findings if finding.namespace in ("", *namespaces))
+        unrendered, changed_unrendered = (
+            tuple(entry for entry in entries if entry.target_namespace in ("", *namespaces))
+            for entries in (self.unrendered, self.changed_unrendered)
+        )
         changes = tuple(change for change in self.object_changes if change.key[1] in ("", *namespaces))
         connections = filter_by_namespace(self.connection_changes, namespaces)
         restricted = replace(restricted, all_findings=kept, object_changes=changes, connection_changes=connections)
         return replace(
             restricted,
-            findings=findings,
+            findings=findings_table(kept),
+            unrendered=unrendered,
+            changed_unrendered=changed_unrendered,
             replaced=tuple(name for name in self.replaced if namespace_in(name) in namespaces),
         )
 
 
 @collector_paused()
-@shared_load_cache()
-@assume_platform_classes()
 def diff(
     old: Input,
     new: Input | None = None,
@@ -157,11 +173,14 @@ def diff(
     strict: bool = False,
     fail_on: str = "error",
     suite: str | Path | None = None,
+    fetch_charts: bool = False,
+    allow_unrendered: bool = False,
 ) -> DiffResult:
     """Report what a change makes worse, which pods move, and how much capacity is left.
 
-    The change is rolled out on the old cluster, so untouched pods stay where they are. Kustomizations and Helm charts
-    in the input folders are rendered. If only one side has nodes, both sides use them.
+    The change is rolled out on the old cluster, so untouched pods stay where they are. Kustomizations, Helm charts
+    and the objects of Flux and Argo CD are rendered. If only one side has nodes, both sides use them. If neither has
+    any, three ample zones are assumed and capacity is not judged.
 
     Parameters
     ----------
@@ -185,6 +204,10 @@ def diff(
         The lowest severity that sets ``fails``.
     suite : str or Path, optional
         A BenchSuite file with expectations and exceptions.
+    fetch_charts : bool, default False
+        Download the remote charts that the chart cache lacks.
+    allow_unrendered : bool, default False
+        Do not set ``fails`` if a changed release could not be rendered. The verdict stays unknown.
 
     Returns
     -------
@@ -207,19 +230,48 @@ def diff(
     >>> result.fails
     True
     """
+    with (
+        use_render_options(fetch_charts=fetch_charts),
+        open_sides(
+            old,
+            new,
+            base=base,
+            values=values,
+            release=release,
+            release_namespace=release_namespace,
+            api_versions=api_versions,
+            scheduler=scheduler,
+            variables=variables,
+        ) as sides,
+    ):
+        return diff_sides(
+            sides,
+            node_shapes=node_shapes,
+            scheduler=scheduler,
+            strict=strict,
+            fail_on=fail_on,
+            suite=suite,
+            allow_unrendered=allow_unrendered,
+        )
+
+
+@collector_paused()
+def diff_sides(
+    sides: Sides,
+    *,
+    node_shapes: str | Sequence[str],
+    scheduler: str | Path | None,
+    strict: bool,
+    fail_on: str,
+    suite: str | Path | None,
+    allow_unrendered: bool,
+) -> DiffResult:
+    """Load and compare *sides*. The other arguments are those of ``diff``."""
     check_fail_on(fail_on)
-    load = partial(resolve_case, node_shapes=node_shapes, scheduler=scheduler, strict=strict)
-    files, policy = [*map(Path, as_list(values))], read_suite_file(suite) if suite else None
-    apis = parse_api_versions(as_list(api_versions))
-    releases = ReleaseOptions([parse_release(str(text)) for text in as_list(release)], release_namespace, apis)
-    if not base:
-        if new is None:
-            raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
-        return _review(load_sides(old, new, load, files, variables, releases), fail_on, policy)
-    if new is not None or isinstance(old, Case):
-        raise ScenarioError(Argument("base", base), "reads the old side from git; pass the files once, without NEW")
-    with load_sides_from_git(base, as_list(old), load, files, variables, releases, scheduler=scheduler) as sides:
-        return _review(sides, fail_on, policy)
+    policy = read_suite_file(suite) if suite else None
+    inputs = sides.load(partial(resolve_case, node_shapes=node_shapes, scheduler=scheduler, strict=strict))
+    old, new = on_assumed_nodes(inputs.old, inputs.new)
+    return _review(replace(inputs, old=old, new=new), fail_on, policy, allow_unrendered=allow_unrendered)
 
 
 @collector_paused()
@@ -250,7 +302,12 @@ def diff_revisions(old: Revision, new: Revision) -> DiffResult:
 
 
 def _review(
-    sides: ChangeInputs, fail_on: str, policy: SuiteFile | None, applied: SimulatedChange | None = None
+    sides: ChangeInputs,
+    fail_on: str,
+    policy: SuiteFile | None,
+    applied: SimulatedChange | None = None,
+    *,
+    allow_unrendered: bool = False,
 ) -> DiffResult:
     """Simulate the change between *sides*, run all rules, and apply the suite in *policy*."""
     change = simulate_change(sides, applied)
@@ -272,7 +329,12 @@ def _review(
     findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
     findings += _permission_findings(change)
     findings, notes = [*findings, *network_findings], [*notes, *network_notes]
-    has_effect, suite_fields = bool(findings or moved or gain or len(connections)), dict[str, Any]()
+    old_unrendered, new_unrendered = (
+        with_file_names(case.unrendered, sides.displayed_name) for case in (sides.old, sides.new)
+    )
+    unseen = find_changed(old_unrendered, new_unrendered)
+    findings += () if allow_unrendered else unrendered_findings(unseen)
+    has_effect, suite_fields = bool(findings or moved or gain or len(connections) or unseen), dict[str, Any]()
     if policy:
         affected = moved.union(*(finding.workloads for finding in findings))
         outcome = check_expectations(policy, simulations, affected, has_effect=has_effect)
@@ -283,12 +345,17 @@ def _review(
     comparison = replace(
         comparison, beginning=_summarise_input(change, [*notes, *_unused_suite_notes(sides.new, policy)], has_effect)
     )
+    if change.has_assumed_nodes:
+        comparison = without_capacity(comparison)
     located = rank_findings(change.edits.locate_findings(findings))
     return DiffResult(
         **{member.name: getattr(comparison, member.name) for member in fields(comparison)},
         connection_changes=connections,
         drift=sides.drift,
         unjudged=tuple(_describe_unmodelled_edits(change, {finding.cause for finding in located})),
+        unrendered=tuple(dict.fromkeys((*unseen, *new_unrendered))),
+        changed_unrendered=tuple(unseen),
+        has_assumed_nodes=change.has_assumed_nodes,
         lacking=tuple(dict.fromkeys(_describe_missing_input(change, [*references.missing_objects(findings)]))),
         findings=findings_table(located),
         all_findings=tuple(located),
@@ -371,7 +438,8 @@ def _summarise_input(change: Change, notes: list[Note], has_effect: bool) -> Inp
         texts = {(note.subject, note.reason) for note in ignored}
         others = (note for note in summary.notes if (note.subject, note.reason) not in texts)
         summary = replace(summary, notes=(*others, *ignored))
-    summary = replace(summary, notes=drop_duplicate_notes(summary.notes, sides.old), file_names=sides.file_names)
+    kept = demote_unrendered_notes(drop_duplicate_notes(summary.notes, sides.old))
+    summary = replace(summary, notes=kept, file_names=sides.file_names)
     return summary.with_portable_paths() if sides.is_in_git else summary
 
 
@@ -393,8 +461,13 @@ def _describe_unmodelled_edits(change: Change, causes: Collection[Key | None]) -
     parts = {(kind, name): f" ({reason.partition(':')[0]})" for kind, name, reason in sorted(new - old) if reason}
     parts |= {(kind, name): "" for kind, name, reason in old | new if reason == KIND_NOT_MODELLED}
     gone = {(kind, name): reason.partition(":")[0] for kind, name, reason in sorted(old - new)}
+    unrendered = {entry.key for case in sides for entry in case.unrendered}
     for key, edit in change.edits.items():
-        if (part := parts.get((key[0], qualified_name(key)), parts.get((key[0], key[2])))) is not None:
+        if key in unrendered:
+            continue
+        if all(strategies := [*map(rollout_strategy, edit)]) and strategies[0] != strategies[1]:
+            yield f"{ROLLOUT} {qualified_name(key)} (strategy)"
+        elif (part := parts.get((key[0], qualified_name(key)), parts.get((key[0], key[2])))) is not None:
             yield f"{key[0]} {qualified_name(key) or 'without a name'}{part}"
         elif edit.new and key not in causes:
             unread = edited_unread_fields(edit, replaces_pods=key in change.replaced)
@@ -405,7 +478,7 @@ def _describe_unmodelled_edits(change: Change, causes: Collection[Key | None]) -
 
 def _describe_missing_input(change: Change, named: Sequence[str]) -> Iterator[str]:
     """Describe what the edits depend on and the input lacks: the *named* objects, chart lookups and Job states."""
-    yield from named
+    yield from describe_assumed_input(change, named) if change.has_assumed_nodes else named
     yield from (
         f"the objects that chart {name} reads with lookup" for name in change.sides.sources.unrendered_upgrades()
     )

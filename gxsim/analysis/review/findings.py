@@ -14,7 +14,7 @@ ERROR, WARNING, INFO, ACCEPTED = "error", "warning", "info", "accepted"
 SEVERITIES = (ERROR, WARNING, INFO, ACCEPTED)  # worst first
 FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail the command
 CLUSTER = "cluster"  # the object of a finding about all nodes together
-CONNECTION, NOT_JUDGED = "connection", "not-judged"  # rule IDs
+CONNECTION, NOT_JUDGED, UNRENDERED = "connection", "not-judged", "unrendered"  # rule IDs
 NO_ENDPOINT, NOT_READY = "no-endpoint", "not-ready"
 SELECTOR, TOPOLOGY, ALERT = "selector", "topology-key", "alert"
 CHECK, DIFF, BENCH = "check", "diff", "bench"  # commands
@@ -102,6 +102,7 @@ CATALOGUE = {
         "Reduce the RBAC permissions or host access of {name}",
         commands=(CHECK, DIFF),
         error="A workload has a path to cluster-admin (in diff, a new one).",
+        warning="In diff without nodes, the new path depends on which pods share a node.",
     ),
     "node-loss": Rule(
         "A node failure takes down a Service, a workload, a quorum or the control plane",
@@ -136,6 +137,12 @@ CATALOGUE = {
         commands=(CHECK, DIFF),
         error="A PDB allows no eviction, or the drain of a removed node is blocked or causes an outage or data loss.",
         warning="A PDB blocks drains only at times, or the drain of a removed node causes a lesser disruption.",
+    ),
+    UNRENDERED: Rule(
+        "A chart, HelmRelease, Kustomization or Application could not be rendered, so its pods are unknown",
+        "Run with --fetch-charts, or accept the gap with --allow-unrendered",
+        commands=(CHECK, DIFF),
+        error="In diff, the release is changed; in check, no workload could be rendered. The exit code is 2.",
     ),
     NOT_JUDGED: Rule(
         "The effect is unknown because variables are unset or the workload runs no pod",
@@ -394,6 +401,8 @@ class Finding:
         A remediation that replaces the rule's default.
     failed_node
         The node whose failure the finding describes.
+    target_namespace
+        For a release, the namespace that it deploys to, or "" if that is unknown.
     """
 
     object: str
@@ -419,6 +428,7 @@ class Finding:
     fix: str = ""
     failed_node: str = ""
     downtime: Downtime | None = None
+    target_namespace: str | None = None
 
     @classmethod
     def on(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> "Finding":
@@ -426,6 +436,11 @@ class Finding:
         name = qualified_name(key)
         defaults: dict[str, Any] = {"before": "", "after": message, "summary": f"{name}: {message}", "cause": key}
         return cls(object=name, rule=rule, severity=severity, message=message, **defaults | fields)
+
+    @property
+    def namespace(self) -> str:
+        """Return the namespace that the finding concerns, or "" if it may concern all."""
+        return namespace_in(self.object) if self.target_namespace is None else self.target_namespace
 
     @property
     def remediation(self) -> str:
@@ -483,9 +498,20 @@ def check_fail_on(fail_on: str) -> None:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
 
 
+def is_failing(rule: str, severity: str, fail_on: str) -> bool:
+    """Return True if such a finding fails the command under *fail_on*. An unrendered release does under any."""
+    return severity in FAIL_ON[fail_on] or (rule, severity) == (UNRENDERED, ERROR)
+
+
+def failing_rules(findings: Table, fail_on: str) -> set[str]:
+    """Return the rules of the findings that fail the command under *fail_on*."""
+    pairs = zip(findings.columns["rule"], findings.columns["severity"], strict=True)
+    return {rule for rule, severity in pairs if is_failing(rule, severity, fail_on)}
+
+
 def has_failing_finding(findings: Table, fail_on: str) -> bool:
-    """Return True if any finding has a severity that fails the command under *fail_on*."""
-    return any(severity in FAIL_ON[fail_on] for severity in findings.columns["severity"])
+    """Return True if any finding fails the command under *fail_on*."""
+    return bool(failing_rules(findings, fail_on))
 
 
 def worst_verdict(findings: Iterable[Finding]) -> Verdict:
@@ -498,7 +524,7 @@ def rank_findings(findings: Iterable[Finding]) -> list[Finding]:
     rules = list(RULES)
 
     def rank(finding: Finding) -> tuple[int, int, int, float, str]:
-        damage = max(finding.verdict, Verdict.AT_RISK)
+        damage = finding.verdict if finding.rule == UNRENDERED else max(finding.verdict, Verdict.AT_RISK)
         return SEVERITIES.index(finding.severity), -damage, rules.index(finding.rule), -finding.weight, finding.object
 
     return sorted(findings, key=rank)

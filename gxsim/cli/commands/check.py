@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.finding_files import CodeQuality, FindingFiles, Junit, Sarif
+from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
 from gxsim.cli.common.output import FailOn, Files, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 
@@ -18,6 +18,7 @@ def check(
     set_var: Variables = None,
     strict: Strict = False,
     fail_on: FailOn = "error",
+    allow_unrendered: AllowUnrendered = False,
     suite: Annotated[Path | None, typer.Option(metavar="FILE", help="BenchSuite whose exceptions apply.")] = None,
     sarif: Sarif = None,
     junit: Junit = None,
@@ -28,9 +29,10 @@ def check(
     """Find outages, single points of failure and pods that cannot restart.
 
     Also reports invalid manifests, broken routes, missing N-1 capacity, tight quotas, PDBs that block drains,
-    ineffective selectors and privilege escalation, each with its file and line. The input needs no nodes.
+    ineffective selectors and privilege escalation, each with its file and line. Without nodes, it assumes
+    three ample zones and does not judge capacity.
 
-    Exits with 1 if a finding is an error, or as set by --fail-on.
+    Exits with 1 if a finding is an error, or as set by --fail-on. Exits with 2 if no workload could be rendered.
     """
     from gxsim.analysis.review.check import check as check_cluster
     from gxsim.cli.common.answers import show_answer
@@ -49,7 +51,8 @@ def check(
         strict=strict,
         fail_on=fail_on,
         suite=suite,
+        allow_unrendered=allow_unrendered,
     )
     show_answer(check_answer(checked), view)
     files.write(checked.findings, checked.beginning.file_names, command="check", fail_on=fail_on)
-    raise typer.Exit(1 if checked.fails else 0)
+    raise typer.Exit(exit_code(checked.findings, fail_on))

@@ -8,13 +8,14 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from gxsim.cli.common.finding_files import CodeQuality, FindingFiles, Junit, Sarif
+from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
 from gxsim.cli.common.output import FailOn, MoreFiles, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 
 if TYPE_CHECKING:
     from gxsim.analysis.review.diff import DiffResult
+    from gxsim.analysis.review.source.equal_documents import EqualDocuments
 
 Side = Annotated[Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario.")]
 
@@ -44,6 +45,7 @@ def diff(
     set_var: Variables = None,
     strict: Strict = False,
     fail_on: FailOn = "error",
+    allow_unrendered: AllowUnrendered = False,
     suite: Annotated[
         Path | None,
         typer.Option(metavar="FILE", help="BenchSuite whose expectations and exceptions apply."),
@@ -66,16 +68,16 @@ def diff(
 
     Lists each changed object with its consequences: new single points of failure, removed safeguards, pods that do
     not start, rollout downtime and lost headroom. Files given with -f belong to both sides. Unchanged pods stay on
-    their nodes.
+    their nodes. Without nodes, it assumes three ample zones and does not judge capacity.
 
-    Exits with 1 if a finding is an error, or as set by --fail-on. With --runs, exits with 1 if a total or an
-    expectation is significantly worse.
+    Exits with 1 if a finding is an error, or as set by --fail-on. Exits with 2 if a changed release could not be
+    rendered. With --runs, exits with 1 if a total or an expectation is significantly worse.
     """
-    from gxsim.analysis.review.diff import diff as compare
-    from gxsim.analysis.review.suite.suite import is_suite
+    from gxsim.analysis.review.source.equal_documents import find_equal_documents
+    from gxsim.analysis.review.source.sides import open_sides
+    from gxsim.analysis.review.suite.detection import is_suite
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of
-    from gxsim.report.commands.diff import diff_answer
     from gxsim.util.atomic_write import append_to_file, check_not_input
 
     suites = [*filter(None, [suite]), *filter(is_suite, filename or ())]
@@ -97,21 +99,40 @@ def diff(
         raise typer.BadParameter("--seed requires --runs; add --runs 24")
     outputs = filter(None, (markdown, *files))
     check_not_input(outputs, (*(path for side in sides for path in side), *(values or ())), "name another file")
-    with step(SIMULATE, "the change"):
-        review = compare(
+    # Options that add to the answer, or that may reject the input, need the cluster even if the documents are equal.
+    needs_cluster = view.is_data or view.verbose or view.namespace or markdown or suites or strict or scheduler_config
+    needs_cluster = needs_cluster or any(files) or view.output == Format.markdown
+    with (
+        step(SIMULATE, "the change"),
+        open_sides(
             *sides,
             base=base,
             values=values or (),
             release=release or (),
             api_versions=api_versions or (),
             release_namespace=view.namespace,
-            node_shapes=node_shape or (),
             scheduler=scheduler_config,
             variables=variables_of(set_var),
-            strict=strict,
-            fail_on=fail_on,
-            suite=next(iter(suites), None),
-        )
+        ) as change,
+    ):
+        equal = None if needs_cluster else find_equal_documents(change)
+        if equal is None:
+            from gxsim.analysis.review.diff import diff_sides
+
+            review = diff_sides(
+                change,
+                node_shapes=node_shape or (),
+                scheduler=scheduler_config,
+                strict=strict,
+                fail_on=fail_on,
+                suite=next(iter(suites), None),
+                allow_unrendered=allow_unrendered,
+            )
+    if equal is not None:
+        _print_unchanged(equal, node_shape or [], fail_on, view)
+        return
+    from gxsim.report.commands.diff import diff_answer
+
     if view.output == Format.markdown and not view.quiet:
         echo(*_format_comment(review, view.namespace).split("\n"))
     else:
@@ -121,7 +142,19 @@ def diff(
     scoped = review.in_namespace(view.namespace)
     assert review.beginning is not None
     files.write(scoped.findings, None if base else review.beginning.file_names, command="diff", fail_on=fail_on)
-    raise typer.Exit(1 if scoped.fails else 0)
+    raise typer.Exit(exit_code(scoped.findings, fail_on))
+
+
+def _print_unchanged(equal: EqualDocuments, node_shapes: list[str], fail_on: str, view: View) -> None:
+    """Say that the change has no effect. Raises ScenarioError for an invalid option, as the full comparison does."""
+    from gxsim.analysis.review.findings import check_fail_on
+    from gxsim.cli.common.answers import show_answer
+    from gxsim.loader.nodes.node_shape import build_nodes_from_shapes
+    from gxsim.report.ci.unchanged import unchanged_answer
+
+    check_fail_on(fail_on)
+    build_nodes_from_shapes(node_shapes)
+    show_answer(unchanged_answer(equal), view)
 
 
 def _print_pairs(sides: list[list[Path]], fail_on: str, view: View, **options: Any) -> int:

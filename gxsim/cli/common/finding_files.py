@@ -1,4 +1,4 @@
-"""Options that write the findings of ``diff`` and ``check`` to files for CI systems."""
+"""What ``diff`` and ``check`` give to CI systems: files with the findings, and the exit code."""
 
 from __future__ import annotations
 
@@ -16,6 +16,21 @@ Junit = Annotated[Path | None, typer.Option(metavar="FILE", help="Write the find
 CodeQuality = Annotated[
     Path | None, typer.Option(metavar="FILE", help="Write the findings as a GitLab code quality report.")
 ]
+
+
+AllowUnrendered = Annotated[
+    bool, typer.Option("--allow-unrendered", help="Do not fail on releases that could not be rendered.")
+]
+
+
+def exit_code(findings: Table, fail_on: str) -> int:
+    """Return 1 if one of *findings* fails under *fail_on*, or else 2 if releases could not be rendered, or else 0."""
+    from gxsim.analysis.review.findings import UNRENDERED, failing_rules
+
+    rules = failing_rules(findings, fail_on)
+    if rules == {UNRENDERED}:
+        return 2
+    return 1 if rules else 0
 
 
 class FindingFiles(NamedTuple):

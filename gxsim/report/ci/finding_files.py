@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from gxsim.analysis.review.findings import ACCEPTED, CATALOGUE, CLUSTER, ERROR, FAIL_ON, FINDINGS, INFO, WARNING
+from gxsim.analysis.review.findings import ACCEPTED, CATALOGUE, CLUSTER, ERROR, FINDINGS, INFO, WARNING, is_failing
 from gxsim.analysis.review.source.repository import repository_path
 from gxsim.analysis.snapshot.live import LIVE_FILE
 from gxsim.model.base.table import Table
@@ -98,7 +98,7 @@ def junit(findings: Table, fail_on: str, command: str = "diff") -> str:
         JUnitCase(
             group=row["object"],
             name=row["name"],
-            failure=_message(row) if row["severity"] in FAIL_ON[fail_on] else "",
+            failure=_message(row) if is_failing(row["rule"], row["severity"], fail_on) else "",
             detail=": ".join(filter(None, (format_location(row["file"], row["line"]), _message(row)))),
             skipped=_exception(row),
         )

@@ -7,7 +7,7 @@ from pathlib import PurePath
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.check import CheckResult
 from gxsim.analysis.review.check_rules.access_rules import ESCALATION
-from gxsim.analysis.review.findings import ACCEPTED, ERROR, INFO, WARNING, Finding
+from gxsim.analysis.review.findings import ACCEPTED, ERROR, INFO, UNRENDERED, WARNING, Finding
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.names import first_that_fits
 from gxsim.report.ci.findings import (
@@ -21,6 +21,7 @@ from gxsim.report.ci.findings import (
     idle_exceptions,
     table_grid,
 )
+from gxsim.report.ci.unrendered import name_releases, unrendered_caveat, unrendered_document
 from gxsim.report.common.advice import MAX_FIX_LENGTH, as_sentence
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
@@ -47,14 +48,21 @@ def check_answer(checked: CheckResult) -> Answer:
     groups = _group_by_problem([group for group in causes if group[0].severity != ACCEPTED])
     shown, hidden = _limit_rows(groups)
     failure = next((finding for finding in problems if finding.failed_node), None)
+    headline = _headline(problems[0], failure) if problems else f"No errors or warnings in {scope}."
+    if checked.is_unseen and checked.verdict is Verdict.UNKNOWN:
+        headline = f"No workload was checked: {name_releases(checked.unrendered)} could not be rendered."
+    is_gap_reported = any(finding.rule == UNRENDERED for finding in problems)
     return Answer(
         verdict=checked.verdict,
-        headline=_headline(problems[0], failure) if problems else f"No errors or warnings in {scope}.",
+        headline=headline,
         table=_summary_grid(shown, is_snapshot=checked.beginning.running > 0),
         facts=[*([f"{counts}.{_format_hidden(hidden)}"] if counts else []), *idle_exceptions(checked.exceptions)],
         fixes=_fixes(checked, groups, failure),
         next_command=["lose", failure.failed_node] if failure else (),
-        caveats=[f"{text}." for text in checked.unknown],
+        caveats=[
+            *unrendered_caveat(() if is_gap_reported else checked.unrendered),
+            *(f"{text}." for text in checked.unknown),
+        ],
         details=lambda: _detail_grids(checked),
         document=lambda: tables_document(
             "CheckResult",
@@ -62,6 +70,8 @@ def check_answer(checked: CheckResult) -> Answer:
             verdict=str(checked.verdict),
             passed=not checked.fails,
             unknown=checked.unknown,
+            unrendered=unrendered_document(checked.unrendered),
+            capacityJudged=checked.is_capacity_judged,
         ),
         main_table="findings",
         beginning=checked.beginning.filter_by_namespace(checked.namespace),

@@ -8,12 +8,23 @@ from typing import Any
 
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED
 from gxsim.analysis.review.base.edits import pod_spec_path
 from gxsim.analysis.review.base.object_changes import Action, FieldChange, ObjectChange
 from gxsim.analysis.review.diff import DiffResult
 from gxsim.analysis.review.diff_rules.connection_table import CLOSES, OPENS
 from gxsim.analysis.review.diff_rules.removal import RECREATED
-from gxsim.analysis.review.findings import ACCEPTED, CLUSTER, ERROR, NOT_JUDGED, WARNING, Finding, Key, qualified_name
+from gxsim.analysis.review.findings import (
+    ACCEPTED,
+    CLUSTER,
+    ERROR,
+    NOT_JUDGED,
+    UNRENDERED,
+    WARNING,
+    Finding,
+    Key,
+    qualified_name,
+)
 from gxsim.analysis.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT
 from gxsim.loader.files.documents import dotted_path
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
@@ -32,6 +43,8 @@ from gxsim.report.ci.findings import (
     table_grid,
     top_fixes,
 )
+from gxsim.report.ci.unchanged import NO_EFFECT
+from gxsim.report.ci.unrendered import name_releases, unrendered_caveat, unrendered_document
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import notes_grid
 from gxsim.report.common.cost import cost_lines
@@ -46,7 +59,7 @@ CHANGES_TABLE = "changes"
 MAX_ROWS = 14  # above this, each object shows fewer fields and findings
 MAX_LINE_LENGTH = 89  # of the second column
 MAX_NAMED = 3
-ROLLOUT_RULES = ("refused", "no-endpoint", "not-ready", "held", "duplicate", NOT_JUDGED)
+ROLLOUT_RULES = ("refused", "no-endpoint", "not-ready", "held", "duplicate", NOT_JUDGED, UNRENDERED)
 STOPPED_STATES = (("replicas", "0"), ("pod-security", "refused"))  # rule, and state after the change
 DRIFT_TITLES = ("different", "only in the manifests", "only in the snapshot")
 
@@ -91,7 +104,13 @@ def _document(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]
         verdict=str(scoped.verdict),
         passed=not scoped.fails,
         drift=f"The old manifests differ from the snapshot and are assumed applied ({parts})." if drift else "",
-        unchecked=[*review.unjudged, *review.lacking],
+        unchecked=[
+            *dict.fromkeys(entry.subject for entry in review.changed_unrendered),
+            *review.unjudged,
+            *review.lacking,
+        ],
+        unrendered=unrendered_document(scoped.unrendered),
+        capacityJudged=not review.has_assumed_nodes,
         **(input_summary_document(review.beginning) if review.beginning else {}),
     )
 
@@ -106,6 +125,8 @@ def _relevant_input(review: DiffResult) -> InputSummary | None:
 
 def _headline(review: DiffResult, namespace: str) -> str:
     worst = _worst_finding(review)
+    if review.changed_unrendered and review.verdict is Verdict.UNKNOWN:
+        return f"The change cannot be judged: {name_releases(review.changed_unrendered)} could not be rendered."
     if worst and (review.verdict is not Verdict.UNKNOWN or worst.rule == NOT_JUDGED):
         return format_headline(worst)
     if unchecked := [*review.unjudged, *review.lacking]:
@@ -116,7 +137,7 @@ def _headline(review: DiffResult, namespace: str) -> str:
     if services := review.interrupted_services.columns["service"]:
         return f"The rollout takes down {listed(services, 2)}, as any restart would."
     if not review.has_effect:
-        return "The change has no effect on placement, resilience or capacity."
+        return NO_EFFECT
     if review.all_findings:
         return "Exceptions accept all findings of the change."
     return f"The change adds no risk in {namespace}." if namespace else "The change adds no risk."
@@ -222,12 +243,18 @@ def _caveats(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]
     """
     kept = set(map(id, scoped.all_findings))
     hidden = (finding for finding in review.all_findings if finding.severity == ERROR and id(finding) not in kept)
-    if namespaces := sorted({namespace_in(finding.object) for finding in hidden}):
+    if namespaces := sorted({finding.namespace for finding in hidden}):
         yield f"The change also causes errors in {listed(namespaces, MAX_NAMED)}."
+    if all(finding.rule != UNRENDERED for finding in scoped.all_findings):
+        yield from unrendered_caveat(scoped.changed_unrendered)
     if review.unjudged:
         yield f"Not checked (not simulated): {listed(review.unjudged, MAX_NAMED)}."
     if review.lacking:
         yield f"Not checked (not in the input): {listed(review.lacking, MAX_NAMED)}."
+    if review.has_assumed_nodes:
+        yield f"{CAPACITY_NOT_JUDGED}."
+    changed = {entry.key for entry in review.changed_unrendered}
+    yield from unrendered_caveat([entry for entry in scoped.unrendered if entry.key not in changed], "unchanged")
     yield from idle_exceptions(review.exceptions)
     for verdict, label in ((AS_BEFORE, "Already failing"), (NO_OBJECT, "No longer matches anything")):
         if texts := [cells["expectation"] for cells in review.expected.rows() if cells["verdict"] == verdict]:
@@ -275,7 +302,7 @@ def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence
     """
     sources: list[Finding | ObjectChange] = [*findings, change] if change else [*findings]
     location = next((format_location(source.file, source.line) for source in sources if source.file), "")
-    subject = f"{key[0]} {qualified_name(key)}" if key else "Cluster or Model"
+    subject = f"{(change and change.written_kind) or key[0]} {qualified_name(key)}" if key else "Cluster or Model"
     return row(SIGNS[change.action if change else Action.UPDATE], f"{subject} ({location})" if location else subject)
 
 

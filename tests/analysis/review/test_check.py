@@ -264,7 +264,7 @@ def test_a_pod_that_is_called_by_its_name_is_one(tmp_path):
 
 
 def test_a_volume_that_all_replicas_mount_is_one(tmp_path):
-    claim = resource("PersistentVolumeClaim", "shop/files", spec=CLAIMS[0]["spec"])
+    claim = resource("PersistentVolumeClaim", "shop/files", spec=CLAIMS[0]["spec"] | {"accessModes": ["ReadWriteMany"]})
     mounted = {"volumes": [{"name": "files", "persistentVolumeClaim": {"claimName": "files"}}]}
     assert single_points(tmp_path, [*shop(2, pod=mounted), claim]) == {
         ("Volume shop/files", "Service shop/db", "fails"),
@@ -337,7 +337,7 @@ def test_the_files_for_code_hosts_point_at_the_field(tmp_path):
         rule: line_of({"file": place["artifactLocation"]["uri"], "line": place["region"]["startLine"]}, tmp_path)
         for rule, place in places.items()
     }
-    assert lines == {"quota": "pods: 3", "drain": "minAvailable: 3"}
+    assert lines == {"quota": "pods: 3", "drain": "minAvailable: 3", "no-endpoint": "apiVersion: apps/v1"}
     assert len(json.loads(files["code-quality"].read_text())) == len(results)
     assert "gxsim check" in {one.get("name") for one in ET.parse(files["junit"]).iter()}
 

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.review.suite.suite import is_suite
+from gxsim.analysis.review.suite.detection import is_suite
 
 NODE = "{apiVersion: v1, kind: Node, metadata: {name: a}, status: {allocatable: {cpu: 4, memory: 8Gi, pods: 9}%s}}"
 HIGH = "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}, value: 1000}"

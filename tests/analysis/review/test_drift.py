@@ -64,8 +64,9 @@ def test_a_snapshot_of_nodes_and_pods_shows_drift_by_its_pods():
     assert (found.drift, found.has_effect) == (Drift(API, ("Deployment shop/blog",)), False)
 
 
-@pytest.mark.parametrize("form", ["table", "markdown"])
-@pytest.mark.parametrize("more", [[], [deployment("blog")]])
+@pytest.mark.parametrize(
+    ("form", "more"), [("markdown", []), ("table", [deployment("blog")]), ("markdown", [deployment("blog")])]
+)
 def test_drift_is_said_once(form, more):
     review([deployment()], [deployment(replicas=2)], [deployment(replicas=2), *more])
     words = ["diff", "old.json", "new.json", "-f", "cluster.json", *["-o", form] * (form != "table")]

@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.review.diff import diff
-from gxsim.analysis.review.source.sides import load_sides
+from gxsim.analysis.review.source.sides import NamedSides
 from gxsim.analysis.review.suite.suite import BenchCase, load_case
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
@@ -73,7 +73,7 @@ def test_a_finding_names_the_edited_line_of_the_base(kubectl):
 
 def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(kubectl):
     write_files({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "cluster/nodes.yaml": NODES})
-    sides = load_sides(["."], [".", "cluster"], resolve_case)
+    sides = NamedSides(["."], [".", "cluster"]).load(resolve_case)
     assert [any(one.kind == "Node" for one in side.objects) for side in (sides.old, sides.new)] == [False, True]
     assert any("not listed" in note.reason for note in sides.old.notes)
 
@@ -82,7 +82,7 @@ def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(ku
 def test_the_files_of_an_unused_component_are_not_named_first(kubectl):
     write_files({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "forgotten.yaml": NODES}, "apps")
     write_files({"kustomization.yaml": "kind: Component\nresources: [a.yaml]\n", "a.yaml": NODES}, "apps/optional")
-    notes = (note for note in load_sides("apps", "apps", resolve_case).new.notes if "not listed" in note.reason)
+    notes = (note for note in NamedSides("apps", "apps").load(resolve_case).new.notes if "not listed" in note.reason)
     assert [note.subject for note in notes if note.first] == ["apps/forgotten.yaml"]
 
 

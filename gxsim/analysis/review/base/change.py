@@ -17,6 +17,7 @@ from gxsim.analysis.edits.keep_placement import place_sides, roll_out_templates
 from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import build_still_waiting_rows, summarise_rollout
 from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.edits import ObjectEdit, ObjectEdits, at_path
 from gxsim.analysis.review.base.selectable_pods import SelectablePods
 from gxsim.analysis.review.findings import Key, parse_key
@@ -154,6 +155,11 @@ class Change:
     def is_restart(self) -> bool:
         """Whether the change only replaces pods with equivalent ones."""
         return self.rollout is self.restart
+
+    @property
+    def has_assumed_nodes(self) -> bool:
+        """Whether gxsim made up the nodes, so that capacity and cost cannot be judged."""
+        return has_assumed_nodes(self.sides.new.cluster)
 
     @cached_property
     def changes_model(self) -> bool:

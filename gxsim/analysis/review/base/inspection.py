@@ -242,7 +242,11 @@ class Inspection:
         file, _, line = source.rpartition(":")
         if not line.isdigit():
             return source, None
-        return self.case.file_names.get(file, file) if Path(file).is_absolute() else file, int(line)
+        return self.displayed_name(file), int(line)
+
+    def displayed_name(self, file: str) -> str:
+        """Return the name under which findings show *file*."""
+        return self.case.file_names.get(file, file) if Path(file).is_absolute() else file
 
     def cached(self, function: Callable[["Inspection"], T]) -> T:
         """Return ``function(self)``, computed on the first call only."""

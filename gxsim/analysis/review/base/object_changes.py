@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.review.base.edits import ObjectEdits, at_path, pod_spec_path
 from gxsim.analysis.review.findings import FieldPath, Key
+from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, ROLLOUT_STRATEGY, rollout_strategy
 from gxsim.loader.files.documents import Document
 
 MAX_LOCATED = 100  # finding a line can mean parsing the file again
@@ -44,6 +45,7 @@ class ObjectChange(NamedTuple):
     fields: tuple[FieldChange, ...] = ()
     file: str = ""
     line: int | None = None
+    written_kind: str = ""  # set if the manifest has another kind than ``key``, as a Rollout does
 
 
 def list_object_changes(edits: ObjectEdits) -> list[ObjectChange]:
@@ -56,7 +58,9 @@ def list_object_changes(edits: ObjectEdits) -> list[ObjectChange]:
         fields = tuple(_changed_fields(key[0], old, new)) if old and new else ()
         if old and new and not fields:
             continue
-        change = ObjectChange(key, _action(old, new), fields)
+        change = ObjectChange(
+            key, _action(old, new), fields, written_kind=ROLLOUT if rollout_strategy(document) else ""
+        )
         if len(changes) < MAX_LOCATED:
             file, line = edits.sides.locate(document, fields[0].path if fields else ())
             change = change._replace(file=file, line=line)
@@ -78,7 +82,9 @@ def _changed_fields(kind: str, old: Document, new: Document) -> Iterator[FieldCh
         # A live object has defaults that its manifest does not repeat.
         if old.is_live != new.is_live and (after if old.is_live else before) is None:
             continue
-        if is_public_kind and SENSITIVE_FIELDS.isdisjoint(path):
+        if path[-1:] == (ROLLOUT_STRATEGY,):
+            yield FieldChange(("spec", "strategy"), action)
+        elif is_public_kind and SENSITIVE_FIELDS.isdisjoint(path):
             yield FieldChange(path, action, _scalar_text(before), _scalar_text(after))
         else:
             yield FieldChange(path, action)

@@ -23,6 +23,7 @@ from gxsim.analysis.rbac.privileges import (
 )
 from gxsim.analysis.review.base.edits import at_path
 from gxsim.analysis.review.base.inspection import Inspection
+from gxsim.analysis.review.base.unrendered import may_create_in
 from gxsim.analysis.review.findings import ERROR, INFO, WARNING, Finding
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Note
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -190,7 +191,8 @@ def describe_subject(inspection: Inspection, subject: RbacSubject) -> str:
         return f"the {subject.kind.lower()}"
     users = inspection.account_users.get(subject, [])
     if not users:
-        return "the unused ServiceAccount"
+        is_unknown = may_create_in(inspection.case.unrendered, subject.namespace)
+        return "the ServiceAccount" if is_unknown else "the unused ServiceAccount"
     unmounted = "" if users[0].has_token else " (token not mounted)"
     return (
         f"the ServiceAccount of {listed([f'{group.workload[0]} {group.workload[2]}' for group in users], 3)}{unmounted}"

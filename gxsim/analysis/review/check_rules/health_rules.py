@@ -13,6 +13,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.restarts import workload_key
 from gxsim.analysis.placement.unschedulable import explain_denial, explain_node_autoscaling
 from gxsim.analysis.rbac.pod_groups import ObjectField
+from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check_rules.single_point_rules import describe_impact
 from gxsim.analysis.review.findings import ERROR, NO_ENDPOINT, NOT_READY, WARNING, Finding, Key, qualified_name
@@ -256,6 +257,7 @@ class _PodDiagnoser:
             return _Problem(status="Pending", why="pods are being scheduled", severity=None, is_transient=True)
         document = inspection.documents.get(workload_key(state, pod))
         is_guessed = bool(document and document.is_live and inspection.cluster.lacks("Pod", template.namespace))
+        is_guessed = is_guessed or has_assumed_nodes(inspection.cluster)
         may_resolve = is_guessed or bool(template.scheduling_gates or explain_node_autoscaling(state, pod))
         severity = WARNING if may_resolve or template.priority < 0 else ERROR  # placeholder pods are meant to wait
         return _Problem(status="Pending", why=brief_text(reason), severity=severity, is_transient=may_resolve)
@@ -269,7 +271,8 @@ class _PodDiagnoser:
         if image := state.records.get_or_create(Images).unpullable(state, template, node):
             return _Problem(status="not Ready", why=image.why, severity=None)  # reported by image_rules
         if not state.pod_running[pod] and template.claims and self._volumes.take(pod) is not None:
-            return _Problem(status="not Ready", why="volume is attached to another node")
+            severity = WARNING if has_assumed_nodes(self._inspection.cluster) else ERROR
+            return _Problem(status="not Ready", why="volume is attached to another node", severity=severity)
         if state.details.pod_stuck[pod]:
             symptom = "readiness check fails" if state.pod_running[pod] else "containers do not start"
             why = _why_template_fails(self._inspection, template) or (reported and reported.waiting) or symptom

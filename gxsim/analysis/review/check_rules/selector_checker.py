@@ -22,6 +22,7 @@ from gxsim.analysis.review.base.label_index import (
     is_misspelt,
 )
 from gxsim.analysis.review.base.selectable_pods import SelectablePods
+from gxsim.analysis.review.base.unrendered import may_create_in
 from gxsim.analysis.review.findings import (
     ERROR,
     SELECTOR,
@@ -47,6 +48,9 @@ SelectorResults = Iterator[SelectorResult]
 WITHOUT_PODS = (
     *(".k8s.io", "cert-manager.io", "external-secrets.io", "bitnami.com", "networking.istio.io", "security.istio.io"),
     *("traefik.io", "cilium.io", "projectcalico.org", "kyverno.io"),
+    "source.toolkit.fluxcd.io",
+    "image.toolkit.fluxcd.io",
+    "notification.toolkit.fluxcd.io",
 )
 # Weights of findings by their effect. Any weight above 0 makes the finding an error.
 OUTAGE, UNPROTECTED, UNMONITORED, HARMLESS = 3.0, 2.0, 1.0, 0.0
@@ -170,6 +174,11 @@ class SelectorChecker:
         Manifests are assumed to cover the selector's own namespace if they have workloads there, except for
         kube-system. *noun* names the objects in the explanation.
         """
+        unseen = (name for name in namespaces or [selector_namespace] if not self.has_all_pods([name]))
+        if release := next(
+            filter(None, (may_create_in(self.inspection.case.unrendered, name) for name in unseen)), None
+        ):
+            return f"{release.subject} was not rendered and may create matching {noun}"
         if maker := self._unobserved_operator_resources.get(selector_namespace):
             return f"an operator may create matching {noun} for {maker[0]} {qualified_name(maker)}"
         is_same_namespace = (

@@ -6,6 +6,7 @@ The effects come from the ready pods and the dependency graph. ``gxsim lose`` an
 from collections.abc import Iterable, Iterator, Sequence
 
 from gxsim.analysis.rbac.pod_groups import ObjectField
+from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED, has_assumed_nodes
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
@@ -130,7 +131,9 @@ def describe_impact(points: SinglePoints, vertices: Iterable[Vertex]) -> str:
 
 def describe_node_gaps(inspection: Inspection) -> Iterator[str]:
     """Yield a sentence on the checks that are skipped because the input lacks some or all nodes."""
-    if not inspection.cluster.nodes and inspection.state.pod_active.any():
+    if has_assumed_nodes(inspection.cluster):
+        yield from [CAPACITY_NOT_JUDGED] if inspection.state.pod_active.any() else []
+    elif not inspection.cluster.nodes and inspection.state.pod_active.any():
         yield "Node failures and DaemonSets are unchecked (no nodes in the input)"
     elif inspection.cluster.nodes and inspection.cluster.pods_of_absent_nodes:
         yield "Node and zone failures are unchecked (the input lacks some nodes)"
@@ -198,7 +201,8 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
     message = f"losing {_describe_failure(points, point)} {effect}"
     has_quorum = failed.kind != ZONE and any(points.voters.get(vertex, 0) > 1 for vertex in point.hit)
     cause = workloads[0] if failed.kind in (POD, GROUP) else _cause(inspection, point)
-    impact = _impact(inspection, point, fails, may_fail)
+    impact, is_assumed = _impact(inspection, point, fails, may_fail), _is_assumed_domain(points, point)
+    label = f"one {failed.kind.lower()} of {name}" if is_assumed else _failure_label(point, name)
     finding = Finding(
         object=name,
         rule=RULE,
@@ -206,10 +210,10 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
         before="",
         after=effect,
         message=f"{message} ({'; '.join(remarks)})" if remarks else message,
-        summary=f"losing {_failure_label(point, name)} {impact}",
-        problem=f"{FAILURES.get(failed.kind, 'failure')} {impact}",
+        summary=f"losing {label} {impact}",
+        problem=f"{FAILURES.get(failed.kind, 'node failure' if is_assumed else 'failure')} {impact}",
         fix=_fix(inspection, point, cause, fails),
-        failed_node=failed.name if failed.kind == NODE else "",
+        failed_node=failed.name if failed.kind == NODE and not is_assumed else "",
         cause=cause,
         workloads=workloads,
         weight=_weight({*fails, *_services_down(inspection, point)}) + UNCERTAIN_WEIGHT * len(may_fail),
@@ -264,7 +268,8 @@ def _fix(inspection: Inspection, point: SinglePoint, cause: Key, fails: Sequence
 
 def _services_down(inspection: Inspection, point: SinglePoint) -> set[Vertex]:
     """Return every Service that a node takes down, including single replicas and victims of preemption."""
-    outages = inspection.node_outages.get(point.lost.name, ()) if point.lost.kind == NODE else ()
+    is_real_node = point.lost.kind == NODE and not has_assumed_nodes(inspection.cluster)
+    outages = inspection.node_outages.get(point.lost.name, ()) if is_real_node else ()
     return {vertex for vertex in outages if vertex.kind == SERVICE}
 
 
@@ -287,7 +292,23 @@ def _describe_outages(points: SinglePoints, point: SinglePoint, fails: Sequence[
 
 
 def _finding_object(points: SinglePoints, point: SinglePoint) -> str:
-    return points.workloads[point.pods[0]].key if point.lost.kind == POD else point.lost.key
+    """Return the name of the failed object. A pod and a made-up node or zone are named after a workload in them."""
+    if point.lost.kind == POD:
+        return points.workloads[point.pods[0]].key
+    workload = _concentrated_workload(points, point) if _is_assumed_domain(points, point) else None
+    return workload.key if workload else point.lost.key
+
+
+def _is_assumed_domain(points: SinglePoints, point: SinglePoint) -> bool:
+    return point.lost.kind in (NODE, ZONE) and has_assumed_nodes(points.state.cluster)
+
+
+def _concentrated_workload(points: SinglePoints, point: SinglePoint) -> Vertex | None:
+    """Return a workload whose pods in the failed node or zone are needed by what goes down, if there is one."""
+    for subject in _reportable(points, point.hit):
+        if pods := [pod for pod in points.members.get(subject, ((), 0))[0] if pod in point.pods]:
+            return points.workloads[pods[0]]
+    return None
 
 
 def _key(vertex: Vertex) -> Key:
@@ -299,10 +320,7 @@ def _cause(inspection: Inspection, point: SinglePoint) -> Key:
     points, failed = inspection.single_points, point.lost
     if failed.kind == VOLUME:
         return "PersistentVolumeClaim", failed.namespace, failed.name
-    for subject in _reportable(points, point.hit):
-        if pods := [pod for pod in points.members.get(subject, ((), 0))[0] if pod in point.pods]:
-            return _key(points.workloads[pods[0]])
-    return _key(points.nodes_in(failed)[0])
+    return _key(_concentrated_workload(points, point) or points.nodes_in(failed)[0])
 
 
 def _describe_failure(points: SinglePoints, point: SinglePoint) -> str:
@@ -313,7 +331,7 @@ def _describe_failure(points: SinglePoints, point: SinglePoint) -> str:
         up = int(majority(voters))  # no member is spare; some may run outside the cluster
         return f"any one of its {voters} members" if up == voters else f"one more member ({up} of {voters} are up)"
     if failed.kind != POD:
-        return f"this {failed.kind.lower()}"
+        return f"{'one' if _is_assumed_domain(points, point) else 'this'} {failed.kind.lower()}"
     workload = points.workloads[point.pods[0]]
     if workload not in point.hit:
         return f"its pod {failed.name}"
@@ -331,6 +349,8 @@ def _failure_label(point: SinglePoint, name: str) -> str:
 def _remarks(inspection: Inspection, point: SinglePoint) -> Iterator[str]:
     """Yield remarks on a volume that pins the pod, and on further Services that go down with a node or zone."""
     state = inspection.state
+    if has_assumed_nodes(state.cluster):
+        return
     if point.lost.kind == POD:
         nodes = (row for volume in pinning_volumes(state, point.pods[0]) for row in disk_nodes(state, volume))
         if names := sorted({state.nodes[row].name for row in nodes}):

@@ -26,7 +26,7 @@ def nodes_with_more_pending(survival: Table) -> list[str]:
 
 def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
     """Warn if total requests grow, or if a node failure leaves more pods Pending than before."""
-    if change.is_restart:
+    if change.is_restart or change.has_assumed_nodes:
         return
     increases = _request_increases(change)
     old, new = (max(filter(None, survival.columns[f"{side}_pending"]), default=0) for side in ("old", "new"))
@@ -103,7 +103,7 @@ def compare_headroom(change: Change) -> HeadroomChange | None:
 
     Returns None unless the change adds requests or pods, or edits nodes.
     """
-    if change.is_restart:
+    if change.is_restart or change.has_assumed_nodes:
         return None
     if not (
         _request_increases(change)

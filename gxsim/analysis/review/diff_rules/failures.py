@@ -371,7 +371,9 @@ class FailureComparison:
         cause = outage.why or OUTAGE_CAUSES.get(subject.kind, "no ready pod")
         duration = after if outage.duration_s == inf else f"for {after}"
         before_s = before.duration_s if before else 0.0
-        failure = label_with_leader(outage.domain, self.new.leader)
+        label, failure = outage.domain.label, label_with_leader(outage.domain, self.new.leader)
+        if change.has_assumed_nodes:
+            label = failure = f"one {outage.domain.kind}"
         message = f"losing {failure} takes it down {duration} ({'new' if is_new else f'was {was}'}): {cause}"
         exposed = subject.name
         if outage.why:
@@ -384,10 +386,10 @@ class FailureComparison:
             before="" if is_new else was,
             after=after,
             message=f"{message}. {PLACEMENT_REMARK}" if is_due_to_scoring else message,
-            summary=f"losing {outage.domain.label} now takes down {subject.name}{' for longer' if before else ''}",
+            summary=f"losing {label} now takes down {subject.name}{' for longer' if before else ''}",
             fix=f"Spread {exposed} across {outage.domain.kind}s, with spare capacity to reschedule it",
-            failed_node=outage.domain.name if outage.domain.kind == NODE else "",
-            downtime=Downtime(outage.domain.label, None if is_new else before_s, outage.duration_s),
+            failed_node=outage.domain.name if outage.domain.kind == NODE and not change.has_assumed_nodes else "",
+            downtime=Downtime(label, None if is_new else before_s, outage.duration_s),
             cause=parse_key(f"Service {subject.name}") if subject.kind == OutageKind.SERVICE else None,
             workloads=(*outage.workloads, *(key for key in outage.down_workloads if key in self.affected)),
         )

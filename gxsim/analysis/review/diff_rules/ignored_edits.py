@@ -1,11 +1,7 @@
-"""Report edits that have no effect: unknown fields and apiVersions, overridden definitions and skipped files."""
+"""Report edits that have no effect: unknown fields and apiVersions, and overridden definitions."""
 
-import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
-from dataclasses import replace
-from pathlib import Path
+from collections.abc import Iterator
 
 from gxsim.analysis.review.base.change import Change
 from gxsim.analysis.review.base.edits import differing_path
@@ -15,8 +11,7 @@ from gxsim.analysis.review.source.sides import ChangeInputs
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.objects.precedence import identity_of
-from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
-from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT, Note, NoteCode
+from gxsim.model.base.notes import NoteCode
 
 
 def schema_findings(change: Change) -> Iterator[Finding]:
@@ -70,22 +65,3 @@ def _definitions(case: Case) -> dict[Key, list[Document]]:
         if not document.is_live and (identity := identity_of(document)):
             manifests[identity[1:]].append(document)
     return manifests
-
-
-def notes_on_ignored(old: Iterable[Note], new: Sequence[Note]) -> list[Note]:
-    """Return the *new* notes on skipped or ineffective input that the *old* side lacks, marked to be shown first."""
-    known = {_comparison_key(note) for note in old if note.category in (LEFT_OUT, NO_EFFECT)}
-    added = (note for note in new if note.category in (LEFT_OUT, NO_EFFECT) and _comparison_key(note) not in known)
-    return [replace(note, about=ABOUT_PLACEHOLDERS, first=True) for note in added]
-
-
-def _comparison_key(note: Note) -> tuple[str, tuple[bytes, ...]]:
-    """Return a key for comparing *note* between sides: its text without folders and lines, and skipped content."""
-    text = f"{note.subject}: {note.reason}"
-    for file in note.files:
-        text = re.sub(rf"{re.escape(file)}(:\d+)?", Path(file).name.replace("\\", "/"), text)
-    if note.subject in note.files:
-        with suppress(OSError):
-            path = Path(note.subject)
-            return text, tuple(file.read_bytes() for file in (path, *sorted(path.rglob("*"))) if file.is_file())
-    return text, ()

@@ -74,6 +74,8 @@ def _new_path_findings(change: Change, path: EscalationPath, causes: set[Key]) -
     edited = [place for place in places if place.key in causes]
     if edited or not path.by_placement:
         finding = replace(escalation_finding(path), before="no path")
+        if path.by_placement and change.has_assumed_nodes:  # real nodes may keep these pods apart
+            finding = replace(finding, severity=WARNING)
         yield _located(change, finding, [*edited, *map(ObjectField, sorted(causes))])
 
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.base.change import Change, ClusterView
+from gxsim.analysis.review.base.unrendered import find_changed, may_create_in
 from gxsim.analysis.review.check_rules.route_rules import (
     BACKENDS,
     EXTERNAL_NAME,
@@ -154,17 +155,22 @@ def _route_findings(change: Change, old: Services, new: Services) -> Iterator[Fi
     """Report backends that newly fail to resolve, and the removal of the last route to a Service.
 
     A Service that was never in the input may exist. Naming it is an error only if it replaces one that the input has.
+    A release that could not be rendered may create it.
     """
     before, after = find_route_backends(change.sides.old), find_route_backends(change.sides.new)
     elsewhere = {backend.service for backend in before if backend.service not in old}
     dropped = [backend for backend in before if backend not in after and is_resolved(backend, old)]
     replacing = {backend.route[::2] for backend in dropped}  # by kind and name, as the namespace may be what changes
+    unrendered = change.sides.new.unrendered
+    changed = [entry for entry in find_changed(change.sides.old.unrendered, unrendered) if entry in unrendered]
     for backend, path in after.items():
         was_broken = backend in before and not is_resolved(backend, old)
         if was_broken or is_resolved(backend, new) or backend.route in change.refused:
             continue
         is_sure = backend.service in new or backend.service in old
         if not is_sure and backend.service in elsewhere:
+            continue
+        if backend.service not in new and may_create_in(changed if is_sure else unrendered, backend.service[1]):
             continue
         finding = broken_route_finding(backend, path, new, absence="is removed" if backend.service in old else "")
         if backend.route[::2] in replacing:

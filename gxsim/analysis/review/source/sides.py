@@ -4,9 +4,9 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from gxsim.analysis.core.case import Input
 from gxsim.analysis.review.findings import FieldPath
@@ -16,6 +16,7 @@ from gxsim.analysis.review.source.chart_releases import (
     check_releases,
     infer_namespace,
     notes_on_namespaces,
+    parse_release,
     resolve_releases,
 )
 from gxsim.analysis.review.source.deterministic_charts import make_deterministic
@@ -26,13 +27,16 @@ from gxsim.analysis.review.source.unreadable_base import repair_base
 from gxsim.analysis.review.source.unused_values import notes_on_unused_values
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.existing import with_existing_objects
+from gxsim.loader.apply.storage_classes import assume_platform_classes
 from gxsim.loader.case import Case
+from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.files.default_namespace import use_default_namespace
 from gxsim.loader.files.documents import Document, read_documents
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.file_names import portable_names
 from gxsim.loader.files.files import KUSTOMIZATIONS, FolderOverride, nearest_file, override_folders
-from gxsim.loader.render.helm_capabilities import HelmCapabilities, detect_capabilities
+from gxsim.loader.render.checkout import as_checkout_of
+from gxsim.loader.render.helm_capabilities import HelmCapabilities, detect_capabilities, parse_api_versions
 from gxsim.loader.render.placeholders import (
     ABOUT_PLACEHOLDERS,
     missing_variables,
@@ -87,39 +91,124 @@ class ChangeInputs:
         """
         file, _, text = document.at(path).rpartition(":")
         file, line = self.sources.locate(document, path) or (file, int(text))
-        return self.file_names.get(file, file) if self.is_in_git or Path(file).is_absolute() else file, line
+        return self.displayed_name(file), line
+
+    def displayed_name(self, file: str) -> str:
+        """Return the name under which findings show *file*."""
+        return self.file_names.get(file, file) if self.is_in_git or Path(file).is_absolute() else file
 
 
-def load_sides(
+class RenderedSides(NamedTuple):
+    """The rendered charts and kustomizations of both sides, and *notes* on how they were found and rendered."""
+
+    sources: RenderedSources
+    notes: tuple[Note, ...]
+
+
+class Sides(Protocol):
+    """The two sides of a change before they are loaded."""
+
+    variables: Variables
+
+    @property
+    def paths(self) -> tuple[list[Path], list[Path]]:
+        """The old and the new inputs. A side that is already loaded has none."""
+
+    @property
+    def untracked(self) -> Sequence[Path]:
+        """The inputs that git does not track, and that are therefore used on both sides."""
+
+    @property
+    def rendered(self) -> RenderedSides:
+        """The charts and kustomizations among the inputs, rendered once. Raises ScenarioError."""
+
+    def load(self, load: SideLoader) -> ChangeInputs:
+        """Load both sides. Raises ScenarioError."""
+
+
+@contextmanager
+def open_sides(
     old: Input,
-    new: Input,
-    load: SideLoader,
-    values: Sequence[Path] = (),
+    new: Input | None = None,
+    *,
+    base: str = "",
+    values: str | Path | Sequence[str | Path] = (),
+    release: str | Sequence[str] = (),
+    release_namespace: str = "",
+    api_versions: str | Sequence[str] = (),
+    scheduler: str | Path | None = None,
     variables: Variables = None,
-    releases: ReleaseOptions = NO_RELEASES,
-) -> ChangeInputs:
-    """Load the two inputs that the user named, rendering charts with *values*. Raises ScenarioError if invalid."""
-    old, new = (side if isinstance(side, Case) else [*map(to_render_folder, as_list(side))] for side in (old, new))
-    old_paths, new_paths = ([] if isinstance(side, Case) else as_list(side) for side in (old, new))
-    old_values, new_values = _split_values(values, [Path(path) for path in (*old_paths[-1:], *new_paths[-1:])])
-    check_tools(new_paths, new_values)
-    old_cluster = _capabilities([old_paths, new_paths], variables, releases)
-    new_cluster = _capabilities([new_paths, old_paths], variables, releases)
-    installed = render_all(old_paths, old_values, releases.given, old_cluster, lambda _: True)
-    sources = RenderedSources(
-        installed, render_all(new_paths, new_values, releases.given, new_cluster, partial(_is_among, installed))
-    )
-    _check_values(values, sources)
-    chart_notes = (*notes_on_unused_values(sources), *_finalise_charts(sources, old_paths, releases, variables))
-    before, after, notes = _load_both(old, new, sources, load, variables=variables, asked=releases.namespace)
-    before, after = align_redactions(before, after), align_redactions(after, before)
-    before, after, drift = (
-        reconcile_with_snapshot(before, after) if old_paths[1:] and new_paths[1:] else (before, after, Drift())
-    )
-    names = portable_names([*before.file_names, *after.file_names, *_files(sources)], [*old_paths, *new_paths])
-    return ChangeInputs(
-        old=before, new=after, file_names=names, notes=(*chart_notes, *notes), drift=drift, sources=sources
-    )
+) -> Iterator[Sides]:
+    """Find the sides of a change from the arguments of ``diff``. They can be loaded within this context.
+
+    Equal files, objects and releases are read and rendered only once. Raises ScenarioError.
+    """
+    files, apis = [*map(Path, as_list(values))], parse_api_versions(as_list(api_versions))
+    releases = ReleaseOptions([parse_release(str(text)) for text in as_list(release)], release_namespace, apis)
+    with shared_load_cache(), assume_platform_classes():
+        if not base:
+            if new is None:
+                raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
+            yield NamedSides(old, new, files, variables, releases)
+            return
+        if new is not None or isinstance(old, Case):
+            problem = "reads the old side from git; pass the files once, without NEW"
+            raise ScenarioError(Argument("base", base), problem)
+        paths = [*dict.fromkeys(Path(to_render_folder(path)) for path in as_list(old))]
+        with checkout_base(base, paths) as tree, as_checkout_of(tree.folder, tree.top):
+            yield GitSides(base, tree, files, variables, releases, scheduler=scheduler)
+
+
+class NamedSides:
+    """The *old* and *new* input as the user named them. Charts are rendered with *values*."""
+
+    untracked: Sequence[Path] = ()
+
+    def __init__(
+        self,
+        old: Input,
+        new: Input,
+        values: Sequence[Path] = (),
+        variables: Variables = None,
+        releases: ReleaseOptions = NO_RELEASES,
+    ):
+        self._old, self._new = (
+            side if isinstance(side, Case) else [*map(to_render_folder, as_list(side))] for side in (old, new)
+        )
+        self._old_paths, self._new_paths = ([] if isinstance(side, Case) else side for side in (self._old, self._new))
+        self._values, self.variables, self._releases = values, variables, releases
+
+    @property
+    def paths(self) -> tuple[list[Path], list[Path]]:
+        return [*map(Path, self._old_paths)], [*map(Path, self._new_paths)]
+
+    @cached_property
+    def rendered(self) -> RenderedSides:
+        old, new, variables, releases = self._old_paths, self._new_paths, self.variables, self._releases
+        old_values, new_values = _split_values(self._values, [Path(path) for path in (*old[-1:], *new[-1:])])
+        check_tools(new, new_values)
+        old_cluster, new_cluster = (_capabilities(order, variables, releases) for order in ([old, new], [new, old]))
+        installed = render_all(old, old_values, releases.given, old_cluster, lambda _: True)
+        upgraded = render_all(new, new_values, releases.given, new_cluster, partial(_is_among, installed))
+        sources = RenderedSources(installed, upgraded)
+        _check_values(self._values, sources)
+        notes = (*notes_on_unused_values(sources), *_finalise_charts(sources, old, releases, variables))
+        return RenderedSides(sources, notes)
+
+    def load(self, load: SideLoader) -> ChangeInputs:
+        sources, chart_notes = self.rendered
+        before, after, notes = _load_both(
+            self._old, self._new, sources, load, variables=self.variables, asked=self._releases.namespace
+        )
+        before, after = align_redactions(before, after), align_redactions(after, before)
+        drift = Drift()
+        if self._old_paths[1:] and self._new_paths[1:]:
+            before, after, drift = reconcile_with_snapshot(before, after)
+        files = [*before.file_names, *after.file_names, *_files(sources)]
+        names = portable_names(files, [*self._old_paths, *self._new_paths])
+        return ChangeInputs(
+            old=before, new=after, file_names=names, notes=(*chart_notes, *notes), drift=drift, sources=sources
+        )
 
 
 def load_rendered_case(
@@ -302,85 +391,109 @@ def _named_by_commit(folder: Path, base: str) -> Iterator[None]:
         raise ScenarioError(*named) from None
 
 
-@contextmanager
-def load_sides_from_git(
-    base: str,
-    paths: Sequence[str | Path],
-    load: SideLoader,
-    values: Sequence[Path] = (),
-    variables: Variables = None,
-    releases: ReleaseOptions = NO_RELEASES,
-    *,
-    scheduler: str | Path | None = None,
-) -> Iterator[ChangeInputs]:
-    """Load *paths* at the merge base of *base* and HEAD, and as they are now.
+class GitSides:
+    """The inputs of *tree* at the merge base of *base* and HEAD, and as they are now."""
 
-    The old files exist for the duration of the context. Raises ScenarioError for invalid input.
-    """
-    with checkout_base(base, [*dict.fromkeys(Path(to_render_folder(path)) for path in paths)]) as tree:
-        values_tree = with_inputs(tree, values)
-        if missing := next((file for file in values_tree.new if not file.is_file()), None):
+    def __init__(
+        self,
+        base: str,
+        tree: BaseTree,
+        values: Sequence[Path],
+        variables: Variables,
+        releases: ReleaseOptions,
+        *,
+        scheduler: str | Path | None,
+    ):
+        self._tree, self._values, self.variables, self._releases = tree, with_inputs(tree, values), variables, releases
+        self._given_values, self._naming_old = values, partial(_named_by_commit, tree.folder, base)
+        if missing := next((file for file in self._values.new if not file.is_file()), None):
             raise ScenarioError(Argument("values", str(missing)), "no such file" + nearest_file(missing))
-        check_tools(tree.new, values_tree.new)
-        to_render = files_to_render(tree.new)
-        files = [file for input_files in to_render.values() for file in input_files]
-        ignored = [file for entry in to_render.items() for file in share_ignored(tree, *entry)]
-        file_notes = [*_notes_on_paths(tree, values_tree), *resolve_dependencies(tree, files, ignored)]
-        file_notes += _notes_on_scheduler(tree, Path(scheduler)) if scheduler else ()
-        naming_old = partial(_named_by_commit, tree.folder, base)
-        new_cluster = _capabilities([tree.new, tree.old], variables, releases)
-        new_renderings = partial(render_all, tree.new, values_tree.new, releases.given, new_cluster)
+        check_tools(tree.new, self._values.new)
+        self._to_render = files_to_render(tree.new)
+        self._files = [file for files in self._to_render.values() for file in files]
+        ignored = [file for entry in self._to_render.items() for file in share_ignored(tree, *entry)]
+        self._notes = [*_notes_on_paths(tree, self._values), *resolve_dependencies(tree, self._files, ignored)]
+        self._notes += _notes_on_scheduler(tree, Path(scheduler)) if scheduler else ()
+        self.paths, self.untracked = (tree.old, tree.new), (*tree.shared, *self._values.shared, *ignored)
 
-        def old_renderings() -> list[Rendering]:
-            old_cluster = _capabilities([tree.old, tree.new], variables, releases)
-            return render_all(tree.old, values_tree.old, releases.given, old_cluster, lambda _: True)
+    @cached_property
+    def rendered(self) -> RenderedSides:
+        return self._render()
 
-        def read_side(inputs: Sequence[Path], rendered: Callable[[], list[Rendering]], *, rolls_out: bool) -> None:
-            with override_folders(folder_override(rendered())):
-                load(inputs, variables=variables, rolls_out=rolls_out)
-
-        def read_both() -> tuple[RenderedSources, list[Note], tuple[Case, Case, tuple[Note, ...]]]:
-            """Render and load both sides. Return the renderings, chart notes and (old case, new case, notes)."""
-            with naming_old():
-                installed = old_renderings()
-                sources = RenderedSources(installed, new_renderings(partial(_is_among, installed)))
-                _check_values(values, sources)
-                chart_notes = _finalise_charts(sources, tree.old, releases, variables)
-            loaded = _load_both(
-                tree.old, tree.new, sources, load, variables=variables, asked=releases.namespace, naming_old=naming_old
-            )
-            return sources, chart_notes, loaded
-
+    def load(self, load: SideLoader) -> ChangeInputs:
+        tree = self._tree
+        load_both = partial(
+            _load_both,
+            tree.old,
+            tree.new,
+            load=load,
+            variables=self.variables,
+            asked=self._releases.namespace,
+            naming_old=self._naming_old,
+        )
         try:
-            sources, chart_notes, (before, after, load_notes) = read_both()
+            sources, notes = self.rendered
+            before, after, load_notes = load_both(sources)
         except ScenarioError:
-            read_side(tree.new, new_renderings, rolls_out=False)  # a fault on the new side is fatal
-            read_old = partial(read_side, tree.old, old_renderings, rolls_out=True)
-            if not (repairs := repair_base(tree, _old_and_new_files(tree, values_tree, files), read_old)):
+            if not self._repair_old_side(load):
                 raise
-            file_notes += repairs
-            sources, chart_notes, (before, after, load_notes) = read_both()
-        unused = [*notes_on_unused_values(sources, [(tree.folder, tree.top)])]
+            sources, notes = self._render()
+            before, after, load_notes = load_both(sources)
         before, after, drift = reconcile_with_snapshot(before, after)
         names = {
             file: tree.relative_name(file) or name for case in (before, after) for file, name in case.file_names.items()
         }
         names |= {file: tree.relative_name(file) or file for file in _files(sources)}
-        reason = "not tracked by git, so used on both sides"
-        notes = (
-            Note(
+        notes = (*notes, *self._notes_on_untracked(after), *load_notes)
+        return ChangeInputs(
+            old=before, new=after, file_names=names, notes=notes, drift=drift, is_in_git=True, sources=sources
+        )
+
+    def _render(self) -> RenderedSides:
+        tree = self._tree
+        with self._naming_old():
+            installed = self._render_old()
+            sources = RenderedSources(installed, self._render_new(installed))
+            _check_values(self._given_values, sources)
+            chart_notes = _finalise_charts(sources, tree.old, self._releases, self.variables)
+        unused = notes_on_unused_values(sources, [(tree.folder, tree.top)])
+        return RenderedSides(sources, (*self._notes, *unused, *chart_notes))
+
+    def _render_old(self) -> list[Rendering]:
+        cluster = _capabilities([self._tree.old, self._tree.new], self.variables, self._releases)
+        return render_all(self._tree.old, self._values.old, self._releases.given, cluster, lambda _: True)
+
+    def _render_new(self, installed: Sequence[Rendering] = ()) -> list[Rendering]:
+        cluster = _capabilities([self._tree.new, self._tree.old], self.variables, self._releases)
+        is_installed = partial(_is_among, installed)
+        return render_all(self._tree.new, self._values.new, self._releases.given, cluster, is_installed)
+
+    def _repair_old_side(self, load: SideLoader) -> bool:
+        """Replace old files that cannot be read with their new versions, and return True if that helps.
+
+        Raises ScenarioError if the new side cannot be read either.
+        """
+
+        def read(paths: Sequence[Path], render: Callable[[], list[Rendering]], *, rolls_out: bool) -> None:
+            with override_folders(folder_override(render())):
+                load(paths, variables=self.variables, rolls_out=rolls_out)
+
+        read(self._tree.new, self._render_new, rolls_out=False)
+        files = _old_and_new_files(self._tree, self._values, self._files)
+        repairs = repair_base(self._tree, files, partial(read, self._tree.old, self._render_old, rolls_out=True))
+        self._notes += repairs
+        return bool(repairs)
+
+    def _notes_on_untracked(self, case: Case) -> Iterator[Note]:
+        for path in self.untracked:
+            hides_edits = path in self._tree.shared and _has_workloads(case, path, self._to_render)
+            yield Note(
                 category=ASSUMED,
                 subject=path.name,
-                reason=reason,
-                about=ABOUT_PLACEHOLDERS if path in tree.shared and _has_workloads(after, path, to_render) else "",
-                first=not _is_snapshot(after, path),
+                reason="not tracked by git, so used on both sides",
+                about=ABOUT_PLACEHOLDERS if hides_edits else "",
+                first=not _is_snapshot(case, path),
             )
-            for path in (*tree.shared, *values_tree.shared, *ignored)
-        )
-        all_notes = (*file_notes, *unused, *notes, *chart_notes, *load_notes)
-        yield ChangeInputs(
-            old=before, new=after, file_names=names, notes=all_notes, drift=drift, is_in_git=True, sources=sources
-        )
 
 
 def _notes_on_paths(tree: BaseTree, values: BaseTree) -> Iterator[Note]:

@@ -4,7 +4,9 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
+from gxsim.analysis.headroom.quality import METRICS
 from gxsim.analysis.headroom.requested_increment import median_pod
+from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.diff_rules.failures import NODE_TIMING_TOLERANCE_S, FailureSimulations
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, Finding, Key, parse_key
 from gxsim.analysis.review.suite.exceptions import ExceptionTracker
@@ -68,6 +70,9 @@ def check_expectations(
     old, new = (ExpectationEvaluator(side, first=affected, typical=typical) for side in simulations)
     results = ExpectationResults([], EXPECTED.table(()), [])
     for position, expectation in enumerate(policy.suite.expectations):
+        if expectation.measure in METRICS and has_assumed_nodes(new.state.cluster):
+            problem = f"{expectation.measure} depends on the nodes; add them with -f or --node-shape"
+            raise policy.document.error(("spec", "expect", position), problem)
         if not (new.matching_objects(expectation) or old.matching_objects(expectation)):
             raise policy.document.error(("spec", "expect", position), new.explain_no_match(expectation))
     if not has_effect:

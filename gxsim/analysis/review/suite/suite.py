@@ -1,7 +1,5 @@
 """Read and validate BenchSuite files, and load their cases from manifests, charts or traces."""
 
-import json
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -19,13 +17,14 @@ from gxsim.analysis.headroom.quality import HIGHER, METRICS, OPTIMALITY_METRICS,
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.review.source.chart_releases import ReleaseOptions, parse_release
 from gxsim.analysis.review.source.sides import load_rendered_case
+from gxsim.analysis.review.suite.detection import KIND
 from gxsim.analysis.review.suite.exceptions import Accepted
 from gxsim.analysis.review.suite.expectations import SCORE, read_expectation
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.storage_classes import NO_CLASS, assume_platform_classes, with_storage_classes
 from gxsim.loader.case import Case
 from gxsim.loader.files.csv_tables import read_table
-from gxsim.loader.files.documents import Document, read_documents, read_one, value_at
+from gxsim.loader.files.documents import Document, read_one
 from gxsim.loader.files.fields import read_fields, suggest_name
 from gxsim.loader.files.files import nearest_file
 from gxsim.loader.files.size_limits import check_growth
@@ -45,8 +44,6 @@ from gxsim.util.units import listed
 
 FORMER_NAMES: dict[str, str] = {}  # old metric name to current name; stored files may keep the old one
 
-QUOTED_OR_COMMENT = re.compile(r"""(?<!\w)("(?:[^"\\\n]|\\.)*"|'[^'\n]*')|(?<!\S)#.*""")
-KIND = "BenchSuite"
 ALL_FIGURES = {**METRICS, **SIMULATED_METRICS, **OPTIMALITY_METRICS, SCORE: (HIGHER, "score, in percent")}
 TOLERATED = (*ALL_FIGURES, "quorum", "moved")  # the metrics that a tolerance may name
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
@@ -103,29 +100,6 @@ class SuiteFile(NamedTuple):
 
     suite: BenchSuite
     document: Document
-
-
-def is_suite(path: Path) -> bool:
-    """Return True if *path* is a file of at most 1 MiB that declares ``kind: BenchSuite``."""
-    is_small = path.is_file() and path.stat().st_size <= MEBIBYTE
-    return is_small and has_kind(path, KIND)
-
-
-def has_policy(path: Path) -> bool:
-    """Return True if the suite at *path* has expectations or exceptions, valid or not."""
-    return any(
-        value_at(document.value, ("spec", name))
-        for document in read_documents([path])
-        for name in ("expect", "exceptions")
-    )
-
-
-def has_kind(path: Path, kind: str) -> bool:
-    """Return True if the text of the file declares *kind*, even if it cannot be parsed."""
-    content = path.read_bytes()
-    text = content.decode(json.detect_encoding(content), "ignore")
-    text = QUOTED_OR_COMMENT.sub(lambda match: match[1] or "", text)
-    return bool(re.search(rf"""\bkind["']?\s*:\s*["']?{kind}\b""", text))
 
 
 def read_suite_file(path: str | Path) -> SuiteFile:

@@ -1,0 +1,67 @@
+"""Report the releases that could not be rendered, so that ``check`` and ``diff`` never pass what they did not see."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.review.findings import ERROR, UNRENDERED, Finding, Key, qualified_name
+from gxsim.loader.render.unrendered import Unrendered
+from gxsim.model.base.notes import Note, NoteCode
+
+
+def group_by_release(entries: Iterable[Unrendered]) -> dict[Key, list[Unrendered]]:
+    """Group *entries* by their HelmRelease, Application or other release."""
+    releases = defaultdict[Key, list[Unrendered]](list)
+    for entry in entries:
+        releases[entry.key].append(entry)
+    return dict(releases)
+
+
+def find_changed(old: Sequence[Unrendered], new: Sequence[Unrendered]) -> list[Unrendered]:
+    """Return the entries of the releases that a change adds, edits or removes, as on the *new* side if possible."""
+    before, after = group_by_release(old), group_by_release(new)
+
+    def digests(releases: Mapping[Key, list[Unrendered]], key: Key) -> set[str]:
+        return {entry.digest for entry in releases.get(key, ())}
+
+    changed = (key for key in after | before if digests(before, key) != digests(after, key))
+    return [entry for key in changed for entry in after.get(key) or before[key]]
+
+
+def may_create_in(entries: Iterable[Unrendered], namespace: str) -> Unrendered | None:
+    """Return the first of *entries* whose objects may be in *namespace*, or None."""
+    return next((entry for entry in entries if entry.target_namespace in ("", namespace)), None)
+
+
+def unrendered_findings(entries: Iterable[Unrendered]) -> Iterator[Finding]:
+    """Yield an error for each release among *entries*. Its verdict is UNKNOWN."""
+    for key, (first, *others) in group_by_release(entries).items():
+        name, fix = qualified_name(key), first.cause.fix
+        yield Finding(
+            object=name,
+            rule=UNRENDERED,
+            severity=ERROR,
+            before="",
+            after="not rendered",
+            message="not rendered",
+            why="; ".join(dict.fromkeys(entry.problem for entry in (first, *others))),
+            summary=f"{first.subject} could not be rendered",
+            problem=f"not rendered ({first.cause.problem})",
+            fix=f"{fix[0].upper()}{fix[1:]}, or accept the gap with --allow-unrendered",
+            effect=Verdict.UNKNOWN,
+            cause=key,
+            target_namespace=first.target_namespace,
+            file=first.file,
+            line=first.line,
+        )
+
+
+def demote_unrendered_notes(notes: Iterable[Note]) -> tuple[Note, ...]:
+    """Return *notes* without the loader's count of unrendered releases, which the reports word themselves."""
+    return tuple(note for note in notes if not (note.code is NoteCode.UNRENDERED and note.first))
+
+
+def with_file_names(entries: Iterable[Unrendered], rename: Callable[[str], str]) -> tuple[Unrendered, ...]:
+    """Return *entries* with the file names that *rename* gives."""
+    return tuple(replace(entry, file=rename(entry.file)) for entry in entries)

@@ -1,0 +1,34 @@
+"""Recognise a suite among the input files, without importing what runs it."""
+
+import json
+import re
+from pathlib import Path
+
+from gxsim.loader.files.documents import read_documents, value_at
+
+KIND = "BenchSuite"
+MAX_SUITE_BYTES = 2**20
+QUOTED_OR_COMMENT = re.compile(r"""(?<!\w)("(?:[^"\\\n]|\\.)*"|'[^'\n]*')|(?<!\S)#.*""")
+
+
+def is_suite(path: Path) -> bool:
+    """Return True if *path* is a file of at most 1 MiB that declares ``kind: BenchSuite``."""
+    is_small = path.is_file() and path.stat().st_size <= MAX_SUITE_BYTES
+    return is_small and has_kind(path, KIND)
+
+
+def has_policy(path: Path) -> bool:
+    """Return True if the suite at *path* has expectations or exceptions, valid or not."""
+    return any(
+        value_at(document.value, ("spec", name))
+        for document in read_documents([path])
+        for name in ("expect", "exceptions")
+    )
+
+
+def has_kind(path: Path, kind: str) -> bool:
+    """Return True if the text of the file declares *kind*, even if it cannot be parsed."""
+    content = path.read_bytes()
+    text = content.decode(json.detect_encoding(content), "ignore")
+    text = QUOTED_OR_COMMENT.sub(lambda match: match[1] or "", text)
+    return bool(re.search(rf"""\bkind["']?\s*:\s*["']?{kind}\b""", text))

@@ -1,0 +1,180 @@
+"""Make up an ample three-zone cluster for manifests that come without nodes.
+
+The nodes satisfy every node selector and have room for all pods, so that only the manifests' own rules can keep a pod
+from running. They show how the workloads react to failures, and say nothing about capacity.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain, cycle
+from math import ceil
+from typing import NamedTuple
+
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.node import ARCH, HOSTNAME, OS, REGION_LABELS, ZONE_LABELS, Node
+from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.selectors import NodeSelector, Requirement
+
+SOURCE = "assumed nodes"  # the ``source`` of these nodes
+ZONES = ("zone-a", "zone-b", "zone-c")
+MIN_NODES_PER_ZONE = 2  # a pod with a zonal volume can be rescheduled
+# Each node could run all pods this many times over, which covers surge pods and Jobs that overlap.
+OVERSIZE = 4
+MIN_ALLOCATABLE = {"cpu": 64_000, "memory": 256 * 2**30, "ephemeral-storage": 2**40, "pods": 110}
+DEFAULT_LABELS = {OS: "linux", ARCH: "amd64"}
+NAME_KEYS = (HOSTNAME, "metadata.name")
+
+Selection = tuple[Requirement, ...]  # what one node must satisfy
+LINUX = (Requirement(OS, "In", ("linux",)),)  # pods without a selector need such nodes
+
+
+class PodGroup(NamedTuple):
+    """The pods of one template."""
+
+    template: PodTemplate
+    pods: int
+
+
+def is_assumed(node: Node) -> bool:
+    """Return True if gxsim made up *node*."""
+    return node.source == SOURCE
+
+
+def build_assumed_nodes(clusters: Sequence[Cluster]) -> tuple[Node, ...]:
+    """Build nodes on which the pods of any of *clusters* can run, before and after the failure of a zone."""
+    groups = [[*_pod_groups(cluster)] for cluster in clusters]
+    templates = [group.template for group in chain(*groups)]
+    selections = [*dict.fromkeys(chain(*map(_template_selections, templates), *map(_storage_selections, clusters)))]
+    named_zones = sorted(_named_values(chain(*selections), _zone_keys(chain(*selections))))
+    zones = [*named_zones, *(zone for zone in ZONES if zone not in named_zones)][: max(len(ZONES), len(named_zones))]
+    pools = _merge_into_pools([LINUX, *selections])
+    per_zone = max((_nodes_per_zone(group, side) for side in groups for group in side), default=MIN_NODES_PER_ZONE)
+    places = {}
+    for index, pool in enumerate(pools):
+        prefix = f"assumed-{index + 1}" if index else "assumed"
+        places |= {f"{prefix}-{zone}-{number + 1}": (zone, pool) for zone in zones for number in range(per_zone)}
+    for name, fallback in zip(sorted(_named_values(chain(*selections), NAME_KEYS)), cycle(zones)):
+        naming = [selection for selection in selections if name in _named_values(selection, NAME_KEYS)]
+        zone = min(_named_values(chain(*naming), ZONE_LABELS), default=fallback)
+        places[name] = zone, _merge_into_pools([*naming, *selections])[0]
+    allocatable, topology_keys = _allocatable(groups), sorted(set(chain(*map(_topology_keys, templates))))
+    zone_keys = _zone_keys(chain(*selections))
+    return tuple(
+        Node(
+            name=name,
+            # The domains of an unknown topology key are assumed to be as small as possible.
+            labels=dict.fromkeys((*topology_keys, HOSTNAME), name)
+            | dict.fromkeys((*zone_keys, *(key for key in REGION_LABELS if key in topology_keys)), zone)
+            | labels,
+            allocatable=allocatable,
+            capacity=allocatable,
+            source=SOURCE,
+        )
+        for name, (zone, labels) in places.items()
+    )
+
+
+def _pod_groups(cluster: Cluster) -> Iterator[PodGroup]:
+    for workload in cluster.workloads:
+        yield PodGroup(workload.template, max(workload.replicas, workload.parallelism))
+    yield from (PodGroup(pod.template, 1) for pod in cluster.pods)
+
+
+def _template_selections(template: PodTemplate) -> Iterator[Selection]:
+    """Yield each way in which a node can satisfy the nodeName, nodeSelector and required affinity of *template*."""
+    labels = {**template.node_selector, **({HOSTNAME: template.node_name} if template.node_name else {})}
+    required = tuple(Requirement(key, "In", (value,)) for key, value in labels.items())
+    return (required + selection for selection in _alternatives(template.node_affinity))
+
+
+def _storage_selections(cluster: Cluster) -> Iterator[Selection]:
+    selectors = [volume.node_affinity for volume in cluster.volumes]
+    selectors += [storage_class.allowed_topologies for storage_class in cluster.storage_classes]
+    return chain(*map(_alternatives, selectors))
+
+
+def _alternatives(selector: NodeSelector | None) -> list[Selection]:
+    return [term.expressions + term.fields for term in selector.terms] if selector else [()]
+
+
+def _zone_keys(requirements: Iterable[Requirement]) -> tuple[str, ...]:
+    """Return the zone labels, and the aliases of CSI drivers in *requirements*, such as ``topology.gke.io/zone``."""
+    keys = (requirement.key for requirement in requirements)
+    return (*ZONE_LABELS, *sorted({key for key in keys if key.startswith("topology.") and key.endswith("/zone")}))
+
+
+def _named_values(requirements: Iterable[Requirement], keys: Sequence[str]) -> set[str]:
+    naming = (requirement for requirement in requirements if requirement.key in keys and requirement.operator == "In")
+    return {value for requirement in naming for value in requirement.values}
+
+
+def _merge_into_pools(selections: Sequence[Selection]) -> list[dict[str, str]]:
+    """Return the labels of a few node pools such that one satisfies each of *selections*, apart from its location.
+
+    Compatible selections share a pool, so that pods with different selectors can still share a node or a local volume.
+    The first selection is in the first pool.
+    """
+    located = (*NAME_KEYS, *_zone_keys(chain(*selections)))
+    pools: list[Selection] = [()]
+    for selection in selections:
+        wanted = tuple(requirement for requirement in selection if requirement.key not in located)
+        index = next((index for index, pool in enumerate(pools) if _solve(pool + wanted) is not None), None)
+        if index is not None:
+            pools[index] = tuple(dict.fromkeys(pools[index] + wanted))
+        elif _solve(wanted) is not None:
+            pools.append(wanted)
+    return [DEFAULT_LABELS | (_solve(pool) or {}) for pool in pools]
+
+
+def _solve(requirements: Selection) -> dict[str, str] | None:
+    """Return labels that satisfy all *requirements*, or None if they contradict each other."""
+    by_key = defaultdict[str, list[Requirement]](list)
+    for requirement in requirements:
+        by_key[requirement.key].append(requirement)
+    labels: dict[str, str] = {}
+    for key, group in by_key.items():
+        values = [value for requirement in group for value in requirement.values]
+        bounds = [str(int(value) + step) for value in values if value.isdecimal() for step in (1, -1)]
+        default = {key: DEFAULT_LABELS[key]} if key in DEFAULT_LABELS else {}
+        candidates = (default, *({key: value} for value in (*values, *bounds, "true")))
+        match = next((label for label in candidates if all(wanted.matches(label) for wanted in group)), None)
+        if match is None:
+            return None
+        labels |= match
+    return labels
+
+
+def _topology_keys(template: PodTemplate) -> Iterator[str]:
+    for affinity in (template.pod_affinity, template.pod_anti_affinity):
+        yield from (term.topology_key for term in (*affinity.required, *affinity.preferred))
+    yield from (constraint.topology_key for constraint in template.topology_spread_constraints)
+
+
+def _nodes_per_zone(group: PodGroup, groups: Sequence[PodGroup]) -> int:
+    """Return how many nodes a zone needs so that the pods of *group* avoid those of *groups*, with one to spare."""
+    template = group.template
+    terms = [term for term in template.pod_anti_affinity.required if term.topology_key not in ZONE_LABELS]
+    if not (terms or template.host_ports):
+        return MIN_NODES_PER_ZONE
+    avoided = (
+        other
+        for other in groups
+        if other is group
+        or not set(template.host_ports).isdisjoint(other.template.host_ports)
+        or any(term.selects(template.labels, other.template.labels) for term in terms)
+    )
+    requirements = [*chain(*_template_selections(template))]
+    is_zonal = any(requirement.key in _zone_keys(requirements) for requirement in requirements)
+    surviving_zones = 1 if is_zonal else len(ZONES) - 1
+    return max(MIN_NODES_PER_ZONE, ceil(sum(other.pods for other in avoided) / surviving_zones) + 1)
+
+
+def _allocatable(groups: Iterable[Sequence[PodGroup]]) -> Mapping[str, int]:
+    """Return the resources of a node that is ample for each list of pod *groups*."""
+    allocatable = Counter(MIN_ALLOCATABLE)
+    for side in groups:
+        total = Counter[str]()
+        for template, pods in side:
+            total.update({name: OVERSIZE * pods * amount for name, amount in {**template.requests, "pods": 1}.items()})
+        allocatable |= total
+    return dict(allocatable)

@@ -1,0 +1,37 @@
+"""What ``check`` and ``diff`` say about releases that could not be rendered."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from gxsim.loader.render.unrendered import Unrendered
+from gxsim.util.units import counted
+
+
+def name_releases(entries: Sequence[Unrendered], adjective: str = "") -> str:
+    """Return the name of the only release among *entries*, or else their count, as in ``3 unchanged releases``."""
+    subjects = list(dict.fromkeys(entry.subject for entry in entries))
+    return counted(len(subjects), f"{adjective} release".strip()) if subjects[1:] or adjective else subjects[0]
+
+
+def unrendered_caveat(entries: Sequence[Unrendered], adjective: str = "") -> Iterator[str]:
+    """Yield a sentence that counts the releases among *entries* and gives the most common fix, if there are any."""
+    if entries:
+        [(cause, _)] = Counter(entry.cause for entry in entries).most_common(1)
+        yield f"Not rendered, so not checked: {name_releases(entries, adjective)}; {cause.fix}."
+
+
+def unrendered_document(entries: Sequence[Unrendered]) -> list[dict[str, Any]]:
+    """List *entries* for the JSON document."""
+    return [
+        {
+            "object": entry.subject,
+            "file": entry.file,
+            "line": entry.line,
+            "cause": entry.cause.name.lower().replace("_", "-"),
+            **(entry.remote._asdict() if entry.remote else {}),
+            "detail": entry.detail,
+            "fix": entry.cause.fix,
+        }
+        for entry in entries
+    ]

@@ -1,0 +1,123 @@
+"""Without nodes, ``check`` and ``diff`` judge resilience on an assumed cluster, and leave capacity alone."""
+
+import json
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.review.base.assumed_cluster import on_assumed_nodes
+from gxsim.cli import app
+from gxsim.errors import ScenarioError
+from gxsim.model.k8s.node import HOSTNAME
+from gxsim.model.k8s.volume_drivers import ZONE
+from tests.support import builders
+from tests.support.builders import anti_affinity, deployment, pvc, pvc_spec, service, stateful_set, write_yaml
+
+pytestmark = pytest.mark.usefixtures("workdir")
+MOUNT = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+
+
+def web(replicas=3, memory="1Gi", **pod_spec):
+    return deployment("shop/web", replicas, cpu="100m", memory=memory, pod_spec=pod_spec)
+
+
+def node_affinity(key, operator, *values):
+    term = {"matchExpressions": [{"key": key, "operator": operator, "values": [*values]}]}
+    return {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}
+
+
+def review(old, new, **options):
+    shared = service("shop/web")
+    return gxsim.diff(write_yaml("old.yaml", [*old, shared]), write_yaml("new.yaml", [*new, shared]), **options)
+
+
+def rules(result):
+    return {(row["rule"], row["severity"]) for row in result.findings.rows()}
+
+
+@pytest.mark.parametrize(
+    "objects",
+    [
+        [web(memory="3Ti")],
+        [web(12, affinity=anti_affinity("web"))],
+        [web(5, affinity=anti_affinity("web"), nodeSelector={ZONE: "eu-1a"})],
+        [web(4, affinity=anti_affinity("web", "example.com/rack"))],
+        [web(affinity=node_affinity("generation", "Gt", "4"), nodeSelector={"kubernetes.io/arch": "arm64"})],
+        [web(nodeSelector={"pool": "a"}), deployment("shop/api", pod_spec={"nodeSelector": {"pool": "b"}})],
+        [web(1, nodeName="nas", nodeSelector={"kubernetes.io/os": "windows"})],
+        [web(containers=[{"name": "a", "image": "a", "resources": {"limits": {"nvidia.com/gpu": 8}}}])],
+        [web(9, containers=[{"name": "a", "image": "a", "ports": [{"containerPort": 80, "hostPort": 80}]}])],
+        [web(**MOUNT)],
+        [web(**MOUNT), pvc("shop/data", storageClassName="", volumeName="nfs", accessModes=["ReadWriteMany"])],
+        [web(1, nodeSelector={"disk": "ssd"}, **MOUNT), pvc("shop/data"), builders.local_pv("disk", on="nas")],
+        [stateful_set("shop/db", 3, storage=pvc_spec(storageClassName="gp3"))],
+        [
+            stateful_set("shop/db", 3, storage=pvc_spec(storageClassName="local")),
+            builders.storage_class("local", "kubernetes.io/no-provisioner"),
+        ],
+    ],
+)
+def test_every_pod_runs(objects):
+    [case] = on_assumed_nodes(gxsim.load(write_yaml("apps.yaml", objects)))
+    summary = place_case(case).beginning
+    assert (summary.placed, len(summary.pending)) == (sum(w.replicas for w in case.cluster.workloads), 0)
+    assert len({node.labels[ZONE] for node in case.cluster.nodes}) == 3
+
+
+def test_growth_gives_no_finding_on_capacity():
+    result = review([web()], [web(40, memory="64Gi")])
+    assert rules(result) == {("requests", "warning")}
+    assert (result.has_assumed_nodes, len(result.nodes), len(result.survival), len(result.cost)) == (True, 0, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("new", "expected"),
+    [
+        (web(1), {"replicas", "node-loss"}),
+        (web(nodeSelector={ZONE: "eu-1a"}), {"pinned", "zone-loss"}),
+        (web(4, affinity=anti_affinity("web", ZONE)), {"not-ready"}),
+    ],
+)
+def test_lost_resilience_is_an_error(new, expected):
+    result = review([web()], [new])
+    assert expected <= {rule for rule, severity in rules(result) if severity == "error"}
+    assert not any("assumed-" in row["message"] + row["summary"] for row in result.findings.rows())
+
+
+@pytest.mark.parametrize("edit", [{"nodeSelector": {"pool": "genral"}}, MOUNT])
+def test_an_edit_that_only_the_assumed_cluster_satisfies_is_unknown(edit):
+    result = review([web()], [web(**edit)])
+    assert (result.verdict, result.fails, len(result.lacking)) == (Verdict.UNKNOWN, False, 1)
+
+
+def test_an_expectation_on_capacity_needs_nodes():
+    suite = write_yaml("suite.yaml", [builders.document("BenchSuite", "limits", expect=["headroom_n1 >= 1"])])
+    with pytest.raises(ScenarioError, match="headroom_n1 depends on the nodes"):
+        review([web()], [web(4)], suite=suite)
+
+
+@pytest.mark.parametrize(
+    ("workload", "expected"),
+    [
+        (web(memory="3Ti"), set()),
+        (web(1), set()),
+        (web(nodeSelector={ZONE: "eu-1a"}), {"single-point"}),
+        (web(nodeSelector={HOSTNAME: "nas"}), {"single-point", "pinned"}),
+        (web(4, affinity=anti_affinity("web", ZONE)), {"not-ready"}),
+    ],
+)
+def test_check_warns_of_what_the_manifests_force(workload, expected):
+    result = gxsim.check(write_yaml("apps.yaml", [workload, service("shop/web")]))
+    assert rules(result) == {(rule, "warning") for rule in expected}
+    assert set(result.findings.columns["object"]) <= {"shop/web"}
+
+
+@pytest.mark.parametrize("command", [["check", "-f", "new.yaml"], ["diff", "old.yaml", "new.yaml"]])
+@pytest.mark.parametrize("nodes", [[], ["--node-shape", "count=3,cpu=4,memory=16Gi"]])
+def test_the_answer_says_whether_capacity_was_judged(command, nodes):
+    review([web()], [web(4)])
+    text, data = (CliRunner().invoke(app, [*command, *nodes, *form]).stdout for form in ([], ["-o", "json"]))
+    assert ("Capacity was not judged" not in text, json.loads(data)["capacityJudged"]) == (bool(nodes), bool(nodes))
