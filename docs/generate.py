@@ -26,9 +26,9 @@ from gxsim.loader.control_plane.versions import FIRST, NEVER, RULES, VersionRule
 from gxsim.model.base.fields import unit_of, yaml_name
 from gxsim.model.base.table import TableSchema
 from gxsim.model.k8s.export_command import EXPORT, EXPORTED_KINDS
+from gxsim.model.k8s.operator_profile import OperatorProfile
 from gxsim.model.k8s.release import DISTRIBUTIONS
 from gxsim.model.spec.expectation import MEASURES
-from gxsim.model.k8s.operator_profile import OperatorProfile
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import Scenario

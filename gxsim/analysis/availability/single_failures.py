@@ -23,6 +23,7 @@ from gxsim.analysis.availability.timers import ClusterTimers
 from gxsim.analysis.core.parallel import map_failures
 from gxsim.analysis.outage.ingress_paths import IngressPaths
 from gxsim.kube.state import pod_workload_key
+from gxsim.kube.state.operators import group_pods
 from gxsim.model.spec.dependencies import ALIVE, READY
 from gxsim.simulation.dependencies.entry_nodes import mean_cached_s
 from gxsim.simulation.dependencies.graph import (
@@ -129,9 +130,10 @@ class SingleFailures:
     # ---- single failures ----------------------------------------------------------------------------------------
 
     def _probed_pods(self) -> set[int]:
-        """Return the pods whose failure alone can fail the probes of other workloads."""
+        """Return the pods whose failure alone can fail the probes of other workloads, or move a role."""
         probed = set(self.graph.with_dependencies(dependency.target for dependency in self.probed_dependencies))
-        return {
+        groups = self.points.leader_services.values()
+        return {pod for group in groups for pod in group_pods(self.state, group)} | {
             pod
             for owner, (pods, spare) in self.points.members.items()
             if spare == 0 and (owner.target if isinstance(owner, Dependency) else owner) in probed

@@ -18,7 +18,7 @@ OPERATOR_REASON = "an operator manages affected pods; it may replace them and re
 def name_external_controllers(
     notes: Sequence[Note], state: ClusterState, workloads: Iterable[Workload], *, affects_capacity: bool
 ) -> tuple[Note, ...]:
-    """Extend *notes* so that the operators of the affected *workloads* are shown beside the verdict.
+    """Extend *notes* to name the operators of the affected *workloads* beside the verdict, unless they have a profile.
 
     If the question *affects_capacity*, the existing notes on node autoscalers move there too.
     """
@@ -26,7 +26,7 @@ def name_external_controllers(
     custom_resources = {
         f"{owner.kind} {workload.namespace}/{owner.name}"
         for workload in workloads
-        if (owner := workload.operator_owner)
+        if (owner := workload.operator_owner) and not workload.template.managed
     }
     operators = (
         Note(category=NOT_MODELLED, subject=subject, reason=OPERATOR_REASON, first=True)

@@ -10,6 +10,7 @@ from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.runner import CompletedRun, simulate_failures
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
+from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.notes import ABOUT_RUN_TIMES, UNKNOWN
@@ -166,8 +167,7 @@ def describe_controller(state: ClusterState, pod: int) -> str:
 
 def is_recreated_with_node(state: ClusterState, pod: int) -> bool:
     """Return True if the pod's controller recreates it when its node recovers."""
-    owner = _owner_reference(state, pod)
-    return owner is not None and owner.returns_with_node
+    return returns_with_node(state.templates[state.pod_template[pod]])
 
 
 def _owner_reference(state: ClusterState, pod: int) -> OwnerReference | None:

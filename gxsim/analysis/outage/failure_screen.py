@@ -20,6 +20,8 @@ from gxsim.analysis.core.reschedule import is_reschedulable, pods_on_nodes
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
 from gxsim.analysis.core.runner import has_slow_links
 from gxsim.kube.state import MEMORY, PENDING, ClusterState
+from gxsim.kube.state.operators import managed_groups
+from gxsim.kube.state.roles import current_leader
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.kube.state.usage import has_pod_usage, host_usage, pod_usage
 from gxsim.loader.case import Case
@@ -30,12 +32,13 @@ from gxsim.simulation.dependencies.graph import (
     WEBHOOK,
     Dependency,
     Vertex,
+    service_vertex,
     split_into_groups,
 )
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import outage_candidates
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
-from gxsim.simulation.dependencies.single_points import SinglePoints
+from gxsim.simulation.dependencies.single_points import Redundancy, SinglePoints
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
 
@@ -57,6 +60,7 @@ class GraphImpact:
     at_risk: frozenset[Vertex]
     broken: frozenset[Vertex | Dependency]  # everything that is down or at risk, reported or not
     has_dependents: bool  # other objects depend on one that lost its pods, so probe timing matters
+    is_contained: bool  # its only dependents, if any, are quorums and a control plane that stay up
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -124,7 +128,7 @@ class FailureScreen:
 
     def is_exact(self, nodes: Nodes) -> bool:
         """Return True if a simulation would find exactly the outages of ``impact``."""
-        return not (self.impact(nodes).has_dependents or self.may_hide_outages(nodes))
+        return self.impact(nodes).is_contained and not self.may_hide_outages(nodes)
 
     def may_hide_outages(self, nodes: Nodes) -> bool:
         """Return True if the failure may cause outages in ways that the graph does not model."""
@@ -193,11 +197,14 @@ class FailureScreen:
         }
         reported = worse & self._reported
         reported |= {workload for workload in worse & dependents if not self._graph.services_selecting(workload)}
+        reached = set(self._graph.with_dependents(vertices)) - vertices if has_dependents else set()
+        only_quorums = all(vertex.kind in (GROUP, CONTROL_PLANE.kind) for vertex in reached)
         return GraphImpact(
             down=frozenset(vertex for vertex in reported if states[vertex] == FAILS),
             at_risk=frozenset(vertex for vertex in reported if states[vertex] == MAY_FAIL),
             broken=frozenset((*worse, *cut)),
             has_dependents=has_dependents,
+            is_contained=not cut and only_quorums and reached.isdisjoint(worse),
         )
 
     def _list_replicas(self) -> Iterator[_Replicas]:
@@ -206,7 +213,12 @@ class FailureScreen:
         times_s, changed, _ = intrinsic.serving_changes
         unready = np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_node != PENDING))
         unsteady_pods = {*changed[times_s > self._begin_s].tolist(), *unready.tolist()}
-        members = SinglePoints(state, self._case.model).members
+        points = SinglePoints(state, self._case.model)
+        members = points.members | {  # A failover is a short outage.
+            service_vertex(key): Redundancy([leader], 0)
+            for key, group in points.leader_services.items()
+            if (leader := current_leader(state, group)) is not None and service_vertex(key) in points.members
+        }
         for subject, (pods, spare) in members.items():
             vertex = subject if isinstance(subject, Vertex) else subject.target
             unsteady = unsteady_pods.intersection(intrinsic.pods(vertex) if unsteady_pods else ())
@@ -254,6 +266,8 @@ class FailureScreen:
         if self._state.cluster.network_policies or has_slow_links(self._case.model):
             vertices.update(graph.vertices_by_kind(GROUP))
         nodes = {node for replicas in self._replicas if replicas.subject in vertices for node in replicas.per_node}
+        leaders = (current_leader(self._state, group) for group in managed_groups(self._state))
+        nodes.update(self._pod_nodes[leader] for leader in leaders if leader is not None)
         return nodes | self._control_plane_nodes if graph.direct_dependents(CONTROL_PLANE) else nodes
 
 

@@ -1,7 +1,7 @@
 """Detect Services and PDBs that select a role, such as a database primary.
 
-An operator sets the role label at run time and may move it to another pod. That failover is reported as a possibility,
-not simulated.
+An operator sets the role label at run time and may move it to another pod. Without a profile of the operator, that
+failover is reported as a possibility, not simulated.
 """
 
 from collections.abc import Collection, Iterable
@@ -11,6 +11,8 @@ from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
+from gxsim.kube.state.operators import managed_groups
+from gxsim.kube.state.roles import follows_role
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.scenario.targets import top_controller
 from gxsim.model.k8s.cluster import Service
@@ -31,6 +33,8 @@ def failover_remarks(state: ClusterState, services: Collection[str], remaining: 
 def _failover_candidates(state: ClusterState, service: Service, remaining: NDArray[np.bool_]) -> NDArray[np.bool_]:
     """Return a mask of the *remaining* pods that would join *service* if given its role label or its endpoints."""
     members = service_pod_mask(state, service)
+    if any(follows_role(state, service, group) for group in managed_groups(state)):
+        return np.zeros_like(members)  # the run shows its failover
     if service.selector is None:
         return remaining & ~members & _same_controller_mask(state, np.flatnonzero(members).tolist())
     return role_candidates(state, service.selector, members, remaining & ~members)

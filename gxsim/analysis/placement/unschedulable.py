@@ -10,6 +10,7 @@ from gxsim.loader.objects.node_autoscalers import FARGATE_SCHEDULER, detect_node
 from gxsim.model.k8s.denial import (
     INVALID,
     LIMIT_RANGE,
+    OPERATOR,
     POD_SECURITY,
     QUOTA_EXCEEDED,
     QUOTA_UNSPECIFIED,
@@ -39,6 +40,7 @@ CONSTRAINT_CODES = {
 DENIAL_CODES = {
     QUOTA_EXCEEDED: ReasonCode.QUOTA_EXCEEDED,
     QUOTA_UNSPECIFIED: ReasonCode.QUOTA_NEEDS_RESOURCES,
+    OPERATOR: ReasonCode.OPERATOR_NOT_RUNNING,
     WEBHOOK: ReasonCode.WEBHOOK_UNAVAILABLE,
     INVALID: ReasonCode.INVALID_WITH_DEFAULTS,
     LIMIT_RANGE: ReasonCode.LIMIT_RANGE_VIOLATED,

@@ -1,15 +1,17 @@
 """The catalog of datastores, recognized by image: their behavior on a full disk and their quorum rules.
 
-``DATASTORES`` is the only such list. It includes programs that store data incidentally, such as Prometheus.
+``DATASTORES`` includes programs that store data incidentally, such as Prometheus. An operator profile refers to its
+entries by name, or adds its own, and takes precedence over the image.
 """
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase, translate
 from functools import cache, lru_cache
 from typing import Literal
 
+from gxsim.model.k8s.operator_profile import StoredData
 from gxsim.model.k8s.pod import PodTemplate
 
 # Behavior on a full disk. ends: the process exits, and again at each start until space is freed. refuses: reads work
@@ -63,14 +65,11 @@ class Quorum:
 class Datastore:
     """A program that stores data, with its reaction to ENOSPC and its quorum rules, if any.
 
-    If other programs share its image, ``labels``, ``other_labels`` (which exclude a pod) and ``has_volume`` identify
-    it.
+    With ``has_volume``, pods without a PVC only share its image.
     """
 
     name: str
     images: tuple[str, ...]  # Glob patterns for the image's last path component, without the tag.
-    labels: Labels = ()
-    other_labels: Labels = ()
     has_volume: bool = False
     at_full: AtFull = "ends"
     what: str = "an application with a volume is assumed to exit on its first failed write"
@@ -79,14 +78,6 @@ class Datastore:
 
     def has_image(self, image_name: str) -> bool:
         return any(fnmatchcase(image_name, pattern) for pattern in self.images)
-
-    def runs_in(self, template: PodTemplate, image_name: str, *, has_volume: bool) -> bool:
-        """Return True if the container with *image_name* in pods of *template* is this program."""
-        return (
-            self.has_image(image_name)
-            and _has_labels(template, self.labels, self.other_labels)
-            and (has_volume or not self.has_volume)
-        )
 
 
 WRITES_WAIT = "writes block until space is freed; reads continue"
@@ -250,28 +241,12 @@ DATASTORES = (
     ),
     Datastore(name="ZooKeeper", images=("zookeeper", "kubernetes-zookeeper"), quorum=ZOOKEEPER),
     Datastore(
-        name="ZooKeeper",
-        images=("kafka",),  # Strimzi uses this image up to release 0.45.
-        labels=(("strimzi.io/component-type", "zookeeper"),),
-        quorum=ZOOKEEPER,
-    ),
-    Datastore(
         name="Kafka",
         images=("kafka", "cp-kafka", "cp-server"),
-        other_labels=tuple(  # COMPONENT_TYPE of the other programs that Strimzi runs from this image.
-            ("strimzi.io/component-type", name)
-            for name in (
-                "cruise-control",
-                "kafka-connect",
-                "kafka-exporter",
-                "kafka-mirror-maker",
-                "kafka-mirror-maker-2",
-            )
-        ),
         quorum=Quorum(
             effect="partition leaders cannot be elected",
-            source="Kafka documentation, 'KRaft': a majority of controllers must live; labels of Strimzi and Bitnami",
-            labels=(("strimzi.io/controller-role", "true"), ("app.kubernetes.io/component", "controller-eligible")),
+            source="Kafka documentation, 'KRaft': a majority of controllers must live; label of Bitnami",
+            labels=(("app.kubernetes.io/component", "controller-eligible"),),
         ),
     ),
     Datastore(
@@ -313,19 +288,6 @@ DATASTORES = (
         ),
     ),
     Datastore(
-        name="Ceph",
-        images=("*ceph*",),
-        labels=(("app", "rook-ceph-mon"),),  # rook pkg/operator/ceph/cluster/mon/mon.go: AppName
-        other_labels=(("mon_canary", "true"),),  # A canary only probes where a monitor fits.
-        what="a monitor shuts down at 5% free disk space",
-        source="Ceph Monitor Config Reference: mon_data_avail_crit",
-        quorum=Quorum(
-            effect="its volumes hang",
-            source="Ceph documentation, 'High Availability Monitors': clients need one, and monitors a majority",
-            deployments="rook-ceph-mon",
-        ),
-    ),
-    Datastore(
         name="Redis Sentinel",
         images=("redis-sentinel", "valkey-sentinel"),
         at_full="runs",
@@ -351,12 +313,35 @@ STATELESS = Datastore(
 
 def find_datastores(template: PodTemplate, *, has_volume: bool) -> Iterator[Datastore]:
     """Yield the datastores that pods of *template* run, in container order. *has_volume* means they have a PVC."""
+    component = template.managed and template.managed.component
+    if component and component.datastore and template.containers:
+        yield _from_profile(component.datastore, component.source, template.containers[0].image_name)
+    if component and (component.datastore or not component.stores_data):
+        return
     for container in template.containers:
         # Agents such as vault-agent use the image of the datastore they call.
         if not container.name.endswith("-agent"):
             for datastore in _with_image(container.image_name):
-                if datastore.runs_in(template, container.image_name, has_volume=has_volume):
+                if has_volume or not datastore.has_volume:
                     yield datastore
+
+
+@lru_cache(maxsize=1 << 8)
+def _from_profile(stored: StoredData, source: str, image_name: str) -> Datastore:
+    """Build the datastore that a profile describes, from the catalog's entry of that name if there is one."""
+    known = next((datastore for datastore in DATASTORES if datastore.name == stored.name), None)
+    datastore = known or Datastore(name=stored.name, images=())
+    if stored.full_disk:
+        datastore = replace(datastore, at_full="ends", what=stored.full_disk, source=source)
+    quorum = datastore.quorum or Quorum(effect="reads and writes fail", source=source)
+    quorum = replace(
+        quorum,
+        effect=stored.without_quorum or quorum.effect,
+        deployments=stored.quorum_name,
+        labels=(),
+        other_labels=(),
+    )
+    return replace(datastore, images=(image_name,), quorum=quorum if stored.votes else None)
 
 
 @lru_cache(maxsize=1 << 12)

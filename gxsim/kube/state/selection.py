@@ -1,8 +1,10 @@
 """Find the pods that belong to a Service or workload."""
 
+from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from operator import itemgetter
 
 import numpy as np
 from numpy.typing import NDArray
@@ -11,7 +13,9 @@ from gxsim.kube.state.applied_objects import AppliedObjects, service_versions
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import NO_OWNER, ORIGIN_SCHEDULER
 from gxsim.kube.state.label_index import LabelIndex, build_selector_index, pod_index_keys
+from gxsim.kube.state.operators import internal_pods
 from gxsim.kube.state.ownership import pod_top_owners, pods_by_top_owner
+from gxsim.kube.state.roles import has_moved_roles, members_by_role, role_change_times_s
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.k8s.cluster import Cluster, Service
 
@@ -74,6 +78,11 @@ def service_index(state: ClusterState) -> ServiceIndex:
 
 def service_pod_mask(state: ClusterState, service: Service) -> NDArray[np.bool_]:
     """Return a (pods,) mask of the pods behind *service*, using its endpoints if it has no selector."""
+    return members_by_role(state, service, _template_mask(state, service))
+
+
+def _template_mask(state: ClusterState, service: Service) -> NDArray[np.bool_]:
+    """Return a (pods,) mask of the pods behind *service* if no role had moved."""
     if service.selector is None:
         return _pods_named(state, set(service.endpoints or ()))
     index = service_index(state)
@@ -116,11 +125,16 @@ class PodMembership:
 
 def service_membership(state: ClusterState, service: Service) -> PodMembership:
     """Return the pods behind *service* over the run, during which the Service may have been created or changed."""
-    times_s, versions = zip(*service_versions(state, service), strict=True)
+    versions = service_versions(state, service)
+    for time_s in role_change_times_s(state, service):
+        position = bisect_right(versions, time_s, key=itemgetter(0))
+        versions.insert(position, (time_s, versions[position - 1][1]))
+    nobody = np.zeros(len(state.pod_names), bool)
     masks = [
-        service_pod_mask(state, version) if version else np.zeros(len(state.pod_names), bool) for version in versions
+        members_by_role(state, version, _template_mask(state, version), time_s) if version else nobody
+        for time_s, version in versions
     ]
-    return PodMembership(np.array(times_s), np.array(masks))
+    return PodMembership(np.array([time_s for time_s, _ in versions]), np.array(masks))
 
 
 def service_member_periods(state: ClusterState, services: Iterable[Service] | None = None) -> dict[str, MemberPeriods]:
@@ -135,6 +149,8 @@ def service_member_periods(state: ClusterState, services: Iterable[Service] | No
         services = list(services)
         rows = {service.key: selected.get(service.key, [(0.0, [])]) for service in services}
     changed = {change.after.key for change in state.records.get_or_create(AppliedObjects).services}
+    if has_moved_roles(state):
+        changed.update(service.key for service in services if role_change_times_s(state, service))
     for service in services:
         if service.selector is None or (changed and service.key in changed):
             members = service_membership(state, service)
@@ -172,7 +188,8 @@ def one_off_pods(state: ClusterState) -> NDArray[np.bool_]:
     because they exist only as long as the work.
     """
     one_off = (state.pod_owner == NO_OWNER) & ~state.pod_static
-    one_off[one_off] = [state.templates[template].runs_to_completion for template in state.pod_template[one_off]]
+    templates = [state.templates[row] for row in state.pod_template[one_off]]
+    one_off[one_off] = [template.runs_to_completion and not template.recreation for template in templates]
     for service in state.cluster.services if one_off.any() else ():
         if service.owner is None:
             one_off &= ~service_pod_mask(state, service)
@@ -221,8 +238,14 @@ def _has_local_volume(state: ClusterState, pod: int) -> bool:
 
 
 def long_running_services(state: ClusterState) -> dict[str, MemberPeriods]:
-    """Return each Service's pod rows over the run by ``namespace/name``, excluding Services of one-off work."""
+    """Return each Service's pod rows over the run by ``namespace/name``.
+
+    Services of one-off work, and of an operator's internal pods, are left out.
+    """
     members = service_member_periods(state)
+    if (internal := internal_pods(state)).any():
+        for name in [name for name, periods in members.items() if (pods := all_member_pods(periods)) and internal[pods].all()]:
+            del members[name]
     owned = [service.key for service in state.cluster.services if service.owner is not None]
     one_off = one_off_pods(state) if owned else np.zeros(0, bool)
     for name in owned:
@@ -244,8 +267,12 @@ def long_running_workloads(state: ClusterState, *, but: Collection[str] = ("Job"
 
 
 def workloads_without_service(state: ClusterState) -> dict[str, list[int]]:
-    """Return the pod rows of each long-running workload that no Service selects, excluding DaemonSets."""
+    """Return the pod rows of each long-running workload that no Service selects.
+
+    DaemonSets and an operator's internal pods are left out.
+    """
     served = {pod for periods in long_running_services(state).values() for _, pods in periods for pod in pods}
+    served.update(np.flatnonzero(internal_pods(state)).tolist())
     workloads = long_running_workloads(state, but=ONLY_WITH_SERVICE)
     return {name: pods for name, pods in workloads.items() if served.isdisjoint(pods)}
 

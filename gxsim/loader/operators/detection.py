@@ -18,7 +18,7 @@ from gxsim.loader.operators.documents import (
 )
 from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Note
 from gxsim.model.k8s.cluster import KIND_NOT_MODELLED, Cluster, PodDisruptionBudget, Workload
-from gxsim.model.k8s.operator_profile import Component, ManagedGroup, OperatorProfile, Override
+from gxsim.model.k8s.operator_profile import Component, GroupKey, ManagedGroup, OperatorProfile, Override
 from gxsim.model.k8s.pod import OwnerReference, PodTemplate
 
 BATCH_KINDS = frozenset({"Job", "CronJob"})  # Their pods may carry the labels of a component, but are not members.
@@ -79,7 +79,7 @@ class _Detector:
         self.notes: list[Note] = []
         self.resources: dict[str, list[Document]] = {}  # those that have been read, by Kind.group
         self._workloads: dict[Any, Workload] = {workload.full_key: workload for workload in cluster.workloads}
-        self._groups: dict[tuple[str, str, str, str], ManagedGroup] = {}
+        self._groups: dict[GroupKey, ManagedGroup] = {}
         self._marked: dict[tuple[PodTemplate, bool], PodTemplate | None] = {}
 
     def mark_workload(self, workload: Workload) -> Workload | None:
@@ -126,7 +126,7 @@ class _Detector:
     def _group(self, profile: OperatorProfile, component: Component, template: PodTemplate) -> ManagedGroup:
         """Return the group of the pods of *template*, with the overrides that apply to it."""
         namespace, name = template.namespace, template.labels.get(component.group_label, component.name)
-        key = profile.name, component.name, namespace, name
+        key = GroupKey(profile.name, component.name, namespace, name)
         if key in self._groups:
             return self._groups[key]
         settings = defaultdict[str, list[Setting]](list)  # by the name of a group or pool; "" for all

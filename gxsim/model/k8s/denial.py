@@ -9,6 +9,7 @@ POD_SECURITY = "Pod Security"  # the level that the namespace enforces
 INVALID = "invalid"  # validation failed after admission changed the object
 TERMINATING = "namespace terminating"
 WEBHOOK = "webhook"  # a call to a webhook with failurePolicy Fail failed
+OPERATOR = "operator"  # the operator that would create the pod is not running
 
 # Fields of a pod spec that refer to an object which admission looks up.
 PRIORITY_CLASS_NAME = "priorityClassName"

@@ -7,7 +7,7 @@ is released, a volume depends on pods, and the operator recreates pods. The buil
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
-from typing import Any
+from typing import Any, NamedTuple
 
 from gxsim.model.base.fields import spec
 
@@ -182,7 +182,7 @@ class StoredData:
     """The datastore that these pods run. Fields that are not set come from the known datastore of that name."""
 
     name: str = spec(doc="Name of the program, such as PostgreSQL")
-    full_disk: str = spec("", doc="What it does on a full disk, if it exits and the name is not a known datastore")
+    full_disk: str = spec("", doc="Why it exits on a full disk, in the words of an answer")
     votes: bool = spec(False, doc="Whether a majority of the pods is needed")
     without_quorum: str = spec("", doc="What happens without that majority. By default, reads and writes fail")
     quorum_name: str = spec("", doc="Name of the quorum, if each member is a Deployment of its own")
@@ -263,6 +263,15 @@ class OperatorProfile:
         return {resource: list(dict.fromkeys(fields)) for resource, fields in paths.items()}
 
 
+class GroupKey(NamedTuple):
+    """Identifies a ManagedGroup across separately loaded inputs."""
+
+    profile: str
+    component: str
+    namespace: str
+    name: str
+
+
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class ManagedGroup:
     """The pods of one component that belong together, such as the instances of one database cluster.
@@ -287,9 +296,8 @@ class ManagedGroup:
     copy_nodes: Mapping[str, tuple[str, ...]]
 
     @property
-    def key(self) -> tuple[str, str, str, str]:
-        """Identifies the group across separately loaded inputs."""
-        return self.profile.name, self.component.name, self.namespace, self.name
+    def key(self) -> GroupKey:
+        return GroupKey(self.profile.name, self.component.name, self.namespace, self.name)
 
     def maintains(self, namespace: str, pdb_name: str) -> bool:
         """Return True if a PDB of this name that selects the group's pods is the operator's."""

@@ -425,14 +425,6 @@ class OwnerReference:
         """True if an operator reconciles the owner, and not a controller built into Kubernetes."""
         return self.kind not in BUILT_IN_OWNER_KINDS
 
-    @property
-    def returns_with_node(self) -> bool:
-        """True if the owner recreates its pod when the node returns, even with ``restartPolicy: Never``.
-
-        Longhorn does this (handlePod in longhorn-manager controller/instance_manager_controller.go).
-        """
-        return self.kind == "InstanceManager"
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pod:

@@ -16,6 +16,7 @@ from gxsim.kube.controllers.workloads.replica_set import build_replica_set
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner
 from gxsim.kube.state.label_index import LabelIndex, build_selector_index, pod_index_keys
+from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.workloads import Rollouts
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Service, Workload
@@ -118,6 +119,8 @@ class OwnerResolver:
 
         A pod that a Service without an owner selects is a server, whatever its ``restartPolicy``.
         """
+        if pod.template.recreation:  # the operator itself recreates a pod that belongs to its node
+            return returns_with_node(pod.template)
         if pod.owner is None or pod.owner.kind in KNOWN_CONTROLLERS or not pod.template.runs_to_completion:
             return False
         services, index = self._standalone_services
@@ -130,7 +133,7 @@ class OwnerResolver:
         subjects = [
             f"{pod.owner.kind} {pod.template.namespace}/{pod.owner.name}"
             for pod in one_off
-            if pod.owner and not pod.owner.returns_with_node
+            if pod.owner and not pod.template.recreation
         ]
         reason = "its pods run to completion and are assumed not to be recreated"
         notes = (Note(category=ASSUMED, subject=subject, reason=reason) for subject in dict.fromkeys(subjects))
@@ -284,8 +287,9 @@ class OwnerResolver:
         live = [pod for pod in pods if pod.phase not in TERMINAL_PHASES and not pod.terminating]
         if not live:
             return
-        if kind == "Job":
-            assumed_kind = "Job"
+        recreation = live[0].template.recreation
+        if recreation or kind == "Job":
+            assumed_kind = recreation.like if recreation else "Job"
         elif kind == "DaemonSet" or all(pinned_node(pod) for pod in live):
             assumed_kind = "DaemonSet"
         else:
@@ -296,6 +300,8 @@ class OwnerResolver:
                 self._add_owner(("Pod", namespace, pod.name), self._infer_owner(key, assumed_kind, [pod]))
         else:
             self._add_owner(key, self._infer_owner(key, assumed_kind, live))
+        if recreation:
+            return
         missing, reason = tuple[str, ...](), f"assumed to recreate pods like a {assumed_kind}"
         if kind in KNOWN_CONTROLLERS:
             missing = self.state.cluster.missing_kinds(kind, PARENT_KINDS.get(kind, kind), namespace=namespace)
@@ -428,6 +434,11 @@ def _role_labels(workload: Workload, pods: Sequence[Pod]) -> dict[int, dict[str,
         ordinal = pod.name.rpartition("-")[2]
         if labels and ordinal.isdecimal():
             by_ordinal[int(ordinal)] = labels
+    role = workload.template.managed and workload.template.managed.component.role
+    if role and not pods:  # the first pod to start becomes the leader
+        for number in range(workload.replicas):
+            value = role.standby if number else role.leader[0]
+            by_ordinal[workload.first_ordinal + number] = dict.fromkeys(role.labels if value else (), value)
     return by_ordinal
 
 

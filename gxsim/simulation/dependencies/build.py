@@ -53,6 +53,7 @@ from gxsim.simulation.dependencies.graph import (
 )
 from gxsim.simulation.dependencies.inferred import inferred_dependencies, is_self_contained
 from gxsim.simulation.dependencies.nfs_servers import nfs_dependencies
+from gxsim.simulation.dependencies.operators import lock_dependencies, volume_dependencies
 from gxsim.simulation.dependencies.paths import path_dependencies
 from gxsim.simulation.dependencies.quorum_stores import (
     find_backed_pvcs,
@@ -184,6 +185,8 @@ def _build(
         *group_edges,
         *_selector_and_volume_edges(workloads),
         *nfs_dependencies(state, workloads),
+        *volume_dependencies(state, workloads),
+        *lock_dependencies(state, group_edges),
         *_external_name_edges(state.cluster, workloads),
         *_webhook_edges(state.cluster),
         *(lookup for lookup in _dns_edges(workloads, app_edges, dns) if lookup not in removed),

@@ -97,7 +97,7 @@ def service_series(timeline: Timeline) -> list[ServiceSeries]:
             np.arange(len(state.pod_names)), [pod for members_ever in selectorless.values() for pod in members_ever]
         )
         ready, started_up = _ready_points(timeline.selectorless_endpoints(pods)), _started_up_points(timeline, pods)
-        for service in _build_series(timeline, _as_single_period(selectorless), ready, started_up):
+        for service in _build_series(timeline, {name: members[name] for name in selectorless}, ready, started_up):
             series.append(_add_external_endpoints(service, len(services[service.name].outside_endpoints)))
     order = {name: position for position, name in enumerate(services)}
     changed = {change.after.key for change in state.records.get_or_create(AppliedObjects).services}

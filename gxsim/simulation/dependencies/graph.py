@@ -23,6 +23,10 @@ ENTRY = "Entry"  # the entry point of a user population with an ``edge``, named 
 UNRESOLVED = "Unresolved"  # a cluster DNS name that matches no Service in the input
 WRONG_ADDRESS = "Address"  # such a name, when the Model has the Service in another namespace; always down
 SLOW_DISK = "SlowDisk"  # the disks that one fault slows down, named after the fault like a Link
+# From operator profiles: what provides a volume, by its layout; one failure domain of that; the lock of a leader.
+VOLUME_SERVER, VOLUME_REPLICAS, STORAGE_POOL = "VolumeServer", "VolumeReplicas", "StoragePool"
+STORAGE_DOMAIN, LEADER_LOCK = "StorageDomain", "LeaderLock"
+OPERATOR_KINDS = (VOLUME_SERVER, VOLUME_REPLICAS, STORAGE_POOL, STORAGE_DOMAIN, LEADER_LOCK)
 HOST_KINDS = (EXTERNAL, UNRESOLVED)
 
 DEPENDENCY_LOST = "DependencyLost"  # Event reason (gxsim's own) for a container that exits because a dependency is down

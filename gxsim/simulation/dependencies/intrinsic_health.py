@@ -27,17 +27,20 @@ from gxsim.simulation.dependencies.graph import (
     DOMAIN,
     ENTRY,
     GROUP,
+    LEADER_LOCK,
     LINK,
     NODE,
     SERVICE,
     SLOW_DISK,
     VOLUME,
+    VOLUME_SERVER,
     WRONG_ADDRESS,
     ZONE,
     Graph,
     Vertex,
     group_vertex,
 )
+from gxsim.simulation.dependencies.operators import lock_state, server_recovery_state
 from gxsim.simulation.dependencies.policy_denials import PolicyDenials
 from gxsim.simulation.dependencies.propagation import (
     DEGRADED,
@@ -191,6 +194,14 @@ class IntrinsicHealth:
             _state_from_counts(*count(np.append(0.0, times_s), np.append(0, step)), 1), self._write_state(pods)
         )
 
+    def _lock_state(self, lock: Vertex) -> StateSeries:
+        return lock_state(self.timeline, lock, self._pods_state)
+
+    def _pods_state(self, pods: Sequence[int]) -> StateSeries:
+        """Return FAILS while none of *pods* serves, and DEGRADED while fewer do than at first."""
+        times_s, _, step = self.serving_changes_for(pods)
+        return _state_from_counts(*count(np.append(0.0, times_s), np.append(0, step)), 1)
+
     def named_pods_state(self, service: Vertex, names: Sequence[str]) -> StateSeries:
         """Return a state that fails while no pod of *service* with one of these *names* serves.
 
@@ -202,8 +213,7 @@ class IntrinsicHealth:
         named = {pod for pod in pvcs if state.pod_names[pod] in names}
         volumes = {pvcs[pod] for pod in named if state.pod_ordinal[pod] < 0} - {()}
         pods = [pod for pod in pvcs if pod in named or pvcs[pod] in volumes]
-        times_s, _, step = self.serving_changes_for(pods)
-        return _state_from_counts(*count(np.append(0.0, times_s), np.append(0, step)), 1) if pods else WORKING
+        return self._pods_state(pods) if pods else WORKING
 
     def _service_state(self, service: Vertex) -> StateSeries:
         """Return FAILS while no endpoint of *service* serves, and DEGRADED while fewer do than at first.
@@ -219,7 +229,7 @@ class IntrinsicHealth:
             is_new = series.added & (np.maximum.accumulate(series.answering) == 0)
             return _state_from_counts(series.times_s, np.where(is_new, 1, series.answering), 1)
         known = self.services.get(service.key)
-        is_empty = known is not None and known.selector is not None and known.owner is None
+        is_empty = known is not None and known.selector is not None and known.owner is None and not self.pods(service)
         return FAILING if is_empty and not self.state.cluster.lacks("Pod", service.namespace) else WORKING
 
     # ---- consensus groups ---------------------------------------------------------------------------------------
@@ -432,6 +442,8 @@ STATE_BY_KIND = {
     DISK: IntrinsicHealth._disk_state,
     VOLUME: IntrinsicHealth._volume_state,
     ENTRY: lambda intrinsic, vertex: intrinsic.entries.entry_state(vertex),
+    LEADER_LOCK: IntrinsicHealth._lock_state,
+    VOLUME_SERVER: lambda intrinsic, vertex: server_recovery_state(intrinsic.timeline, vertex),
     WRONG_ADDRESS: lambda intrinsic, vertex: FAILING,
 }
 

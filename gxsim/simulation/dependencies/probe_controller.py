@@ -14,6 +14,7 @@ from gxsim.kube.netpol.connections import get_network_policies
 from gxsim.kube.state import PENDING, ClusterState, Event, pod_top_owners
 from gxsim.kube.state.columns import AT_EACH_START, IN_INIT_CONTAINER, NO_WAIT, UnmetDependencies
 from gxsim.kube.state.control_plane import FailingServices
+from gxsim.kube.state.roles import count_terms
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.spec.dependencies import ALIVE, READY, START
 from gxsim.model.spec.model import Model
@@ -125,6 +126,7 @@ class ProbeController:
         self._has_selector = {key for key, service in self._services.items() if service.selector is not None}
         self._by_owner, self._workload_pods = workloads_by_owner(graph.workloads), defaultdict[Vertex, list[int]](list)
         self._pods: dict[Vertex, Pods] = {}
+        self._terms = 0
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
         self._blocked, self._reaches = list[Dependency](), list[Reachability]()
         self._states, self._failed = PropagatedStates(graph, lambda _: WORKING, ()), dict[Vertex, bool]()
@@ -174,7 +176,9 @@ class ProbeController:
 
     def _sync(self, state: ClusterState, now: float) -> bool:
         """Recompute which watched objects are down and update the affected pods. Return True on a change."""
-        if self._pod_count != len(state.pod_names):
+        if self._terms != (terms := count_terms(state)):  # Services that select a role have other pods now.
+            self._terms, self._pods = terms, {}
+        if self._pod_count != len(state.pod_names) or not self._pods:
             self._index_new_pods(state)
         serving = state.pod_serving
         self._update_isolated_members(state, serving, now)

@@ -31,12 +31,15 @@ from gxsim.simulation.dependencies.graph import (
     GROUP,
     HOST_KINDS,
     INFERRED,
+    LEADER_LOCK,
     LINK,
     NODE,
+    OPERATOR_KINDS,
     SERVICE,
     SLOW_DISK,
     TITLES,
     VOLUME,
+    VOLUME_SERVER,
     WRONG_ADDRESS,
     ZONE,
     Dependency,
@@ -313,6 +316,10 @@ class RootCauseFinder:
             return self._full_disk_cause(
                 vertex, since_s, Reason(ReasonCode.FULL) if fails else Reason(ReasonCode.LOW_ON_SPACE)
             )
+        if vertex.kind == LEADER_LOCK:
+            return _Cause(Reason(ReasonCode.LOCK_NOT_RENEWED), CONTROL_PLANE, since_s)
+        if vertex.kind == VOLUME_SERVER:
+            return _Cause(Reason(ReasonCode.SERVER_RECOVERS), vertex, float(np.nextafter(since_s, 0.0)))
         if vertex.kind == WRONG_ADDRESS:
             return _Cause(Reason(ReasonCode.NO_SUCH_SERVICE))
         if vertex.kind == PROJECTION:
@@ -613,6 +620,10 @@ def _dependency_reason(dependency: Dependency) -> Reason:
     target = dependency.target.title
     if is_selector(dependency):
         return Reason(ReasonCode.SELECTS_WORKLOAD, target)
+    if dependency.source.kind in OPERATOR_KINDS or dependency.target.kind == LEADER_LOCK:
+        return Reason(ReasonCode.VERBATIM, target, {"message": dependency.why})
+    if dependency.target.kind in OPERATOR_KINDS:
+        return Reason(ReasonCode.VOLUME_HANGS, target)
     if dependency.source.kind == SERVICE:
         return Reason(ReasonCode.ALIAS_OF, target)
     if dependency.origin == INFERRED and not dependency.why:

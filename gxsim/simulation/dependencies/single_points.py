@@ -11,6 +11,8 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.kube.state import PENDING, ClusterState, pod_top_owners
+from gxsim.kube.state.operators import group_pods
+from gxsim.kube.state.roles import leader_services
 from gxsim.kube.state.selection import all_member_pods, long_running_services, one_off_pods, pods_on_unknown_nodes
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.build import get_graph, node_zone
@@ -70,7 +72,7 @@ class SinglePoint(NamedTuple):
 class SinglePoints:
     """Finds the single points of failure of *state* and stores them in ``points``.
 
-    If the input has no nodes, every pod counts as Ready.
+    If the input has no nodes, every pod counts as Ready. A leader that can fail over is no single point of failure.
     """
 
     def __init__(self, state: ClusterState, model: Model):
@@ -78,6 +80,7 @@ class SinglePoints:
         self.workloads = pod_workload_vertices(state, self.graph)
         self._is_up = state.pod_active & (state.pod_ready if state.nodes else True)
         self.voters: dict[Vertex, int] = {}  # the voter count of each consensus group
+        self.leader_services = leader_services(state)
         self.members: dict[Dependent, Redundancy] = {
             **self._workload_redundancy(),
             **self._service_redundancy(),
@@ -130,6 +133,8 @@ class SinglePoints:
         is_active = self.state.pod_active
         for key, periods in long_running_services(self.state).items():
             service, pods = services[key], [pod for pod in all_member_pods(periods) if is_active[pod]]
+            if pods and (group := self.leader_services.get(key)):  # any of them can take over
+                pods = [pod for pod in group_pods(self.state, group) if is_active[pod]]
             if service.outside_endpoints or not (pods or (service.selector and self.state.nodes)):
                 continue
             if not (pods and all(self.workloads[pod].kind in BATCH_KINDS for pod in pods)):

@@ -26,6 +26,7 @@ from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.node.node_lifecycle import NodeLifecycle
 from gxsim.kube.controllers.node.pod_gc import PodGC
 from gxsim.kube.controllers.node.taint_eviction import TaintEviction
+from gxsim.kube.controllers.operators.controller import Operators, has_operators
 from gxsim.kube.controllers.volume.attach_detach import AttachDetach, AttachedVolumes
 from gxsim.kube.controllers.volume.ephemeral_claims import AwaitedClaims
 from gxsim.kube.controllers.volume.volume_binder import VolumeBinder
@@ -42,6 +43,7 @@ from gxsim.kube.kubelet.memory import MemoryUse, NodeMemory
 from gxsim.kube.kubelet.memory_pressure import MemoryChecks, MemoryPressure
 from gxsim.kube.kubelet.pod_timing import Applications, PodLifecycles, StartingPods
 from gxsim.kube.kubelet.pressure import MEMORY_PRESSURE
+from gxsim.kube.node_pools.controller import NodePoolController
 from gxsim.kube.scheduler.queue import Framework, Scheduler
 from gxsim.kube.state import ClusterState, Event
 from gxsim.kube.state.control_plane import (
@@ -187,15 +189,19 @@ class Components:
             looks=take(MemoryChecks, lambda: MemoryChecks(np.full(len(state.nodes), np.inf))),
         )
         self.watches_memory = kubelet.memory_available_bytes > 0
+        self.operators = [Operators(state, self.admission, self.attachments)] if has_operators(state) else []
         self.began_unix_s, self.pdbs = setup.began_unix_s, take(PDBStatuses)
         self.evictions = Eviction(control_plane, self.informer, self.pdbs, take(Drains))
+        self.node_pools = NodePoolController(
+            state, setup.profile, status=self.status, evictions=self.evictions, kubelets=self.kubelets
+        )
         has_load = setup.follows_load and setup.model.populations
         self.load = ConfiguredLoad(setup.model, setup.began_unix_s) if has_load else None
         self.processes: dict[str, list[Controller]] = {}
         self._partition_key: tuple[list[NetworkPartition], bytes] | None = (
             None  # the cuts and ``node_down`` at the last check
         )
-        self._live: dict[tuple[bool, bool, bool], list[Controller]] = {}  # cleared when a process stops or starts
+        self._live: dict[tuple[bool, ...], list[Controller]] = {}  # cleared when a process stops or starts
         for name in (CONTROLLERS, SCHEDULER):
             if name in self.status.running:
                 self.processes[name] = self._create_process(name, 0.0, restarted=False)
@@ -219,7 +225,7 @@ class Components:
         Controllers without watches only run their timers. Without an API server, kubelets keep their known containers
         running.
         """
-        condition = self.status.api_up, self.leases.is_blind(now), self.storage.watched
+        condition = self.status.api_up, self.leases.is_blind(now), self.storage.watched, self.node_pools.is_active
         if condition not in self._live:
             self._live[condition] = self._select_controllers(now)
         return self._live[condition]
@@ -230,8 +236,9 @@ class Components:
         physics: list[Controller] = [self.applications, self.memory, self.lost_voters]
         if storage.watched:
             physics += storage.physics
+        pools: list[Controller] = [self.node_pools] if self.node_pools.is_active else []
         if not self.status.api_up:
-            return [self.kubelets, *physics, self.probes]
+            return [self.kubelets, *physics, *pools, self.probes]
         controllers, scheduler = self.processes.get(CONTROLLERS, []), self.processes.get(SCHEDULER, [])
         if self.leases.is_blind(now):
             controllers, scheduler = _without_watches(controllers), []
@@ -240,7 +247,7 @@ class Components:
             pressures += [storage.limits, storage.disk_pressure]
         syncs = [DueSyncs(controller) for controller in controllers if isinstance(controller, Job)]
         first: list[Controller] = [*syncs, self.kubelets] if self.phases.syncs_first else [self.kubelets, *syncs]
-        return [*first, *physics, *pressures, self.evictions, *controllers, *scheduler, self.probes]
+        return [*first, *physics, *pressures, *self.operators, self.evictions, *controllers, *scheduler, *pools, self.probes]
 
     def fail(self, name: str, now: float) -> None:
         """Stop the component *name* for one more fault. Controllers and the scheduler lose their in-memory state."""
@@ -428,7 +435,12 @@ class Components:
         if not self.status.api_up:
             return next_s
         watches_resume_s = self.leases.blind_until_s if self.leases.is_blind(now) else math.inf
+        next_s = min(next_s, self.next_join_s(now))
         return min([next_s, watches_resume_s, *(() if self._leases_time_out() else self.status.starts_s.values())])
+
+    def next_join_s(self, now: float) -> float:
+        """Return when the next new node registers, or inf. That needs a working control plane."""
+        return self.node_pools.next_join_s if self.status.api_up and not self.leases.is_blind(now) else math.inf
 
     def _is_apiserver_running(self) -> bool:
         return self.down[APISERVER] == 0 and APISERVER not in self.status.starts_s

@@ -63,6 +63,7 @@ class ReasonCode(Enum):
     REJECTED_BY_QUOTA = "{message}", Cause.QUOTA
     REJECTED_BY_WEBHOOK = "{message}", Cause.WEBHOOK
     REJECTED_BY_ADMISSION = "{message}", Cause.ADMISSION
+    WAITS_FOR_OPERATOR = "not created while {object} is not running", Cause.OPERATOR
     PVC_REJECTED = "{message}", Cause.MISSING_PVC
 
     # Scheduling
@@ -148,6 +149,7 @@ class ReasonCode(Enum):
     POD_SECURITY_VIOLATED = "Pod Security level {object} rejects new {kind}: {denial.advice}"
     LIMIT_RANGE_VIOLATED = "a LimitRange rejects new {kind}: {denial.problem}"
     INVALID_WITH_DEFAULTS = "LimitRange defaults make new {kind} invalid: {denial.problem}"
+    OPERATOR_NOT_RUNNING = "only {object} creates these {kind}, and it is not running"
     API_SERVER_REJECTS = "the API server rejects new {kind}: {denial.problem}"
 
     # What blocks a drain, or is lost by it
@@ -182,6 +184,10 @@ class ReasonCode(Enum):
     AFTER_REPAIR = "after repair, {reason}"
     PREEMPTED_BY = "preempted by {object}"
     ONLY_POD_AFFECTED = "its only {noun} runs {place}"
+    LEADER_AFFECTED = "its leader runs {place}"
+    FAILS_OVER = "fails over to {object}"
+    FAILOVER_WAITS_FOR_OPERATOR = "failover waits for {object}, which is down too"
+    FAILOVER_WAITS_FOR_API = "failover waits for the API server"
     BOTH_PODS_AFFECTED = "both {noun}s run {place}"
     ALL_PODS_AFFECTED = "all {count} {noun}s run {place}"
     LONG_TOLERATION = "pods tolerate node failure for {toleration_s:duration}"
@@ -220,6 +226,9 @@ class ReasonCode(Enum):
     SOME_USERS_ENTER_AT = "some of its traffic enters through {object}"
     SLOW_WRITES = "each write takes {delay_s:duration} longer"
     CONTROLLERS_RAN_ON = "its controllers ran on {object}"
+    LOCK_NOT_RENEWED = "it <cannot|could not> be renewed without the API server"
+    SERVER_RECOVERS = "its clients <wait|waited> for the grace period of the new server"
+    VOLUME_HANGS = "its volume <depends|depended> on {object}"
     NO_LEADER = "it <has|had> no stable leader"
     ELECTION_TIMEOUT = "its heartbeats <exceed|exceeded> the election timeout"
     MEMBER_LINKS_CUT = "its members <are|were> partitioned"

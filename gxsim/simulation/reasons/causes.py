@@ -45,9 +45,10 @@ class Cause(TypedCell, StrEnum):
     NOT_READY = "not ready"
     STARTING = "starting"
     GATED = "gated"
+    OPERATOR = "operator"
 
 
-ADMISSION_CAUSES = (Cause.QUOTA, Cause.ADMISSION, Cause.WEBHOOK)
+ADMISSION_CAUSES = (Cause.QUOTA, Cause.ADMISSION, Cause.WEBHOOK, Cause.OPERATOR)
 
 OUT_OF_SERVICE = "add the node.kubernetes.io/out-of-service taint"
 UNDO_ROLLOUT = "run kubectl rollout undo (Kubernetes does not roll back after the progress deadline)"
@@ -90,6 +91,7 @@ REMEDIES: dict[str, str] = {
     Cause.NOT_READY: "check its probes and logs",
     Cause.STARTING: "wait for the pod to start",
     Cause.GATED: "remove its scheduling gates",
+    Cause.OPERATOR: "restore the operator",
 }
 # These replace the remedies that edit a workload or its pods, if an owner reconciles the workload.
 THROUGH_OWNER = "correct the configuration of {owner}, which manages the workload"

@@ -29,7 +29,7 @@ from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes, volume_nodes
 from gxsim.kube.state.workloads import Jobs
-from gxsim.model.k8s.denial import WEBHOOK, Denial
+from gxsim.model.k8s.denial import OPERATOR, WEBHOOK, Denial
 from gxsim.simulation.dependencies.declared import PROBES
 from gxsim.simulation.dependencies.graph import DNS, Dependency
 from gxsim.simulation.dependencies.health import Health
@@ -69,6 +69,8 @@ def admission_reason(message: str, denial: Denial | None) -> Reason:
     code = ReasonCode.REJECTED_BY_ADMISSION
     if denial and denial.rule == WEBHOOK:
         code = ReasonCode.REJECTED_BY_WEBHOOK
+    elif denial and denial.rule == OPERATOR:
+        code = ReasonCode.WAITS_FOR_OPERATOR
     elif denial and denial.exceeded_quota:
         code = ReasonCode.REJECTED_BY_QUOTA
     return Reason(code, denial.rule_name if denial else "", {"message": message, "denial": denial})

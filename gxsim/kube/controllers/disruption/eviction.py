@@ -11,6 +11,7 @@ from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
 from gxsim.kube.controllers.disruption.pdb import PDBStatus, PDBStatuses, pdbs_for_pod
 from gxsim.kube.state import NO_OWNER, PHASE_PENDING, PHASE_RUNNING, ClusterState, Event
 from gxsim.kube.state.idle_retries import SkippedRetries
+from gxsim.kube.state.operators import ReleasedPDBs
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.control_plane import ControlPlane
 
@@ -176,6 +177,9 @@ def check_eviction(state: ClusterState, pod: int, pdb_statuses: PDBStatuses) -> 
 def _guarding_pdbs(state: ClusterState, pod: int, pdb_statuses: PDBStatuses) -> tuple[PodDisruptionBudget, ...]:
     """Return the PDBs that an eviction of the pod counts against."""
     pdbs = () if can_ignore_pdb(state, pod) else tuple(pdbs_for_pod(state, pod))
+    group = state.templates[state.pod_template[pod]].managed
+    if group and pod in state.records.get_or_create(ReleasedPDBs).pods:
+        pdbs = tuple(pdb for pdb in pdbs if not group.maintains(pdb.namespace, pdb.name))
     if len(pdbs) == 1 and not state.pod_ready[pod] and can_evict_unready(pdbs[0], pdb_statuses.status(state, pdbs[0])):
         return ()
     return pdbs

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.kube.state.ownership import top_owner
+from gxsim.kube.state.roles import has_moved_roles, pod_labels, select_by_role
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 
 # Pod owners that have no scale subresource, with their resource names. A static pod is owned by its Node.
@@ -91,8 +92,7 @@ class PDBIndex:
 
 def pdbs_for_pod(state: ClusterState, pod: int) -> list[PodDisruptionBudget]:
     """Return the PDBs whose selector matches *pod*."""
-    template = state.templates[state.pod_template[pod]]
-    return pdbs_for_labels(state, template.namespace, template.labels)
+    return pdbs_for_labels(state, state.templates[state.pod_template[pod]].namespace, pod_labels(state, pod))
 
 
 def pdbs_for_labels(state: ClusterState, namespace: str, labels: Mapping[str, str]) -> list[PodDisruptionBudget]:
@@ -108,6 +108,9 @@ def pdbs_for_labels(state: ClusterState, namespace: str, labels: Mapping[str, st
 
 def pdbs_with_current_status(state: ClusterState) -> list[PodDisruptionBudget]:
     """Return all PDBs with their current ``disruptions_allowed``, for use in preemption."""
+    if has_moved_roles(state):
+        statuses = ((pdb, compute_pdb_status(state, pdb)) for pdb in state.cluster.disruption_budgets)
+        return [replace(pdb, disruptions_allowed=status.disruptions_allowed) for pdb, status in statuses]
     pods, pods_by_template = np.flatnonzero(state.pod_exists), defaultdict[int, list[int]](list)
     for pod, template in zip(pods.tolist(), state.pod_template[pods].tolist(), strict=True):
         pods_by_template[template].append(pod)
@@ -124,7 +127,8 @@ def compute_pdb_status(state: ClusterState, pdb: PodDisruptionBudget) -> PDBStat
     """Compute the current status of *pdb*, as the disruption controller would."""
     covered = np.zeros(len(state.templates), bool)
     covered[covered_templates(state, pdb)] = True
-    return _status(state, pdb, np.flatnonzero(state.pod_exists & covered[state.pod_template]))
+    selected = select_by_role(state, pdb.namespace, pdb.selector, covered[state.pod_template])
+    return _status(state, pdb, np.flatnonzero(state.pod_exists & selected))
 
 
 def covered_templates(state: ClusterState, pdb: PodDisruptionBudget) -> list[int]:

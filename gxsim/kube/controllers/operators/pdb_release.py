@@ -1,0 +1,133 @@
+"""Release the PDBs that an operator maintains, once an eviction no longer endangers its data."""
+
+from collections.abc import Iterator, Mapping, Sequence
+
+import numpy as np
+
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
+from gxsim.kube.controllers.operators.failover import find_standby, is_deleted_on_cordon
+from gxsim.kube.state import PHASE_RUNNING, ClusterState
+from gxsim.kube.state.operators import (
+    ReleasedPDBs,
+    failure_domain,
+    group_pods,
+    is_available,
+    is_operator_running,
+    template_of,
+)
+from gxsim.kube.state.provided_volumes import VolumeProvider, find_volume_providers, first_consumer_nodes
+from gxsim.kube.state.roles import current_leader
+from gxsim.model.k8s.operator_profile import AFTER_DETACH, ALLOW, BY_FAILURE_DOMAIN, REPLICAS, SERVER, ManagedGroup
+
+Providers = Mapping[str, Sequence[VolumeProvider]]  # by PVC
+
+
+class PDBRelease:
+    """Keeps ``ReleasedPDBs`` current. While an operator is down, its PDBs stay as they are."""
+
+    def __init__(self, state: ClusterState):
+        self._released = state.records.get_or_create(ReleasedPDBs).pods
+
+    def sync(self, state: ClusterState, group: ManagedGroup) -> None:
+        """Decide which pods of *group* their PDBs no longer protect."""
+        release = group.component.pdbs and group.component.pdbs.release
+        if release not in (AFTER_DETACH, BY_FAILURE_DOMAIN) or not is_operator_running(state, group):
+            return
+        pods = [pod for pod in group_pods(state, group) if state.pod_exists[pod]]
+        released = (
+            self._find_detached(state, group, pods) if release == AFTER_DETACH else _find_open_domain(state, group)
+        )
+        for pod in pods:
+            if (pod in released) != (pod in self._released):
+                self._released ^= {pod}
+                state.touched.append(pod)
+
+    def _find_detached(self, state: ClusterState, group: ManagedGroup, pods: Sequence[int]) -> set[int]:
+        """Return those of *pods* that are on a cordoned node without attached volumes or last copies."""
+        cordoned = [pod for pod in pods if state.pod_node[pod] >= 0 and state.unschedulable[state.pod_node[pod]]]
+        released = self._released.intersection(cordoned)
+        waiting = [pod for pod in cordoned if pod not in released and is_available(state, pod)]
+        providers = find_volume_providers(state) if waiting else {}
+        for pod in waiting:
+            is_attached = _has_attached_volumes(state, group, int(state.pod_node[pod]), providers)
+            if not is_attached and not any(find_last_copies(state, pod, providers, released)):
+                released.add(pod)
+        return released
+
+
+def _has_attached_volumes(state: ClusterState, group: ManagedGroup, node: int, providers: Providers) -> bool:
+    """Return True if a volume of the group's operator is attached to *node*.
+
+    A volume with a server is attached where that runs, and not where its clients do.
+    """
+    direct, servers = set[str](), set[ManagedGroup | None]()
+    for pvc, entries in providers.items():
+        own = [provider for provider in entries if provider.group.profile.name == group.profile.name]
+        serving = {provider.group for provider in own if provider.settings.layout == SERVER}
+        servers |= serving
+        if own and not serving:
+            direct.add(pvc)
+    pods = np.flatnonzero(state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING))
+    templates = (template_of(state, pod) for pod in pods.tolist())
+    return any(template.managed in servers or not direct.isdisjoint(template.claim_keys) for template in templates)
+
+
+def find_last_copies(
+    state: ClusterState, pod: int, providers: Providers | None = None, leaving: set[int] | None = None
+) -> Iterator[str]:
+    """Yield each PVC whose last copy keeps the PDB of *pod* in place. Copies in the pods *leaving* do not count.
+
+    A single copy whose node is unknown is assumed to be where the volume is used.
+    """
+    group = template_of(state, pod).managed
+    if group is None or group.component.pdbs is None or group.component.pdbs.last_copy == ALLOW:
+        return
+    if leaving is None:
+        leaving = state.records.get_or_create(ReleasedPDBs).pods
+    node, consumers = state.nodes[state.pod_node[pod]].name, None
+    available = [other for other in group_pods(state, group) if is_available(state, other) and other not in leaving]
+    other_nodes = {state.nodes[state.pod_node[other]].name for other in available} - {node}
+    for pvc, entries in (find_volume_providers(state) if providers is None else providers).items():
+        for provider in entries:
+            if provider.group.key != group.key or provider.settings.layout != REPLICAS or node not in provider.domains:
+                continue
+            if provider.copies == 1 < len(provider.domains):
+                consumers = consumers or first_consumer_nodes(state)
+                user = consumers.get(pvc)
+                if node == (user if user in provider.domains else min(provider.domains)):
+                    yield pvc
+            elif other_nodes.isdisjoint(provider.domains):
+                yield pvc
+
+
+def _find_open_domain(state: ClusterState, group: ManagedGroup) -> set[int]:
+    """Return the pods of the only failure domain in which a pod is down; none if there are several, or none.
+
+    A pod that the operator's PDBs leave out does not count.
+    """
+    label = group.component.failure_domain_label
+    pods = [pod for pod in group_pods(state, group) if state.pod_exists[pod] and state.pod_phase[pod] <= PHASE_RUNNING]
+    down = [pod for pod in pods if not is_available(state, pod)]
+    counted = [pod for pod in down if any(group.maintains(p.namespace, p.name) for p in pdbs_for_pod(state, pod))]
+    domains = {failure_domain(state, pod, label) for pod in counted if _has_domain(state, pod, label)}
+    return {pod for pod in pods if failure_domain(state, pod, label) in domains} if len(domains) == 1 else set()
+
+
+def _has_domain(state: ClusterState, pod: int, label: str) -> bool:
+    return state.pod_node[pod] >= 0 or label in template_of(state, pod).labels
+
+
+def is_released_on_cordon(state: ClusterState, pod: int) -> bool:
+    """Predict whether its operator lets *pod* go once its node is cordoned and drained, although a PDB protects it."""
+    group = template_of(state, pod).managed
+    if group is None or not is_operator_running(state, group):
+        return False
+    if not all(group.maintains(pdb.namespace, pdb.name) for pdb in pdbs_for_pod(state, pod)):
+        return False
+    role, pdbs = group.component.role, group.component.pdbs
+    if role and role.switchover and pod == current_leader(state, group):
+        avoid = {int(state.pod_node[pod]), *np.flatnonzero(state.unschedulable).tolist()}
+        return find_standby(state, group, pod, avoid=avoid) is not None or is_deleted_on_cordon(state, group)
+    if pdbs and pdbs.release == AFTER_DETACH:
+        return state.pod_node[pod] >= 0 and not any(find_last_copies(state, pod))
+    return pdbs is not None and pdbs.release == BY_FAILURE_DOMAIN and pod in _find_open_domain(state, group)

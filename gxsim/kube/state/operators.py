@@ -1,0 +1,102 @@
+"""The pods that operator profiles describe: their groups, whether their operator runs, and their released PDBs."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kube.state.cluster_state import ClusterState
+from gxsim.model.k8s.operator_profile import ON_SAME_NODE, GroupKey, ManagedGroup
+from gxsim.model.k8s.pod import PodTemplate
+
+
+@dataclass(slots=True)
+class ManagedPods:
+    """State record that indexes the pods of each group, and the operator's own pods by profile name.
+
+    The rows include deleted pods. A profile has an entry in ``operator_pods`` if the input has its operator.
+    """
+
+    groups: dict[GroupKey, ManagedGroup] = field(default_factory=dict)
+    members: dict[GroupKey, tuple[int, ...]] = field(default_factory=dict)
+    operator_pods: dict[str, tuple[int, ...]] = field(default_factory=dict)
+    is_used: bool = False  # Some template is marked.
+    seen: tuple[int, int, int] = (0, 0, 0)  # The numbers of templates, owners and pods that have been indexed.
+
+
+@dataclass(slots=True)
+class ReleasedPDBs:
+    """State record of the pods that their operator's PDBs no longer protect."""
+
+    pods: set[int] = field(default_factory=set)
+
+
+def managed_pods(state: ClusterState) -> ManagedPods:
+    """Return the index, updated for new pods."""
+    index = state.records.get_or_create(ManagedPods)
+    counts = len(state.templates), len(state.owners), len(state.pod_names)
+    if counts == index.seen:
+        return index
+    (templates, owners, pods), index.seen = index.seen, counts
+    for owner in state.owners[owners:]:
+        if owner.template.operator_of:  # even if it is scaled to 0
+            index.operator_pods.setdefault(owner.template.operator_of, ())
+    index.is_used = index.is_used or any(map(is_marked, state.templates[templates:]))
+    for pod in range(pods, len(state.pod_names)) if index.is_used else ():
+        template = template_of(state, pod)
+        if group := template.managed:
+            index.groups[group.key] = group
+            index.members[group.key] = (*index.members.get(group.key, ()), pod)
+        elif name := template.operator_of:
+            index.operator_pods[name] = (*index.operator_pods.get(name, ()), pod)
+    return index
+
+
+def is_marked(template: PodTemplate) -> bool:
+    """Return True if a profile describes the pods of *template*, as managed pods or as the operator."""
+    return template.managed is not None or bool(template.operator_of)
+
+
+def template_of(state: ClusterState, pod: int) -> PodTemplate:
+    return state.templates[state.pod_template[pod]]
+
+
+def managed_groups(state: ClusterState) -> Iterator[ManagedGroup]:
+    """Iterate over the groups that have had a pod."""
+    return iter(list(managed_pods(state).groups.values()))
+
+
+def group_pods(state: ClusterState, group: ManagedGroup) -> tuple[int, ...]:
+    """Return the rows of all pods that *group* has had, oldest first."""
+    return managed_pods(state).members.get(group.key, ())
+
+
+def is_operator_running(state: ClusterState, group: ManagedGroup) -> bool:
+    """Return True if a pod of the group's operator serves, or if the input does not include the operator."""
+    pods = managed_pods(state).operator_pods.get(group.profile.name)
+    return pods is None or bool(state.are_serving(np.array(pods, np.intp)).any())
+
+
+def is_available(state: ClusterState, pod: int) -> bool:
+    """Return True if the API server shows *pod* as Ready and not terminating."""
+    return bool(state.pod_ready[pod] and not state.pod_terminating[pod])
+
+
+def failure_domain(state: ClusterState, pod: int, label: str) -> str:
+    """Return the value of the pod's *label*, or else the name of its node. A Pending pod is a domain of its own."""
+    node = int(state.pod_node[pod])
+    return template_of(state, pod).labels.get(label) or (state.nodes[node].name if node >= 0 else state.pod_names[pod])
+
+
+def returns_with_node(template: PodTemplate) -> bool:
+    """Return True if an operator recreates the pod on the same node once that is available again."""
+    return template.recreation is not None and template.recreation.like == ON_SAME_NODE
+
+
+def internal_pods(state: ClusterState) -> NDArray[np.bool_]:
+    """Return a (pods,) mask of the pods whose loss is no outage in itself, such as one disk of a storage cluster."""
+    index, mask = managed_pods(state), np.zeros(len(state.pod_names), bool)
+    for key, group in index.groups.items():
+        mask[list(index.members[key])] = group.component.internal
+    return mask
