@@ -37,6 +37,7 @@ from gxsim.loader.files.documents import Document, dotted_path
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.problems import raise_if_any_left_out
 from gxsim.loader.files.size_limits import check_members, check_requests, check_schedules, check_size
+from gxsim.loader.node_pools.pools import with_node_pools
 from gxsim.loader.nodes.cloned_nodes import expand_node_clones
 from gxsim.loader.nodes.csi_nodes import notes_on_missing_drivers
 from gxsim.loader.nodes.node_shape import build_nodes_from_shapes
@@ -44,7 +45,6 @@ from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.hpa import with_autoscaled_replicas
 from gxsim.loader.objects.ingresses import with_routed_ports
-from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
 from gxsim.loader.objects.precedence import as_manifest, identity_of, in_apply_order
 from gxsim.loader.objects.priorities import notes_on_unknown_priorities
 from gxsim.loader.objects.unmodelled_pod_fields import notes_on_fractional_bytes, unmodelled_disk_limits
@@ -317,7 +317,8 @@ def build_case(
         scheduling = parse_scheduler_configuration(configuration)
         profile = scheduling.profile()
         cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *scheduling.unmodelled))
-    cluster = replace(cluster, unmodelled=(*unmodelled_autoscalers(cluster), *cluster.unmodelled))
+    with locate_errors(*filter(None, [model_document])):
+        cluster = with_node_pools(cluster, documents, model)
     notes = [*notes_on_unrendered(inputs.unrendered), *inputs.notes, *cluster.notes, *notes, *assumptions, *assumed]
     if strict:
         raise_if_any_left_out(notes)

@@ -19,6 +19,7 @@ from gxsim.model.k8s.cluster import Workload
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.engine.components import Components
 from gxsim.simulation.engine.fast_forward import FastForward
+from gxsim.simulation.engine.node_joins import join_nodes
 from gxsim.simulation.engine.rejections import LATE_ROUND, RejectionLoopGuard, check_preemption_loop
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.engine.wakeups import Wakeups
@@ -52,7 +53,7 @@ class Simulation:
         start_s: float = 0.0,
     ):
         self.state, self.streams = state, streams
-        setup = setup or Setup()
+        self._setup = setup = setup or Setup()
         self.control_plane, self.kubelet = setup.control_plane, setup.kubelet
         phases = phases or draw_sync_offsets(streams, state, self.control_plane, self.kubelet)
         self.env = simpy.Environment(start_s)
@@ -155,6 +156,8 @@ class Simulation:
         is_steady = not is_disturbed and self._is_control_plane_steady()
         if not is_steady:
             self.components.update(now)
+            if self.components.next_join_s(now) <= now + TOLERANCE_S:
+                self._join_nodes(now)
             self._steady_inputs = self.components.steady_inputs()
         for rounds in range(MAX_ROUNDS):
             earlier = len(self.state.events)
@@ -172,6 +175,12 @@ class Simulation:
             self.timeline.level(key, now, value)
         if not self._wake.triggered:
             self._wake.succeed()
+
+    def _join_nodes(self, now: float) -> None:
+        """Add the nodes that pools have started, and continue with the components of the larger cluster."""
+        self.components, self._setup = join_nodes(self.components, self._setup, self.streams, now)
+        self.faults.components, self._fast_forward = self.components, FastForward(self.components)
+        self.timeline.add_nodes()
 
     def _is_control_plane_steady(self) -> bool:
         """Return True if neither time nor the controllers have changed the control plane since its last update."""

@@ -8,6 +8,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader import case as reading
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import STDIN
+from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.scenario.kinds import find_scenario
 from gxsim.loader.scenario_apply import with_scenario_manifests
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
@@ -27,11 +28,12 @@ def resolve_case(
     missing_nodes: MissingNodes = MissingNodes.REJECT,
     allow_all_rejected: bool = False,
     rolls_out: bool = True,
+    autoscaling: bool = True,
 ) -> Case:
     """Load *inputs* with ``gxsim.loader.case``, then roll out the manifests that change a snapshot.
 
     A Case, or the Case of a ``gxsim.cluster``, is returned unchanged. With ``rolls_out=False`` the rollout is left to
-    the caller.
+    the caller. With ``autoscaling=False`` the Case has no node pools.
     """
     inputs = getattr(inputs, "case", inputs)
     if isinstance(inputs, Case):
@@ -39,7 +41,7 @@ def resolve_case(
             raise ScenarioError(
                 "case", "is already loaded; pass node shapes, variables and the scheduler to gxsim.load"
             )
-        return inputs
+        return inputs if autoscaling else without_autoscaling(inputs)
     with step(LOAD):
         case = reading.load_case(
             inputs,
@@ -51,7 +53,17 @@ def resolve_case(
             missing_nodes=missing_nodes,
             allow_all_rejected=allow_all_rejected,
         )
+        case = case if autoscaling else without_autoscaling(case)
         return complete_case(case, variables or {}, strict=strict, rolls_out=rolls_out)
+
+
+def without_autoscaling(case: Case) -> Case:
+    """Return *case* with a cluster of fixed size, in which nothing adds or replaces nodes."""
+    if not case.model.autoscaling:
+        return case
+    notes = tuple(note for note in case.notes if note.about != ABOUT_NODE_POOLS)
+    model = replace(case.model, autoscaling=False)
+    return replace(case, cluster=without_node_pools(case.cluster), model=model, notes=notes)
 
 
 def complete_case(case: Case, variables: Mapping[str, str], *, strict: bool, rolls_out: bool = True) -> Case:
@@ -67,6 +79,7 @@ def load(
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
+    autoscaling: bool = True,
 ) -> Case:
     """Load the input once, so that several functions can use it.
 
@@ -83,6 +96,8 @@ def load(
         Values for ``${NAME}`` placeholders in manifests.
     strict : bool, default False
         Raise an error for an object that would otherwise be left out with a note.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size in every function.
 
     Returns
     -------
@@ -102,7 +117,7 @@ def load(
     """
     if isinstance(path, str | Path) and str(path) != STDIN and not Path(path).exists():
         find_scenario(path)  # raises an error that suggests the closest name
-    return resolve_case(path, node_shapes, variables, scheduler, strict=strict)
+    return resolve_case(path, node_shapes, variables, scheduler, strict=strict, autoscaling=autoscaling)
 
 
 def _add_rbac_notes(case: Case) -> Case:

@@ -211,7 +211,7 @@ class Rollout:
     """
 
     def __init__(self, case: Case, start: SimulationStart, removed: Sequence[str] = ()):
-        self.case, self.cluster, self.start = case, case.cluster, start
+        self.case, self.cluster, self.start, self.removed_nodes = case, case.cluster, start, removed
         self.storage_before = start.state.storage
         run = _create_simulation(start)
         self.state = run.state
@@ -318,8 +318,10 @@ class Rollout:
         is_present &= ~is_on_removed_node
         old_pods = self.cluster.pods
         is_bare = root == NO_OWNER
+        new_nodes = self.state.nodes[len(self.start.state.nodes) :]
+        is_on_new_node = self.state.pod_node >= len(self.start.state.nodes)
         remaining_pods = [
-            self._refresh_pod(row) if is_affected[row] or is_bare[row] else pod
+            self._refresh_pod(row) if is_affected[row] or is_bare[row] or is_on_new_node[row] else pod
             for row, pod in enumerate(old_pods)
             if is_present[row]
             or not (
@@ -329,7 +331,7 @@ class Rollout:
         created = [
             row
             for row in range(len(old_pods), len(is_present))
-            if (is_affected[row] or row in self._initial_daemon_pods) and is_present[row]
+            if (is_affected[row] or is_on_new_node[row] or row in self._initial_daemon_pods) and is_present[row]
         ]
         created = [row for row in created if not self._is_cron_job(int(root[row]))]
         deleted = [row for row in range(len(old_pods)) if is_affected[row] and not is_present[row]]
@@ -340,7 +342,11 @@ class Rollout:
             workloads=tuple(
                 sorted(self._final_workloads(), key=lambda workload: positions.get(workload.full_key, len(positions)))
             ),
-            nodes=tuple(node for row, node in enumerate(self.cluster.nodes) if row not in self._removed),
+            nodes=tuple(node for row, node in enumerate((*self.cluster.nodes, *new_nodes)) if row not in self._removed),
+            csi_nodes=(
+                *self.cluster.csi_nodes,
+                *self.state.cluster.csi_nodes[len(self.start.state.cluster.csi_nodes) :],
+            ),
             pods=(*remaining_pods, *self._export_new_pods(created, deleted, root)),
             claims=tuple(claims),
             volumes=tuple(volumes),

@@ -285,6 +285,7 @@ def create_simulation(
         setup=Setup(
             control_plane=with_leader(case.model.control_plane, start.control_plane_nodes),
             kubelet=case.model.kubelet,
+            profile=case.profile,
             pod_timings=case.model.pod_timings,
             etcd_members=start.etcd_nodes,
             etcd_outside=start.external_etcd_members,

@@ -14,10 +14,13 @@ from gxsim.loader.apply.pod_security import ClusterBeforeEdit, drop_rejected_pod
 from gxsim.loader.apply.required_objects import with_required_objects
 from gxsim.loader.apply.service_lb import service_of_lb_pod
 from gxsim.loader.files.documents import Document, value_at
+from gxsim.loader.node_pools.offerings import SOURCE as POOL_SOURCE
+from gxsim.loader.node_pools.pools import with_node_pools
+from gxsim.loader.nodes.cloned_nodes import documents_by_name
 from gxsim.loader.nodes.node_shape import SOURCE
 from gxsim.loader.nodes.typed_nodes import notes_on_types, notes_on_zones
 from gxsim.loader.objects.hpa import KIND
-from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
+from gxsim.loader.objects.precedence import in_apply_order
 from gxsim.loader.objects.priorities import notes_on_unknown_priorities
 from gxsim.loader.objects.unmodelled_pod_fields import notes_on_fractional_bytes, notes_on_missing_runtime_classes
 from gxsim.loader.usage.metrics import is_metrics
@@ -93,16 +96,25 @@ def build_edited_cluster(
     cluster, required = with_required_objects(cluster, edited, present.workloads)
     cluster = with_pod_security(cluster, model, after, running or ClusterBeforeEdit(present, before))
     cluster = drop_rejected_pods(cluster, {pod.key for pod in present.pods})
+    cluster = _with_launched_nodes(with_node_pools(cluster, in_apply_order(after), model), present, before)
     return replace(
         cluster,
         notes=(*cluster.notes, *notes, *required),
-        unmodelled=(*unmodelled_autoscalers(cluster), *cluster.unmodelled),
         pods=tuple(
             pod
             for pod in cluster.pods
             if (pod.template.namespace, pod.name) in pods or ("Pod", pod.template.namespace, pod.name) in edited
         ),
     )
+
+
+def _with_launched_nodes(cluster: Cluster, present: Cluster, documents: Sequence[Document]) -> Cluster:
+    """Return *cluster* with the nodes that pools added to *present* in earlier rollouts, which *documents* lack."""
+    launched = {node.name: node for node in present.nodes if node.source == POOL_SOURCE}
+    for name in documents_by_name(documents, "Node") if launched else ():
+        launched.pop(name, None)
+    csi_nodes = (csi_node for csi_node in present.csi_nodes if csi_node.name in launched)
+    return replace(cluster, nodes=(*cluster.nodes, *launched.values()), csi_nodes=(*cluster.csi_nodes, *csi_nodes))
 
 
 def _build_with_usage(

@@ -38,6 +38,9 @@ ScenarioName = Annotated[
     str, typer.Argument(help="A Scenario file, or a bundled scenario such as gx/node-loss.", show_default=False)
 ]
 Strict = Annotated[bool, typer.Option("--strict", help="Fail on invalid objects instead of skipping them.")]
+NoAutoscaling = Annotated[
+    bool, typer.Option("--no-autoscaling", help="Keep the cluster at its size: no node pool adds or replaces nodes.")
+]
 Shapes = Annotated[list[str] | None, typer.Option("--node-shape", metavar="SHAPE", help=SHAPES_HELP)]
 Scheduler = Annotated[
     Path | None, typer.Option("--scheduler-config", metavar="FILE", help="Use this KubeSchedulerConfiguration.")

@@ -150,7 +150,7 @@ def _input_options(arguments: dict[str, Any]) -> tuple[str, ...]:
         "--scheduler-config": [arguments.get("scheduler_config")],
         "--set-var": arguments.get("set_var"),
     }
-    return command_words([], options)[1:]
+    return (*command_words([], options)[1:], *(["--no-autoscaling"] if arguments.get("no_autoscaling") else []))
 
 
 def _make_view(*, output: str, json: bool, **others: Any) -> View:

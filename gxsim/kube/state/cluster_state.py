@@ -43,10 +43,17 @@ from gxsim.kube.state.records import Records
 from gxsim.kube.state.storage import Storage
 from gxsim.kube.state.templates import TemplateRegistry, extended_resources
 from gxsim.model.base.notes import Note
-from gxsim.model.k8s.cluster import Cluster, Workload
+from gxsim.model.k8s.cluster import Cluster, CSINode, Workload
 from gxsim.model.k8s.node import Node, Taint
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.rng import object_key, part_key
+
+_NEW_NODE = {  # The value of each node column for a node that has just joined.
+    **dict.fromkeys(("allocatable", "requested", "scored_requested", "node_draw_key"), 0),
+    **dict.fromkeys(("unschedulable", "node_down", "node_kubelet_down"), False),
+    **dict.fromkeys(("node_ready", "node_reports"), READY),
+    "node_exists": True,
+}
 
 
 class ClusterState(PodColumns):
@@ -518,6 +525,31 @@ class ClusterState(PodColumns):
         self.node_lookup = NodeLookup(self.nodes)
         self.label_revision += 1
         self._revise_node(node)
+
+    def add_nodes(self, nodes: Sequence[Node], csi_nodes: Sequence[CSINode] = ()) -> range:
+        """Register empty, Ready *nodes* with their *csi_nodes*, and return their rows.
+
+        Records that have an entry per node are not extended; a simulation does that in ``engine.node_joins``.
+        """
+        rows, cluster = range(len(self.nodes), len(self.nodes) + len(nodes)), self.cluster
+        self.cluster = dataclasses.replace(
+            cluster, nodes=(*cluster.nodes, *nodes), csi_nodes=(*cluster.csi_nodes, *csi_nodes)
+        )
+        self.nodes += nodes
+        self.node_index |= {node.name: row for row, node in zip(rows, nodes, strict=True)}
+        self.node_lookup = NodeLookup(self.nodes)
+        self.taints += [node.taints for node in nodes]
+        for name, value in _NEW_NODE.items():
+            column = getattr(self, name)
+            added = np.full((len(nodes), *column.shape[1:]), value, column.dtype)
+            setattr(self, name, np.asfortranarray(np.concatenate([column, added])))
+        for row, node in zip(rows, nodes, strict=True):
+            self.allocatable[row] = self.vector({ADDRESSES: UNLIMITED, **node.allocatable})
+            self.node_draw_key[row] = object_key(node.uid, "Node", node.name)
+            self._revise_node(row)
+        self.degradations.silent = np.append(self.degradations.silent, np.zeros(len(nodes), bool))
+        self.label_revision += 1
+        return rows
 
     def remove_node(self, node: int) -> None:
         """Delete the Node object. Its pods remain until pod GC collects them."""

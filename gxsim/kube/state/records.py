@@ -7,7 +7,7 @@ process restarts names that process in the class variable ``process``. A record 
 """
 
 import copy
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, fields, is_dataclass
 from functools import cache
 from typing import Any, ClassVar, TypeVar
@@ -37,6 +37,14 @@ class Records:
     def read(self, kind: type[Record]) -> Record:
         """Return the record of class *kind*, or a default instance without storing it if there is none."""
         return self._records.get((kind, "")) or kind()
+
+    def take(self, kinds: Collection[type]) -> dict[tuple[type, str], Any]:
+        """Remove the records of the classes *kinds*, and return them by class and name."""
+        return {key: self._records.pop(key) for key in [key for key in self._records if key[0] in kinds]}
+
+    def put(self, records: Mapping[tuple[type, str], Any]) -> None:
+        """Store *records*, given as ``take`` returns them."""
+        self._records |= records
 
     def forget(self, process: str) -> None:
         """Drop the records of *process*, which has exited."""

@@ -179,6 +179,11 @@ class Timeline:
         elif pods:
             self._pods.add(state, now, np.array(sorted(pods), np.int64))
 
+    def add_nodes(self) -> None:
+        """Include the nodes that were added to the state. All their columns were 0 until now."""
+        self.node_names = tuple(node.name for node in self.state.nodes)
+        self._last = {name: np.pad(last, (0, len(self.node_names) - len(last))) for name, last in self._last.items()}
+
     def level(self, key: LevelKey, now: float, value: float) -> None:
         """Record that the time series *key* has *value* from *now* on. Consecutive equal values are stored once."""
         times, values = self._levels.setdefault(key, ([], []))

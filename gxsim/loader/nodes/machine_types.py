@@ -21,6 +21,8 @@ class MachineType(NamedTuple):
     provider: str
     type: str
     arch: str
+    vcpu: str
+    memory_mib: str
     max_pods: str
     attach_limit: str
     allocatable_cpu_milli: str

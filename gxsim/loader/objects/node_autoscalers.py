@@ -1,6 +1,7 @@
-"""Detect node autoscalers, such as Karpenter and cluster-autoscaler. gxsim reports them but does not simulate them."""
+"""Detect node autoscalers, such as Karpenter and cluster-autoscaler, and report those without a known pool."""
 
 from collections.abc import Iterator
+from itertools import chain
 
 from gxsim.model.k8s.cluster import Cluster, Unmodelled
 
@@ -20,13 +21,15 @@ TAINTS = ("ToBeDeletedByClusterAutoscaler", "DeletionCandidateOfClusterAutoscale
 
 def detect_node_autoscaler(cluster: Cluster) -> str:
     """Return the name of the cluster's node autoscaler, or "". Fargate does not count: it serves only some pods."""
-    return next((name for name in _autoscalers(cluster) if name != FARGATE), "")
+    names = chain((pool.scaler.value for pool in cluster.node_pools if pool.autoscaler), _autoscalers(cluster))
+    return next((name for name in names if name != FARGATE), "")
 
 
 def unmodelled_autoscalers(cluster: Cluster) -> tuple[Unmodelled, ...]:
-    """Return an Unmodelled entry for each node autoscaler of *cluster*."""
+    """Return an Unmodelled entry for each node autoscaler of *cluster* that scales none of its pools."""
     reason = "adding nodes for Pending pods"
-    names = dict.fromkeys(_autoscalers(cluster))
+    simulated = {pool.scaler for pool in cluster.node_pools}
+    names = dict.fromkeys(name for name in _autoscalers(cluster) if name not in simulated)
     return tuple(Unmodelled(kind=name, name="", source="", reason=reason) for name in names)
 
 

@@ -13,6 +13,7 @@ from gxsim.model.k8s.metrics import MeasuredUsage
 from gxsim.model.k8s.names import NamespacedName
 from gxsim.model.k8s.network_policy import NetworkPolicy
 from gxsim.model.k8s.node import Node, Taint
+from gxsim.model.k8s.node_pool import NodePool
 from gxsim.model.k8s.pod import ClaimTemplate, Container, OwnerReference, Pod, PodTemplate
 from gxsim.model.k8s.pod_security import NamespaceSecurity
 from gxsim.model.k8s.rbac import RawObject
@@ -426,7 +427,9 @@ class Unmodelled:
 
 # Kinds whose creation or update can unblock pods that are stuck at the scheduler, admission and the kubelet,
 # respectively.
-PLACING_KINDS = frozenset({"Node", "PersistentVolume", "PersistentVolumeClaim", "PriorityClass", "StorageClass"})
+PLACING_KINDS = frozenset(
+    {"Node", "NodePool", "PersistentVolume", "PersistentVolumeClaim", "PriorityClass", "StorageClass"}
+)
 ADMITTING_KINDS = frozenset(
     {"LimitRange", "Namespace", "PriorityClass", "ResourceQuota", "RuntimeClass", "ServiceAccount"}
 )
@@ -494,6 +497,7 @@ class Cluster:
     """
 
     nodes: tuple[Node, ...] = ()
+    node_pools: tuple[NodePool, ...] = ()
     namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     workloads: tuple[Workload, ...] = ()
     pods: tuple[Pod, ...] = ()

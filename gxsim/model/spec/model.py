@@ -12,6 +12,7 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.release import Release
 from gxsim.model.spec.dependencies import Need
 from gxsim.model.spec.ledger import Ledger
+from gxsim.model.spec.node_pools import DeclaredPool
 from gxsim.model.spec.request_paths import Callers, Path, Station
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, SampleStore, StorageStatement, Store
 from gxsim.model.spec.users import Dns, Edge, Population
@@ -285,6 +286,10 @@ class Model:
     stores: tuple[Store, ...] = spec((), doc="Durability and replication of datastores")
     storage_statements: tuple[StorageStatement, ...] = spec((), doc="Documented storage values to verify")
     local_images: tuple[LocalImage, ...] = spec((), doc="Images that exist only on nodes, not in a registry")
+    node_pools: tuple[DeclaredPool, ...] = spec((), doc="Node pools, or their limits and start times")
+    autoscaling: bool = spec(
+        True, doc="Whether node pools add and replace nodes. If false, the cluster has a fixed size"
+    )
     failure_domains: tuple[FailureDomain, ...] = spec((), doc="Nodes that fail together")
     failure_rates: tuple[FailureRate, ...] = spec((), doc="Failure rates and repair times")
     monitoring: Monitoring | None = spec(None, doc="Prometheus and Alertmanager settings")

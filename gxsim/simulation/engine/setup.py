@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from gxsim.kube.kubelet.disks import DiskContents
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.k8s.metrics import HostUsage, Usage
+from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.profiles import PROFILES, RaftProfile
 
@@ -41,6 +42,7 @@ class Setup:
 
     control_plane: ControlPlane = field(default_factory=ControlPlane)
     kubelet: Kubelet = field(default_factory=Kubelet)
+    profile: SchedulerProfile = DEFAULT_PROFILE
     pod_timings: Sequence[PodTiming] = ()
     etcd_members: Sequence[str] = ()
     etcd_outside: int = 0

@@ -1,42 +1,26 @@
-"""Faults that destroy a node's disks: the node is terminated, or is reinstalled empty under its old name."""
+"""Faults that destroy a node's disks: the node is terminated or reclaimed, or is reinstalled empty under its old name."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 import numpy as np
 
 from gxsim.kube.kubelet.node_local_data import IN_CONTAINER, WITHOUT_OWN_DATA, data_directories, empty_dirs, host_paths
-from gxsim.kube.kubelet.wiped_disks import mount_without_directory
+from gxsim.kube.node_pools.instances import lose_volumes, terminate_instance
 from gxsim.kube.state import Event, pod_workload_kind
-from gxsim.kube.state.control_plane import TerminatedInstances
-from gxsim.kube.state.lost_disks import DIRECTORY_LOST, DISK_LOST, LostDisks, LostVolume
-from gxsim.kube.state.volume_nodes import disk_nodes
+from gxsim.kube.state.lost_disks import DIRECTORY_LOST, LostDisks
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 from gxsim.simulation.faults.nodes import repair_node, stop_node
 from gxsim.simulation.raft.lost_voters import DISK_ERASED, VOTER_LOST
 
+# By providerID scheme. Sources: "Spot Instance interruption notices" (EC2), "Spot VMs" (GKE and Azure).
+NOTICES_S = {"aws": 120.0, "gce": 30.0, "azure": 30.0}
+
 
 def terminate_node(context: FaultContext, node: int) -> None:
     """Stop *node* permanently and mark the volumes on its disks as lost."""
-    stop_node(context, node)
-    if context.state.nodes[node].is_deleted_with_instance:
-        context.state.records.get_or_create(TerminatedInstances).nodes.add(node)
-    _lose_volumes(context, node, comes_back=False)
-
-
-def _lose_volumes(context: FaultContext, node: int, *, comes_back: bool) -> None:
-    """Mark the volumes on *node* as lost. If the node *comes_back*, record whether each then mounts empty."""
-    state, name = context.state, context.state.nodes[node].name
-    for volume in state.storage.volumes.values():
-        if node in disk_nodes(state, volume):
-            lost = LostVolume(claim=volume.claim, node=node, lost_s=context.now)
-            if comes_back:
-                mount = mount_without_directory(state, volume)
-                lost = replace(lost, starts_empty=mount.starts_empty, is_assumed=mount.is_assumed)
-            state.records.get_or_create(LostDisks).volumes.setdefault(volume.name, lost)
-            message = f"the volume of PVC {volume.claim} was on {name}"
-            state.emit(Event(context.now, "PersistentVolume", volume.name, DISK_LOST, message))
+    terminate_instance(context.state, node, context.now)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,12 +30,27 @@ class Reinstall:
     )
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Interruption:
+    notice_s: float | None = spec(
+        None, doc="Time from the notice until the instance ends. Defaults to 30s in GKE and AKS, or else 2m", ge=0
+    )
+
+
+def interrupt_node(context: FaultContext, node: int) -> None:
+    """Announce that the cloud reclaims the Spot instance of *node*, which is terminated when the notice runs out."""
+    notice_s = context.parameters.notice_s
+    if notice_s is None:
+        notice_s = NOTICES_S.get(context.state.nodes[node].provider_id.partition("://")[0], NOTICES_S["aws"])
+    context.components.node_pools.interrupt(context.state, node, context.now, context.now + notice_s)
+
+
 def wipe_node(context: FaultContext, node: int) -> None:
     """Stop *node* and erase its volumes, directories, images and logs."""
     state, components = context.state, context.components
     stop_node(context, node)
     state.records.get_or_create(LostDisks).reinstalls[node] += 1
-    _lose_volumes(context, node, comes_back=True)
+    lose_volumes(state, node, context.now, comes_back=True)
     for pod in np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist():
         paths = [] if pod_workload_kind(state, pod) in WITHOUT_OWN_DATA else host_paths(state, pod)
         paths += [path for path in data_directories(state, pod, empty_dirs(state, pod)) if path != IN_CONTAINER]
@@ -85,6 +84,15 @@ KINDS = (
         effect=FaultEffect.STOPS_NODES,
         begins="{t}: destroyed with all its disks",
         begin=terminate_node,
+    ),
+    FaultKind(
+        kind="NodeChaos",
+        action="spot-interruption",
+        targets="nodes",
+        effect=FaultEffect.STOPS_NODES,
+        begins="{t}: Spot interruption notice",
+        parameters=Interruption,
+        begin=interrupt_node,
     ),
     FaultKind(
         kind="NodeChaos",

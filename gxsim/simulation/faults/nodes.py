@@ -2,32 +2,47 @@
 
 from dataclasses import dataclass, replace
 
-import numpy as np
-
 from gxsim.kube.controllers.node.node_lifecycle import NO_EXECUTE, NO_SCHEDULE
-from gxsim.kube.state.columns import EXIT_UNKNOWN
+from gxsim.kube.node_pools.instances import retire, stop_host
+from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.model.base.fields import spec
-from gxsim.model.k8s.node import Taint
+from gxsim.model.k8s.node import REGION_LABELS, ZONE_LABELS, Taint, zone_of
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 
 
 def stop_node(context: FaultContext, node: int) -> None:
     """Stop the host of *node* and kill its containers. The control plane notices only later."""
-    state = context.state
-    state.fail(node)
-    for pod in np.flatnonzero(state.pod_running & (state.pod_node == node)):
-        state.crash(int(pod), EXIT_UNKNOWN)
+    stop_host(context.state, node)
+    context.state.records.get_or_create(PoolActivity).lost_zones.update(_lost_zones(context, node))
+
+
+def repair_node(context: FaultContext, node: int) -> None:
+    context.state.repair(node)
+    activity = context.state.records.get_or_create(PoolActivity)
+    activity.lost_zones.subtract(_lost_zones(context, node))
+    activity.rebooting.discard(node)
+
+
+def _lost_zones(context: FaultContext, node: int) -> set[str]:
+    """Return the zones in which no node can start because the fault takes down the zone or region of *node*."""
+    selected, labels = context.fault.selector.node_selectors, context.state.nodes[node].labels
+    if context.fault.kind != "ZoneChaos" and not (
+        context.fault.mode == "all" and selected and selected.keys() <= {*ZONE_LABELS, *REGION_LABELS}
+    ):
+        return set()
+    zones = {zone_of(context.state.nodes[node])}
+    if selected.keys().isdisjoint(ZONE_LABELS) and (key := next(filter(selected.get, REGION_LABELS), None)):
+        offerings = (offering for pool in context.state.cluster.node_pools for offering in pool.offerings)
+        zones |= {offering.zone for offering in offerings if offering.node.labels.get(key) == labels.get(key)}
+    return zones
 
 
 def reboot_node(context: FaultContext, node: int) -> None:
     """Stop *node* after a graceful node shutdown, in which the kubelet may terminate the pods first."""
     context.components.kubelets.shut_down(context.state, node, context.now)
+    context.state.records.get_or_create(PoolActivity).rebooting.add(node)
     stop_node(context, node)
-
-
-def repair_node(context: FaultContext, node: int) -> None:
-    context.state.repair(node)
 
 
 def stop_kubelet(context: FaultContext, node: int) -> None:
@@ -79,6 +94,9 @@ def remove_taint(context: FaultContext, node: int) -> None:
 
 
 def delete_node(context: FaultContext, node: int) -> None:
+    """Delete the Node object. If it was cordoned first, it is meant to go, and its pool does not replace it."""
+    if context.state.unschedulable[node]:
+        retire(context.state, node)
     context.state.remove_node(node)
 
 

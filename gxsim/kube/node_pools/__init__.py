@@ -1,0 +1,6 @@
+"""Node pools at work: Karpenter, cluster-autoscaler and the cloud add and replace nodes.
+
+Start with ``scale_up``, which plans the nodes for Pending pods without a clock. ``karpenter`` and
+``cluster_autoscaler`` are its policies, and both pack pods in a ``trial``. ``controller`` runs the plans during a
+simulation, and ``instances`` stops and terminates hosts.
+"""

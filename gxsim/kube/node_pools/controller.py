@@ -1,0 +1,276 @@
+"""The controller of all node pools: it launches nodes for Pending pods, and replaces failed and interrupted ones."""
+
+import math
+from collections.abc import Sequence
+
+import numpy as np
+
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, next_tick_s
+from gxsim.kube.controllers.disruption.eviction import Eviction
+from gxsim.kube.kubelet.kubelet import Kubelet
+from gxsim.kube.node_pools.capacity import PoolUsage, pool_members
+from gxsim.kube.node_pools.instances import terminate_instance
+from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, is_running, name_new_node, plan_scale_up
+from gxsim.kube.scheduler import SchedulerProfile
+from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event
+from gxsim.kube.state.control_plane import ControlPlaneStatus, NodeReservations, SchedulingQueue
+from gxsim.kube.state.node_pools import NO_NODE, Launch, PoolActivity
+from gxsim.model.k8s.node import zone_of
+from gxsim.model.k8s.node_pool import Cloud, NodeAutoscaler, NodePool, Offering, Scaler, find_pool
+
+MISSING_INSTANCE_S = 120.0  # assumed: how long a cloud takes to notice that an instance of a group is gone
+# A pod that is still Pending after this many nodes were launched for it will not run on another one either.
+MAX_LAUNCHES_PER_POD = 5
+MAX_UNHEALTHY_FRACTION = 0.2  # allowedUnhealthyPercent in karpenter pkg/controllers/node/health/controller.go
+TERMINATION_HANDLER = "node-termination-handler"  # in the name of AWS's workload that drains interrupted nodes
+
+
+class NodePoolController:
+    """Karpenter, cluster-autoscaler and the cloud, acting on the pools of ``state.cluster``.
+
+    It only requests nodes. The simulation adds them to the state at ``next_join_s``.
+    """
+
+    def __init__(
+        self,
+        state: ClusterState,
+        profile: SchedulerProfile,
+        *,
+        status: ControlPlaneStatus,
+        evictions: Eviction,
+        kubelets: Kubelet,
+    ):
+        self._profile, self._status, self._evictions, self._kubelets = profile, status, evictions, kubelets
+        self._pools = state.cluster.node_pools
+        self._autoscalers = list({pool.scaler: pool.autoscaler for pool in self._pools if pool.autoscaler}.values())
+        self._activity = state.records.get_or_create(PoolActivity)
+        self._health_seen: tuple[object, ...] = ()
+        self._pods_seen: tuple[object, ...] = ()
+        self._repairs_s: dict[int, float] = {}  # node -> when its pool gives up on it
+
+    @property
+    def is_active(self) -> bool:
+        return bool(self._pools or self._activity.interrupted)
+
+    @property
+    def next_join_s(self) -> float:
+        """When the next starting node registers, or inf."""
+        starting = self._activity.starting
+        return min(launch.ready_s for launch in starting) if starting else math.inf
+
+    def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Terminate the instances that are due, and request nodes. Return True if an instance was terminated."""
+        changed = bool(self._activity.interrupted) and self._end_interrupted(state, now)
+        self._track_health(state, now)
+        for node in [node for node, time_s in self._repairs_s.items() if time_s <= now + TOLERANCE_S]:
+            del self._repairs_s[node]
+            changed |= self._repair(state, node, now)
+        if self._autoscalers:
+            self._scale_up(state, now)
+        return changed
+
+    def due(self, state: ClusterState, now: float) -> float:
+        return min([self._activity.plan_s, *self._repairs_s.values(), *self._activity.interrupted.values()])
+
+    def take_joining(self, now: float) -> list[Launch]:
+        """Return the launches whose nodes register at *now*. Those in a zone that has gone down never do."""
+        activity = self._activity
+        due = [launch for launch in activity.starting if launch.ready_s <= now + TOLERANCE_S]
+        activity.starting = [launch for launch in activity.starting if launch.ready_s > now + TOLERANCE_S]
+        joining = [launch._replace(ready_s=now) for launch in due if not activity.lost_zones[launch.offering.zone]]
+        activity.replaced -= {launch.replaces for launch in due if activity.lost_zones[launch.offering.zone]}
+        activity.joined += joining
+        return joining
+
+    # ---- Pending pods
+
+    def _scale_up(self, state: ClusterState, now: float) -> None:
+        """Plan nodes once the autoscalers next look at the Pending pods, if anything has changed for them."""
+        activity = self._activity
+        queue = state.records.read(SchedulingQueue).unschedulable
+        if not (queue or activity.draining or activity.planned_for):
+            return
+        seen = len(state.touched), state.node_revision, len(queue), self._status.api_up, self._health_seen
+        if seen != self._pods_seen:
+            self._pods_seen = seen
+            pods = self._waiting_pods(state)
+            running = [is_running(state, autoscaler) for autoscaler in self._autoscalers if pods]
+            situation = (*pods, state.node_revision, *running, *seen[3:])
+            if not pods:
+                activity.planned_for, activity.plan_s, activity.batch_s = (), math.inf, math.inf
+            elif situation != activity.planned_for:
+                activity.planned_for, activity.batch_s = situation, min(activity.batch_s, now)
+                activity.plan_s = min(self._next_look_s(autoscaler, now) for autoscaler in self._autoscalers)
+        if activity.plan_s <= now + TOLERANCE_S:
+            activity.plan_s = activity.batch_s = math.inf
+            if self._status.api_up:
+                self._launch_for(state, self._waiting_pods(state), now)
+
+    def _next_look_s(self, autoscaler: NodeAutoscaler, now: float) -> float:
+        """Return the end of Karpenter's batch window, or the time of cluster-autoscaler's next scan."""
+        if autoscaler.scaler is Scaler.KARPENTER:
+            return min(now + autoscaler.batch_idle_s, self._activity.batch_s + autoscaler.batch_max_s)
+        flags = autoscaler.flags
+        first_s = max(now, self._activity.batch_s + flags.new_pod_scale_up_delay_s)
+        return float(next_tick_s(0.0, max(flags.scan_interval_s, 1.0), first_s))
+
+    def _waiting_pods(self, state: ClusterState) -> list[int]:
+        """List the unschedulable pods that wait for no preemption, and the pods that Karpenter is about to evict."""
+        nominated = state.records.read(NodeReservations).nominated
+        pods = [pod for pod in state.records.read(SchedulingQueue).unschedulable if pod not in nominated]
+        pods = [pod for pod in pods if state.pod_exists[pod] and state.pod_node[pod] == PENDING]
+        for node in self._activity.draining:
+            if (pool := find_pool(self._pools, state.nodes[node])) and pool.scaler is Scaler.KARPENTER:
+                on_node = state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING)
+                pods += [pod for pod in np.flatnonzero(on_node).tolist() if _awaits_replacement(state, pod)]
+        launches = self._activity.launches_by_pod
+        return sorted(pod for pod in pods if can_trigger_scale_up(state, pod) and launches[pod] < MAX_LAUNCHES_PER_POD)
+
+    def _launch_for(self, state: ClusterState, pods: Sequence[int], now: float) -> None:
+        activity = self._activity
+        plan = plan_scale_up(state, pods, self._profile, leaving=activity.draining)
+        activity.refusals = dict(plan.refusals)
+        for planned in plan.nodes:
+            activity.launches_by_pod.update(planned.pods)
+            self._launch(state, planned.pool, planned.offering, now + planned.delay_s, pods=planned.pods)
+
+    def _launch(
+        self,
+        state: ClusterState,
+        pool: NodePool,
+        offering: Offering,
+        requested_s: float,
+        *,
+        pods: tuple[int, ...] = (),
+        replaces: int = NO_NODE,
+    ) -> None:
+        activity = self._activity
+        activity.launch_count += 1
+        node = offering.build_node(name_new_node(state, pool, activity.launch_count))
+        ready_s = requested_s + pool.start_s
+        activity.starting.append(Launch(pool.name, node, offering, requested_s, ready_s, pods, replaces))
+
+    # ---- failed nodes
+
+    def _track_health(self, state: ClusterState, now: float) -> None:
+        """Note since when each node is stopped or not Ready, and schedule what its pool does about it."""
+        activity = self._activity
+        columns = state.node_down, state.node_ready, state.node_exists
+        seen = *(column.tobytes() for column in columns), *activity.lost_zones.values()
+        if seen == self._health_seen:
+            return
+        self._health_seen = seen
+        down = np.flatnonzero(state.node_exists & (state.node_down > 0)).tolist()
+        stopped = [node for node in down if state.node_down[node] > (node in self._status.cut_off)]
+        unready = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
+        activity.stopped_s = {
+            node: activity.stopped_s.get(node, now) for node in stopped if node not in activity.rebooting
+        }
+        activity.unready_s = {node: activity.unready_s.get(node, now) for node in unready}
+        self._repairs_s = {}
+        for node in sorted({*activity.stopped_s, *activity.unready_s, *activity.terminated} - activity.replaced):
+            # A node that is not Ready in the snapshot has evidently not been replaced.
+            if state.nodes[node].ready and (pool := find_pool(self._pools, state.nodes[node])):
+                self._repairs_s[node] = self._repair_s(pool, node)
+
+    def _repair_s(self, pool: NodePool, node: int) -> float:
+        """Return when *pool* gives up on *node*, or inf."""
+        activity = self._activity
+        unready_limit_s = pool.replace_unready_after_s
+        if pool.autoscaler and pool.scaler is Scaler.CLUSTER_AUTOSCALER and not pool.keeps_size:
+            unready_limit_s = pool.autoscaler.flags.scale_down_unready_time_s
+        return min(
+            activity.stopped_s.get(node, math.inf) + pool.replace_stopped_after_s,
+            activity.unready_s.get(node, math.inf) + unready_limit_s,
+            activity.terminated.get(node, math.inf) + (MISSING_INSTANCE_S if pool.keeps_size else 0.0),
+        )
+
+    def _repair(self, state: ClusterState, node: int, now: float) -> bool:
+        """Terminate the failed *node*, and replace it if its pool keeps its size. Return True if it was terminated.
+
+        An instance in a zone that is down is out of reach, and comes back with the zone.
+        """
+        activity, pool = self._activity, find_pool(self._pools, state.nodes[node])
+        if pool is None or node in activity.replaced:
+            return False
+        is_gone = node in activity.terminated
+        terminates = not is_gone and not activity.lost_zones[zone_of(state.nodes[node])]
+        if pool.keeps_size:
+            self._replace(state, pool, node, now)
+        elif is_gone or (terminates := terminates and self._may_remove(state, pool, node)):
+            activity.replaced.add(node)
+        if terminates:
+            name = state.nodes[node].name
+            state.emit(Event(now, "Node", name, "InstanceTerminated", f"pool {pool.name} terminated the failed {name}"))
+            terminate_instance(state, node, now)
+        return terminates
+
+    def _may_remove(self, state: ClusterState, pool: NodePool, node: int) -> bool:
+        """Return True if the autoscaler of *pool* is able and willing to remove the failed *node*."""
+        if not (pool.autoscaler and self._status.api_up and is_running(state, pool.autoscaler)):
+            return False
+        members = pool_members(state, pool)
+        if pool.scaler is Scaler.CLUSTER_AUTOSCALER:
+            return PoolUsage(state, pool).size > pool.min_nodes
+        if node in self._activity.stopped_s and math.isfinite(pool.replace_stopped_after_s):
+            return True
+        return np.count_nonzero(state.node_ready[members] != READY) <= math.ceil(MAX_UNHEALTHY_FRACTION * len(members))
+
+    def _replace(self, state: ClusterState, pool: NodePool, node: int, now: float) -> None:
+        """Launch a node in place of *node*: in the same zone, or else in the group's zone with the fewest nodes."""
+        activity, zone = self._activity, zone_of(state.nodes[node])
+        offerings = [offering for offering in pool.offerings if not activity.lost_zones[offering.zone]]
+        if offerings:
+            activity.replaced.add(node)
+            by_zone = PoolUsage(state, pool).by_zone
+            offering = min(offerings, key=lambda offering: (offering.zone != zone, by_zone[offering.zone]))
+            self._launch(state, pool, offering, now, replaces=node)
+
+    # ---- Spot interruptions
+
+    def interrupt(self, state: ClusterState, node: int, now: float, ends_s: float) -> None:
+        """Give notice that the instance of *node* ends at *ends_s*. Whatever handles notices drains it at once.
+
+        Sources: karpenter-provider-aws pkg/controllers/interruption; EKS user guide, "Managed node group capacity
+        types".
+        """
+        activity, pool = self._activity, find_pool(self._pools, state.nodes[node])
+        if node in activity.terminated or node in activity.interrupted:
+            return
+        activity.interrupted[node] = ends_s
+        if self._status.api_up and _handles_notices(state, pool):
+            activity.draining.add(node)
+            state.cordon(node)
+            self._evictions.drain(state, node, now)
+        if pool and pool.keeps_size and pool.cloud is Cloud.EKS:
+            self._replace(state, pool, node, now)
+
+    def _end_interrupted(self, state: ClusterState, now: float) -> bool:
+        """Terminate the instances whose notice has run out, whatever PDBs say. Return True if there were any."""
+        activity = self._activity
+        ended = [node for node, ends_s in activity.interrupted.items() if ends_s <= now + TOLERANCE_S]
+        for node in ended:
+            del activity.interrupted[node]
+            self._evictions.stop_drain(node)
+            self._kubelets.shut_down(state, node, now)
+            terminate_instance(state, node, now)
+            activity.draining.discard(node)
+        return bool(ended)
+
+
+def _handles_notices(state: ClusterState, pool: NodePool | None) -> bool:
+    """Return True if Karpenter, EKS or a termination handler drains the nodes of *pool* on an interruption notice."""
+    if any(TERMINATION_HANDLER in workload.name for workload in state.cluster.workloads):
+        return True
+    if pool and pool.autoscaler and pool.scaler is Scaler.KARPENTER:
+        return pool.autoscaler.has_interruption_queue and is_running(state, pool.autoscaler)
+    return pool is not None and "eks.amazonaws.com/nodegroup" in pool.node_selector
+
+
+def _awaits_replacement(state: ClusterState, pod: int) -> bool:
+    """Return True if the controller of the bound *pod* has yet to create its replacement.
+
+    Source: IsReschedulable in karpenter pkg/utils/pod/scheduling.go.
+    """
+    owner = int(state.pod_owner[pod])
+    return owner != NO_OWNER and (not state.pod_terminating[pod] or state.owners[owner].kind == "StatefulSet")

@@ -1,0 +1,257 @@
+"""Plan the nodes that the cluster's autoscalers add for Pending pods, and say why each pool refuses the others."""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+import numpy as np
+
+from gxsim.kube.node_pools import cluster_autoscaler, karpenter
+from gxsim.kube.node_pools.trial import PodFit, Trial, required_node_labels
+from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
+from gxsim.kube.state.node_pools import PoolActivity
+from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, NODE_AFFINITY_CONSTRAINTS, Constraint, Violation
+from gxsim.model.k8s.node import ARCH, Node
+from gxsim.model.k8s.node_pool import (
+    NodeAutoscaler,
+    NodePool,
+    Offering,
+    PoolRefusal,
+    RefusalCause,
+    Scaler,
+    is_instance_label,
+)
+from gxsim.model.k8s.pod import is_tolerated
+
+# Both autoscalers give up on a node after 15 minutes: --max-node-provision-time, and registrationTimeout in karpenter
+# pkg/controllers/nodeclaim/lifecycle/liveness.go.
+PROVISION_TIMEOUT_S = 900.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlannedNode:
+    """A node that *pool* would launch for the pod rows ``pods``.
+
+    ``delay_s`` is the wait for its turn, because cluster-autoscaler grows one group per scan.
+    """
+
+    pool: NodePool
+    offering: Offering
+    node: Node
+    pods: tuple[int, ...]
+    delay_s: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ScaleUpPlan:
+    """The new ``nodes``, and every pool's refusal for each pod row that stays Pending.
+
+    A pod that is in neither fits on a node that exists or is starting.
+    """
+
+    nodes: tuple[PlannedNode, ...] = ()
+    refusals: Mapping[int, tuple[PoolRefusal, ...]] = field(default_factory=dict)
+
+    @property
+    def is_uncertain(self) -> bool:
+        """True if a pool might take a refused pod, because its limit, node shape or zone is unknown."""
+        return any(refusal.cause.is_unknown for refusals in self.refusals.values() for refusal in refusals)
+
+
+def plan_scale_up(
+    state: ClusterState,
+    pods: Iterable[int] | None = None,
+    profile: SchedulerProfile = DEFAULT_PROFILE,
+    *,
+    pools: Sequence[NodePool] | None = None,
+    leaving: Collection[int] = (),
+) -> ScaleUpPlan:
+    """Plan nodes for *pods*, without changing *state*.
+
+    Parameters
+    ----------
+    pods
+        Pod rows, by default those that ``can_trigger_scale_up``. A bound pod stands for its replacement.
+    pools
+        The pools to consider, by default all of the cluster.
+    leaving
+        The rows of nodes that are being removed. They take no pods and do not count towards limits.
+    """
+    pools = state.cluster.node_pools if pools is None else pools
+    pods = [pod for pod in state.pending_pods() if can_trigger_scale_up(state, pod)] if pods is None else list(pods)
+    if not pods or not pools:
+        return ScaleUpPlan(refusals=dict.fromkeys(pods, ()))
+    trial = Trial(state, pools, pods, profile, leaving)
+    originals = {trial.unbind(pod): pod for pod in pods}
+    blockers = {pool.name: _find_blocker(state, pool) for pool in pools}
+    stuck = [pod for pod in originals if _was_left_pending(state, originals[pod])]
+    left = [pod for pod in originals if pod not in set(stuck)] if stuck else [*originals]
+    open_pools = [pool for pool in pools if not blockers[pool.name] and pool.offerings]
+    if provisioners := [pool for pool in open_pools if pool.scaler is Scaler.KARPENTER]:
+        left = karpenter.provision(trial, provisioners, left)
+    groups = [pool for pool in open_pools if pool.scaler is Scaler.CLUSTER_AUTOSCALER]
+    if groups and (autoscaler := groups[0].autoscaler):
+        expendable = {pod for pod in left if _is_expendable(trial, pod, autoscaler)}
+        left = [pod for pod in left if pod not in expendable]
+        trial, left = cluster_autoscaler.scale_up(trial, groups, left, autoscaler.flags)
+        left += expendable
+    refusals = _explain_refusals(trial, pools, blockers, [pod for pod in left if not _fits_on_host(trial, pod)])
+    refusals |= _explain_refusals(trial, pools, blockers, stuck, otherwise=RefusalCause.FAILING)
+    number = state.records.read(PoolActivity).launch_count
+    nodes = (
+        PlannedNode(
+            pool=node.pool,
+            offering=trial.offering_of(node),
+            node=trial.offering_of(node).build_node(name_new_node(state, node.pool, number + position)),
+            pods=tuple(originals[pod] for pod in node.pods),
+            delay_s=node.delay_s,
+        )
+        for position, node in enumerate(trial.new_nodes, 1)
+    )
+    return ScaleUpPlan(nodes=tuple(nodes), refusals={originals[pod]: refusals[pod] for pod in sorted(refusals)})
+
+
+def can_trigger_scale_up(state: ClusterState, pod: int) -> bool:
+    """Return False for the pods that autoscalers ignore: DaemonSet, static and gated pods.
+
+    Source: IsProvisionable in karpenter pkg/utils/pod/scheduling.go.
+    """
+    owner = int(state.pod_owner[pod])
+    is_daemon = owner != NO_OWNER and state.owners[owner].kind == "DaemonSet"
+    return not (is_daemon or state.details.pod_static[pod] or state.templates[state.pod_template[pod]].scheduling_gates)
+
+
+def is_running(state: ClusterState, autoscaler: NodeAutoscaler) -> bool:
+    """Return True if *autoscaler* has a working pod, or runs outside the cluster."""
+    if not autoscaler.workload:
+        return True
+    rows = state.templates_in(autoscaler.workload.partition("/")[0])
+    templates = [row for row in rows if autoscaler.pod_selector.matches(state.templates[row].labels)]
+    return bool(state.are_serving(np.flatnonzero(np.isin(state.pod_template, templates))).any())
+
+
+def name_new_node(state: ClusterState, pool: NodePool, number: int) -> str:
+    """Return the name of the cluster's new node *number*, such as ``default-new-1``."""
+    name = f"{pool.family}-new-{number}"
+    while name in state.node_index:  # from an earlier rollout
+        name += "b"
+    return name
+
+
+def _fits_on_host(trial: Trial, pod: int) -> bool:
+    """Bind *pod* to a node that exists or is starting, and return True if there is one."""
+    return trial.bind_to_host(trial.check(pod))
+
+
+def _find_blocker(state: ClusterState, pool: NodePool) -> RefusalCause | None:
+    """Return what keeps *pool* from growing for any pod, or None."""
+    if pool.autoscaler is None:
+        return RefusalCause.FIXED_SIZE
+    if not is_running(state, pool.autoscaler):
+        return RefusalCause.AUTOSCALER_DOWN
+    is_group = pool.scaler is Scaler.CLUSTER_AUTOSCALER
+    if is_group and cluster_autoscaler.has_too_many_unready(state, pool, pool.autoscaler.flags):
+        return RefusalCause.TOO_MANY_UNREADY
+    if not pool.is_ready:
+        return RefusalCause.POOL_NOT_READY
+    if pool.is_backing_off:
+        return RefusalCause.FAILING
+    return RefusalCause.UNKNOWN_LIMIT if pool.limits is None else None
+
+
+def _is_expendable(trial: Trial, pod: int, autoscaler: NodeAutoscaler) -> bool:
+    is_below = trial.template_of(pod).priority < autoscaler.flags.expendable_pods_priority_cutoff
+    return autoscaler.scaler is Scaler.CLUSTER_AUTOSCALER and is_below
+
+
+def _was_left_pending(state: ClusterState, pod: int) -> bool:
+    """Return True if the snapshot shows that the real autoscaler has long brought no node for *pod*.
+
+    That says nothing once manifests change the pools.
+    """
+    cluster = state.cluster
+    if pod >= len(cluster.pods) or state.pod_node[pod] != PENDING or "NodePool" in cluster.applied_kinds:
+        return False
+    since_unix_s = cluster.pods[pod].unschedulable_since_unix_s if cluster.pods[pod].unschedulable else None
+    return since_unix_s is not None and (cluster.taken_unix_s or 0.0) - since_unix_s > PROVISION_TIMEOUT_S
+
+
+# ---- refusals
+
+
+def _explain_refusals(
+    trial: Trial,
+    pools: Sequence[NodePool],
+    blockers: Mapping[str, RefusalCause | None],
+    pods: Iterable[int],
+    otherwise: RefusalCause = RefusalCause.UNKNOWN_ZONE,
+) -> dict[int, tuple[PoolRefusal, ...]]:
+    """Return every pool's refusal of each of *pods*. *otherwise* is the cause if a pool has a node for the pod."""
+    by_template: dict[int, tuple[PoolRefusal, ...]] = {}
+    refusals = {}
+    for pod in pods:
+        if (template := int(trial.state.pod_template[pod])) not in by_template:
+            by_template[template] = tuple(_refuse(trial, pod, pool, blockers[pool.name], otherwise) for pool in pools)
+        refusals[pod] = by_template[template]
+    return refusals
+
+
+def _refuse(
+    trial: Trial, pod: int, pool: NodePool, blocker: RefusalCause | None, otherwise: RefusalCause
+) -> PoolRefusal:
+    """Return why *pool* plans no node for *pod*. A mismatch comes first, because raising a limit would not help."""
+    probes = trial.probes[pool.name]
+    trial.expose(probes.tolist())
+    fit = trial.check(pod)
+    trial.hide(probes.tolist())
+    suitable = trial.suitable(fit, pool)
+    suitable = suitable[fit.coexists[suitable]]
+    if not len(suitable):
+        violations = trial.violations(fit, probes) if len(probes) else _violations_without_shape(trial, fit, pool)
+        if not _may_suit_unknown_shape(trial, fit, pool, violations):
+            return PoolRefusal(pool.name, RefusalCause.MISMATCH, violations)
+        return PoolRefusal(pool.name, blocker or RefusalCause.UNKNOWN_SHAPE)
+    if not len(live := trial.in_live_zones(suitable)):
+        return PoolRefusal(pool.name, RefusalCause.ZONE_DOWN)
+    if pool.autoscaler and _is_expendable(trial, pod, pool.autoscaler):
+        return PoolRefusal(pool.name, RefusalCause.EXPENDABLE)
+    if blocker or not pool.autoscaler:
+        return PoolRefusal(pool.name, blocker or RefusalCause.FIXED_SIZE)
+    limits = [trial.usage[pool.name].exceeded_limit(trial.offerings[probe].node) for probe in live.tolist()]
+    limit = limits[0] if all(limits) else cluster_autoscaler.exceeded_cluster_limit(trial, pool.autoscaler.flags)
+    return PoolRefusal(pool.name, RefusalCause.AT_LIMIT, limit=limit) if limit else PoolRefusal(pool.name, otherwise)
+
+
+def _violations_without_shape(trial: Trial, fit: PodFit, pool: NodePool) -> tuple[Violation, ...]:
+    """Return what rules the pod out for a pool without known offerings, judging by the pool's template alone."""
+    if fit.diagnosis.pod is not None:
+        return fit.diagnosis.pod.violations
+    template = trial.template_of(fit.pod)
+    for taint in pool.taints:
+        if taint.effect != "PreferNoSchedule" and not is_tolerated(taint, template.tolerations):
+            return (Violation(Constraint.TAINT, (taint.key, taint.value)),)
+    labels = {**pool.labels, **pool.node_selector}
+    conflicts = any(labels.get(key, value) != value for key, value in template.node_selector.items())
+    return (Violation(Constraint.NODE_AFFINITY),) if conflicts else ()
+
+
+def _may_suit_unknown_shape(trial: Trial, fit: PodFit, pool: NodePool, violations: Sequence[Violation]) -> bool:
+    """Return True if an instance type that gxsim does not know could be free of the *violations*."""
+    if not pool.offerings:
+        return not violations
+    if not pool.has_unknown_offerings or not violations:
+        return False
+    constraint = violations[0].constraint
+    if constraint not in NODE_AFFINITY_CONSTRAINTS:
+        return constraint in CAPACITY_CONSTRAINTS
+    required = required_node_labels(trial.template_of(fit.pod))
+    offered = [trial.offerings[probe].node.labels for probe in trial.probes[pool.name].tolist()]
+    unmet = [requirement for requirement in required if not any(map(requirement.matches, offered))]
+    return bool(unmet) and all(_is_open_to_types(pool, requirement.key, requirement.values) for requirement in unmet)
+
+
+def _is_open_to_types(pool: NodePool, key: str, values: Sequence[str]) -> bool:
+    """Return True if the instance type sets the label *key*, and the requirements of *pool* allow one of *values*."""
+    rules = [requirement for requirement in pool.requirements if requirement.key == key]
+    is_allowed = not values or any(all(rule.matches({key: value}) for rule in rules) for value in values)
+    return (is_instance_label(key) or key == ARCH) and is_allowed

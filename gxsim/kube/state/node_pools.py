@@ -1,0 +1,49 @@
+"""State record of what the node pools have done and are about to do during a run."""
+
+import math
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.node_pool import Offering, PoolRefusal
+
+NO_NODE = -1
+
+
+class Launch(NamedTuple):
+    """A new node of the pool named ``pool``.
+
+    It was requested for the Pending ``pods``, or in place of the node in row ``replaces``. It takes pods from
+    ``ready_s`` on.
+    """
+
+    pool: str
+    node: Node
+    offering: Offering
+    requested_s: float
+    ready_s: float
+    pods: tuple[int, ...] = ()
+    replaces: int = NO_NODE
+
+
+@dataclass(slots=True)
+class PoolActivity:
+    """The nodes that pools add and remove. Nodes and pods are rows."""
+
+    starting: list[Launch] = field(default_factory=list)
+    joined: list[Launch] = field(default_factory=list)
+    launch_count: int = 0
+    launches_by_pod: Counter[int] = field(default_factory=Counter)
+    refusals: dict[int, tuple[PoolRefusal, ...]] = field(default_factory=dict)  # Of the last plan, by Pending pod.
+    plan_s: float = math.inf  # When the autoscalers next look at the Pending pods.
+    batch_s: float = math.inf  # When the first of the changes that this plan answers happened.
+    planned_for: tuple[object, ...] = ()  # The situation that was last seen.
+    terminated: dict[int, float] = field(default_factory=dict)  # node -> when its instance was terminated
+    replaced: set[int] = field(default_factory=set)  # Nodes that no longer count towards the size of their pool.
+    rebooting: set[int] = field(default_factory=set)
+    stopped_s: dict[int, float] = field(default_factory=dict)  # node -> since when its host is stopped
+    unready_s: dict[int, float] = field(default_factory=dict)  # node -> since when it is not Ready
+    interrupted: dict[int, float] = field(default_factory=dict)  # Spot node -> when its instance ends
+    draining: set[int] = field(default_factory=set)  # Interrupted nodes that are drained ahead of that.
+    lost_zones: Counter[str] = field(default_factory=Counter)  # Number of active outages by zone.

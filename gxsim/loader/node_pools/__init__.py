@@ -1,0 +1,5 @@
+"""Find the cluster's node pools in NodePools, cluster-autoscaler's status and flags, node labels and the Model.
+
+Start with ``pools``. ``karpenter`` and ``node_groups`` read the two families of pools, ``autoscalers`` their
+Deployments, and ``declared`` the Model. ``offerings`` builds the nodes that a pool can launch.
+"""

@@ -1,0 +1,351 @@
+"""Read Karpenter's NodePools, with the zones of their EC2NodeClasses and the start times of their NodeClaims."""
+
+import math
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import product
+from statistics import median
+from typing import Any
+
+from gxsim.kube.decode.pods import epoch_s
+from gxsim.loader.files.documents import Document, value_at
+from gxsim.loader.node_pools.fields import Field, MalformedFieldError
+from gxsim.loader.node_pools.offerings import (
+    SOURCE,
+    NodeTemplates,
+    aws_instance,
+    instance_labels,
+    one_per_type,
+    price_annotation,
+    provider_of,
+)
+from gxsim.loader.nodes.cloned_nodes import is_pool_taint
+from gxsim.loader.nodes.machine_types import TYPE_LABELS, machine_type_of, machine_types
+from gxsim.model.base.notes import NOT_MODELLED, Note
+from gxsim.model.k8s.node import ARCH, OS, REGION_LABELS, ZONE_LABELS, Node, Taint
+from gxsim.model.k8s.node_pool import (
+    CAPACITY_TYPE_LABEL,
+    NODE_POOL_LABEL,
+    ON_DEMAND,
+    SPOT,
+    Cloud,
+    DisruptionSettings,
+    NodeAutoscaler,
+    NodeBudget,
+    NodePool,
+    Offering,
+    StartTimeSource,
+    is_instance_label,
+)
+from gxsim.model.k8s.selectors import Requirement
+from gxsim.util.units import cpu_milli, parse_whole_quantity
+
+# API groups by kind. NodeClass belongs to EKS Auto Mode.
+KINDS = {
+    "NodePool": "karpenter.sh",
+    "NodeClaim": "karpenter.sh",
+    "EC2NodeClass": "karpenter.k8s.aws",
+    "NodeClass": "eks.amazonaws.com",
+}
+START_S = 60.0  # assumed; Karpenter's concepts/nodeclaims.md shows 37 s
+EBS_ZONE = (
+    "topology.ebs.csi.aws.com/zone"  # an alias of the zone label (karpenter-provider-aws pkg/operator/operator.go)
+)
+# Failed EC2 status checks count after 120 s and are polled each minute. Since 1.13 the instance is then terminated by
+# force (karpenter-provider-aws pkg/providers/instancestatus/instancestatus.go, pkg/controllers/interruption).
+STATUS_CHECK_S, STATUS_CHECK_SINCE = 120.0 + 60.0, (1, 13)
+NODE_REPAIR_S = 1800.0  # RepairPolicies in karpenter-provider-aws pkg/cloudprovider/cloudprovider.go
+OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt", "Gte", "Lte")
+EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
+POLICIES = ("WhenEmpty", "WhenEmptyOrUnderutilized", "WhenUnderutilized", "Balanced")  # the third is from v1beta1
+_BUDGET_NODES = re.compile(r"(?:100|\d{1,2})%|\d{1,9}")
+_PROVIDER_LABELS = frozenset({OS, ARCH, CAPACITY_TYPE_LABEL, NODE_POOL_LABEL, EBS_ZONE, *ZONE_LABELS, *REGION_LABELS})
+
+
+def is_karpenter_object(value: Any) -> bool:
+    """Return True if *value* is a NodePool, NodeClaim or node class. Other projects also have a kind NodePool."""
+    group = str(value.get("apiVersion")).partition("/")[0]
+    return KINDS.get(value.get("kind")) == group
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _NodeClass:
+    zones: tuple[str, ...] = ()
+    max_pods: int | None = None
+
+
+class KarpenterReader:
+    """Builds the pools of Karpenter from *documents*, given in the order in which they are applied."""
+
+    def __init__(self, documents: Sequence[Document], templates: NodeTemplates, autoscaler: NodeAutoscaler):
+        self.notes: list[Note] = []
+        self._templates, self._autoscaler = templates, autoscaler
+        self._documents = defaultdict[str, dict[str, list[Document]]](dict)  # by kind and name
+        for document in documents:
+            name = str(value_at(document.value, ("metadata", "name")))
+            self._documents[document.kind].setdefault(name, []).append(document)
+        self._members = defaultdict[str, list[Node]](list)
+        for node in templates.cluster.nodes:
+            if NODE_POOL_LABEL in node.labels:
+                self._members[node.labels[NODE_POOL_LABEL]].append(node)
+        self._start_times_s = self._measure_start_times_s()
+
+    def read_pools(self) -> list[NodePool]:
+        """Return a pool for each NodePool, and for each that only node labels name."""
+        return [self._read_pool(name) for name in sorted({*self._documents["NodePool"], *self._members})]
+
+    def _read_pool(self, name: str) -> NodePool:
+        """Build the pool *name*. Its limits are unknown if its NodePool is missing or malformed."""
+        members, times_s = self._members[name], self._start_times_s.get(name)
+        pool = NodePool(
+            name=name,
+            node_selector={NODE_POOL_LABEL: name},
+            cloud={"aws://": Cloud.EKS, "azure://": Cloud.AKS}.get(
+                provider_of(members[0]) if members else "", Cloud.OTHER
+            ),
+            autoscaler=self._autoscaler,
+            offerings=self._templates.copies_per_zone(members),
+            has_unknown_offerings=True,
+            start_s=median(times_s) if times_s else START_S,
+            start_source=StartTimeSource.MEASURED if times_s else StartTimeSource.DEFAULT,
+            replace_unready_after_s=NODE_REPAIR_S if "NodeRepair" in self._autoscaler.feature_gates else math.inf,
+            taints=tuple(taint for node in members[:1] for taint in node.taints if is_pool_taint(taint.key)),
+        )
+        documents = self._documents["NodePool"].get(name, [])
+        if documents and (documents[-1].value.get("spec") is not None or not documents[-1].is_live):
+            try:
+                pool = self._with_spec(replace(pool, source=documents[-1].source), documents)
+            except MalformedFieldError as error:
+                self.notes.append(error.note(documents[-1], "whether the pool adds nodes is unknown"))
+        checks_status = pool.cloud is Cloud.EKS and (self._autoscaler.version or (0, 0)) >= STATUS_CHECK_SINCE
+        return replace(pool, replace_stopped_after_s=STATUS_CHECK_S) if checks_status else pool
+
+    def _with_spec(self, pool: NodePool, documents: Sequence[Document]) -> NodePool:
+        """Complete *pool* from the last of its NodePool *documents*. Raises MalformedFieldError."""
+        spec = Field(documents[-1].value)["spec"]
+        template = spec["template"]["spec"]
+        if not template:
+            raise template.error("a mapping with requirements and nodeClassRef")
+        requirements = tuple(map(_read_requirement, template["requirements"]))
+        labels = {key: value.text() for key, value in spec["template"]["metadata"]["labels"].items()}
+        reference = template["nodeClassRef"]
+        class_kind = reference["kind"].text("")
+        conditions = Field(documents[-1].value)["status"]["conditions"]
+        pool = replace(
+            pool,
+            cloud=Cloud.EKS if class_kind in KINDS else pool.cloud,
+            limits={name: _read_limit(name, amount) for name, amount in spec["limits"].items()},
+            is_ready=not any((c["type"].value, c["status"].value) == ("Ready", "False") for c in conditions),
+            weight=spec["weight"].count(0),
+            requirements=requirements,
+            custom_requirements=tuple(rule for rule in requirements if _is_custom(rule) and rule.key not in labels),
+            labels=labels,
+            taints=tuple(map(_read_taint, template["taints"])),
+            startup_taints=tuple(map(_read_taint, template["startupTaints"])),
+            node_class=reference["name"].text(""),
+            disruption=_read_disruption(spec),
+            has_unknown_offerings=True,
+        )
+        self.notes += _notes_on_left_out_features(pool, spec)
+        if spec["replicas"]:  # a static pool never grows for pods
+            pool = replace(pool, limits=None)
+        shapes = self._find_shapes(pool, KINDS.get(class_kind, KINDS["EC2NodeClass"]))
+        return replace(
+            pool,
+            offerings=tuple(self._build_offerings(pool, shapes, self._read_node_class(class_kind, pool.node_class))),
+            has_unknown_offerings=not _names_only(requirements, shapes),
+        )
+
+    def _read_node_class(self, kind: str, name: str) -> _NodeClass:
+        """Read the zones and the pod limit of a node class. A manifest has no status, so that is the snapshot's."""
+        node_class = _NodeClass()
+        for document in self._documents[kind].get(name, []) if kind != "NodePool" else []:
+            try:
+                obj = Field(document.value)
+                zones = sorted({subnet["zone"].text() for subnet in obj["status"]["subnets"] if subnet["zone"]})
+                max_pods = obj["spec"]["kubelet"]["maxPods"]
+                node_class = _NodeClass(
+                    zones=tuple(zones) or node_class.zones, max_pods=max_pods.count() if max_pods else None
+                )
+            except MalformedFieldError as error:
+                self.notes.append(error.note(document, "the zones of the present nodes are used instead"))
+        return node_class
+
+    def _find_shapes(self, pool: NodePool, label_domain: str) -> dict[str, tuple[Node, Node | None]]:
+        """Return a node of each known instance type, with the present node that it was taken from, by type.
+
+        Present nodes take precedence over the table, because they show the real allocatable resources.
+        """
+        templates, members = self._templates, self._members[pool.name]
+        shapes: dict[str, tuple[Node, Node | None]] = {}
+        disks = [node.allocatable["ephemeral-storage"] for node in members if "ephemeral-storage" in node.allocatable]
+        for machine in machine_types().values() if pool.cloud is Cloud.EKS else ():
+            if machine.provider == "aws":
+                node = aws_instance(machine, label_domain)
+                disk = {"ephemeral-storage": min(disks)} if disks else {}
+                shapes[machine.type] = replace(node, allocatable={**node.allocatable, **disk}), None
+        others = [node for nodes in self._members.values() for node in nodes]
+        for name, present in one_per_type([*members, *others]).items():
+            node = Node(
+                name="",
+                labels={**(shapes[name][0].labels if name in shapes else {}), **instance_labels(present)},
+                annotations=price_annotation(present),
+                allocatable=templates.usable_resources(present),
+                capacity=present.capacity,
+            )
+            shapes[name] = node, present
+        return shapes
+
+    def _build_offerings(
+        self, pool: NodePool, shapes: Mapping[str, tuple[Node, Node | None]], node_class: _NodeClass
+    ) -> Iterator[Offering]:
+        """Yield every combination of instance type, zone and capacity type that the pool's requirements allow."""
+        templates = self._templates
+        sample = next(iter(self._members[pool.name] or templates.cluster.nodes), Node(name=""))
+        rules = [rule for rule in pool.requirements if rule not in pool.custom_requirements]
+        type_rules = [rule for rule in rules if is_instance_label(rule.key) or rule.key == ARCH]
+        other_rules = [rule for rule in rules if rule not in type_rules]
+        type_rules += [Requirement(key, "In", (value,)) for key, value in pool.labels.items() if key == ARCH]
+        zones = node_class.zones or _allowed_values(rules, ZONE_LABELS[0]) or templates.zones or [""]
+        common = {OS: "linux", f"beta.{OS}": "linux", "karpenter.sh/initialized": "true"}
+        common |= {"karpenter.sh/registered": "true", **pool.node_selector}
+        common |= dict.fromkeys((OS, f"beta.{OS}"), "windows") if _allowed_values(rules, OS) == ["windows"] else {}
+        aliases = [EBS_ZONE] if pool.cloud is Cloud.EKS else []
+        sites = [
+            common | templates.zone_labels(zone, aliases) | {CAPACITY_TYPE_LABEL: capacity_type}
+            for capacity_type, zone in product((SPOT, ON_DEMAND), zones)
+        ]
+        sites = [site | dict(pool.labels) for site in sites if _agree(site, pool.labels)]
+        sites = [site for site in sites if all(rule.matches(site) for rule in other_rules)]
+        for name, (shape, present) in shapes.items():
+            if not all(rule.matches(shape.labels) for rule in type_rules) or not _agree(shape.labels, pool.labels):
+                continue
+            pods = {"pods": node_class.max_pods} if node_class.max_pods and not present else {}
+            node = replace(
+                shape,
+                allocatable={**shape.allocatable, **pods},
+                taints=pool.taints,
+                kubelet_version=sample.kubelet_version,
+                provider_id=provider_of(sample),
+                source=SOURCE,
+            )
+            attach_limit = None if present else int(machine_types()[name].attach_limit)
+            offering = templates.offer(node, present or sample, attach_limit)
+            yield from (replace(offering, node=replace(node, labels={**shape.labels, **site})) for site in sites)
+
+    def _measure_start_times_s(self) -> Mapping[str, list[float]]:
+        """Return the time from each NodeClaim's creation to its condition Initialized, by pool name."""
+        times_s = defaultdict[str, list[float]](list)
+        for document in (documents[-1] for documents in self._documents["NodeClaim"].values()):
+            claim = Field(document.value)
+            try:
+                for condition in claim["status"]["conditions"]:
+                    if (condition["type"].value, condition["status"].value) == ("Initialized", "True"):
+                        times = claim["metadata"]["creationTimestamp"], condition["lastTransitionTime"]
+                        created_s, ready_s = (time.parsed(_unix_s, "a timestamp") for time in times)
+                        if ready_s > created_s:
+                            times_s[claim["metadata"]["labels"][NODE_POOL_LABEL].text("")].append(ready_s - created_s)
+            except MalformedFieldError as error:
+                self.notes.append(error.note(document, "its start time is ignored"))
+        return times_s
+
+
+def _unix_s(timestamp: Any) -> float:
+    if (unix_s := epoch_s(str(timestamp))) is None:
+        raise ValueError(timestamp)
+    return unix_s
+
+
+def _agree(labels: Mapping[str, str], others: Mapping[str, str]) -> bool:
+    return all(labels.get(key, value) == value for key, value in others.items())
+
+
+def _allowed_values(requirements: Sequence[Requirement], key: str) -> list[str]:
+    """Return the values that an ``In`` requirement lists for *key*, or [] if there is none."""
+    return next(([*rule.values] for rule in requirements if (rule.key, rule.operator) == (key, "In")), [])
+
+
+def _is_custom(requirement: Requirement) -> bool:
+    """Return True if *requirement* defines a label that neither the instance type nor the zone sets."""
+    is_known = requirement.key in _PROVIDER_LABELS or requirement.key.endswith("zone-id")
+    return not (is_known or is_instance_label(requirement.key) or requirement.operator == "DoesNotExist")
+
+
+def _names_only(requirements: Sequence[Requirement], shapes: Mapping[str, tuple[Node, Node | None]]) -> bool:
+    """Return True if *requirements* list the instance types, or their families and sizes, and all are in *shapes*."""
+    names = _allowed_values(requirements, TYPE_LABELS[0])
+    if not names:
+        listed = {rule.key.rpartition("/")[2]: rule.values for rule in requirements if rule.operator == "In"}
+        pairs = product(listed.get("instance-family", ()), listed.get("instance-size", ()))
+        names = [f"{family}.{size}" for family, size in pairs]
+    return bool(names) and {machine_type_of(node.labels) for node, _ in shapes.values()}.issuperset(names)
+
+
+def _read_requirement(field: Field) -> Requirement:
+    key, operator = field["key"].text(), field["operator"].text(choices=OPERATORS)
+    values = tuple(value.text() for value in field["values"])
+    if operator == "In" and not values:
+        raise field["values"].error("at least one value")
+    if operator.startswith(("Gt", "Lt")):
+        if len(values) != 1 or not values[0].isdecimal() or len(values[0]) > 18:
+            raise field["values"].error('one whole number, such as ["2"]')
+        bound = int(values[0]) + {"Gte": -1, "Lte": 1}.get(operator, 0)
+        return Requirement(key, operator[:2], (str(bound),))
+    return Requirement(key, operator, values)
+
+
+def _read_taint(field: Field) -> Taint:
+    return Taint(field["key"].text(), field["value"].text(""), field["effect"].text(choices=EFFECTS))
+
+
+def _read_limit(resource: str, field: Field) -> int:
+    expected = "a quantity such as 100 or 400Gi"
+    amount = field.parsed(cpu_milli if resource == "cpu" else parse_whole_quantity, expected)
+    if amount < 0:
+        raise field.error(expected)
+    return amount
+
+
+def _read_disruption(spec: Field) -> DisruptionSettings:
+    disruption, template, defaults = spec["disruption"], spec["template"]["spec"], DisruptionSettings()
+    policy = disruption["consolidationPolicy"].text(defaults.consolidation_policy, POLICIES)
+    grace_period = template["terminationGracePeriod"]
+    return DisruptionSettings(
+        consolidation_policy=defaults.consolidation_policy if policy == "WhenUnderutilized" else policy,
+        consolidate_after_s=disruption["consolidateAfter"].duration_s(defaults.consolidate_after_s),
+        budgets=tuple(map(_read_budget, disruption["budgets"])) if disruption["budgets"] else defaults.budgets,
+        expire_after_s=(template["expireAfter"] or disruption["expireAfter"]).duration_s(defaults.expire_after_s),
+        termination_grace_period_s=grace_period.duration_s(0.0) if grace_period else None,
+    )
+
+
+def _read_budget(field: Field) -> NodeBudget:
+    nodes = str(field["nodes"].value) if field["nodes"] else "10%"
+    if not _BUDGET_NODES.fullmatch(nodes):
+        raise field["nodes"].error('a count or a percentage, such as "10%"')
+    return NodeBudget(
+        nodes=nodes if nodes.endswith("%") else int(nodes),
+        reasons=tuple(reason.text() for reason in field["reasons"]),
+        schedule=field["schedule"].text(""),
+        duration_s=field["duration"].duration_s(0.0),
+    )
+
+
+def _notes_on_left_out_features(pool: NodePool, spec: Field) -> Iterator[Note]:
+    """Yield a note for each feature of the NodePool that is not simulated."""
+    features = {
+        "a static pool (spec.replicas); its nodes are not replaced": bool(spec["replicas"]),
+        "minValues; a node may fail to launch for lack of alternatives": any(
+            rule["minValues"] for rule in spec["template"]["spec"]["requirements"]
+        ),
+        "capacity reservations; new nodes are Spot or on-demand": (
+            "reserved" in _allowed_values(pool.requirements, CAPACITY_TYPE_LABEL)
+        ),
+        "the consolidation policy Balanced": bool(
+            pool.disruption and pool.disruption.consolidation_policy == "Balanced"
+        ),
+    }
+    for feature in (feature for feature, is_used in features.items() if is_used):
+        yield Note(category=NOT_MODELLED, subject=f"NodePool {pool.name}", reason=feature, source=pool.source)

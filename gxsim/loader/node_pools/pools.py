@@ -1,0 +1,77 @@
+"""Collect the node pools of a cluster from all sources."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from gxsim.loader.files.documents import Document
+from gxsim.loader.node_pools.autoscalers import find_installations
+from gxsim.loader.node_pools.declared import with_declared_pools
+from gxsim.loader.node_pools.karpenter import KINDS, KarpenterReader, is_karpenter_object
+from gxsim.loader.node_pools.node_groups import is_status, read_node_groups
+from gxsim.loader.node_pools.offerings import NodeTemplates
+from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
+from gxsim.model.base.notes import UNKNOWN, Note
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.node_pool import NodeAutoscaler, NodePool, Scaler
+from gxsim.model.spec.model import Model
+
+ABOUT_NODE_POOLS = "node pools"
+
+
+def with_node_pools(cluster: Cluster, documents: Sequence[Document], model: Model) -> Cluster:
+    """Return *cluster* with its node pools and the notes on them. *documents* are in the order of application.
+
+    An autoscaler without a pool is listed as not modelled. Raises ScenarioError for an invalid pool in *model*.
+    """
+    if model.autoscaling:
+        objects = [document for document in documents if document.kind in KINDS and is_karpenter_object(document.value)]
+        statuses = [document for document in documents if document.kind == "ConfigMap" and is_status(document.value)]
+        pools, notes = _read_pools(cluster, objects, statuses[-1] if statuses else None, model)
+        sources = {document.source for document in objects}
+        read = {entry for entry in cluster.unmodelled if entry.kind in KINDS and entry.source in sources}
+        obsolete = [entry.note for entry in read]
+        cluster = replace(
+            cluster,
+            node_pools=tuple(pools),
+            unmodelled=tuple(entry for entry in cluster.unmodelled if entry not in read),
+            notes=(*(note for note in cluster.notes if note not in obsolete), *notes),
+        )
+    return replace(cluster, unmodelled=(*unmodelled_autoscalers(cluster), *cluster.unmodelled))
+
+
+def without_node_pools(cluster: Cluster) -> Cluster:
+    """Return *cluster* at a fixed size, with its autoscalers listed as not modelled."""
+    notes = tuple(note for note in cluster.notes if note.about != ABOUT_NODE_POOLS)
+    fixed = replace(cluster, node_pools=(), notes=notes)
+    return replace(fixed, unmodelled=tuple(dict.fromkeys((*unmodelled_autoscalers(fixed), *cluster.unmodelled))))
+
+
+def _read_pools(
+    cluster: Cluster, objects: Sequence[Document], status: Document | None, model: Model
+) -> tuple[list[NodePool], list[Note]]:
+    templates, installations = NodeTemplates(cluster), find_installations(cluster)
+    autoscalers = {scaler: installation.autoscaler for scaler, installation in installations.items()}
+    # Providers that run Karpenter themselves also handle interruptions.
+    managed = NodeAutoscaler(scaler=Scaler.KARPENTER, has_interruption_queue=True)
+    karpenter = KarpenterReader(objects, templates, autoscalers.get(Scaler.KARPENTER, managed))
+    groups, notes = read_node_groups(templates, status, installations.get(Scaler.CLUSTER_AUTOSCALER))
+    pools = karpenter.read_pools()
+    names = {pool.name for pool in pools}
+    pools += [replace(pool, name=f"{pool.name}-group") if pool.name in names else pool for pool in groups]
+    pools = with_declared_pools(pools, model.node_pools, templates, autoscalers)
+    notes += [*karpenter.notes, *(note for installation in installations.values() for note in installation.notes)]
+    return pools, [*notes, *_notes_on_unknown_pools(pools)]
+
+
+def _notes_on_unknown_pools(pools: Sequence[NodePool]) -> Iterator[Note]:
+    """Yield a note for each autoscaled pool whose limit or node shape is unknown."""
+    for pool in {pool.family: pool for pool in pools if pool.autoscaler}.values():
+        if pool.limits is None:
+            missing = "its NodePool" if pool.scaler is Scaler.KARPENTER else "the ConfigMap cluster-autoscaler-status"
+            reason = f"its limit is unknown, so it adds no nodes; add {missing}, or nodePools in a Model"
+        elif not pool.offerings:
+            reason = "its node shape is unknown, so it adds no nodes; set nodePools[].shapes in a Model"
+        else:
+            continue
+        subject = f"node pool {pool.family}"
+        yield Note(category=UNKNOWN, subject=subject, reason=reason, source=pool.source, about=ABOUT_NODE_POOLS)

@@ -1,0 +1,282 @@
+"""Node pools: the nodes that Karpenter, cluster-autoscaler or the cloud can add, replace and remove."""
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from enum import Enum, StrEnum, auto
+from typing import NamedTuple
+
+from gxsim.model.k8s.fit_error import Violation
+from gxsim.model.k8s.node import Node, Taint, labels_for_clone, zone_of
+from gxsim.model.k8s.selectors import LabelSelector, Requirement
+
+NODE_COUNT = "nodes"  # in a pool's limits, like a resource of which each node has one
+# karpenter pkg/apis/v1/labels.go
+NODE_POOL_LABEL, CAPACITY_TYPE_LABEL = "karpenter.sh/nodepool", "karpenter.sh/capacity-type"
+SPOT, ON_DEMAND = "spot", "on-demand"
+# Labels and values of Spot nodes in Karpenter, EKS, AKS and GKE. Case differs between providers.
+SPOT_LABELS = {
+    CAPACITY_TYPE_LABEL: SPOT,
+    "eks.amazonaws.com/capacityType": SPOT,
+    "kubernetes.azure.com/scalesetpriority": SPOT,
+    "cloud.google.com/gke-spot": "true",
+    "cloud.google.com/gke-preemptible": "true",
+}
+
+
+class Scaler(StrEnum):
+    """What changes the size of a pool. The cloud alone only replaces failed nodes."""
+
+    KARPENTER = "karpenter"
+    CLUSTER_AUTOSCALER = "cluster-autoscaler"
+    CLOUD = "cloud"
+
+
+class Cloud(StrEnum):
+    """The managed Kubernetes service that runs a pool."""
+
+    EKS = "EKS"
+    GKE = "GKE"
+    AKS = "AKS"
+    OTHER = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AutoscalerFlags:
+    """Flags of cluster-autoscaler. The defaults are from its config/flags/flags.go and config/const.go at 1.36."""
+
+    scan_interval_s: float = 10.0
+    new_pod_scale_up_delay_s: float = 0.0
+    expander: str = "least-waste"
+    expendable_pods_priority_cutoff: int = -10
+    max_nodes_total: int = 0  # 0 is unlimited
+    ok_total_unready_count: int = 3
+    max_total_unready_percentage: float = 45.0
+    balance_similar_node_groups: bool = False
+    enforce_node_group_min_size: bool = False
+    scale_down_enabled: bool = True
+    scale_down_utilization_threshold: float = 0.5
+    scale_down_gpu_utilization_threshold: float = 0.5
+    scale_down_unneeded_time_s: float = 600.0
+    scale_down_delay_after_add_s: float = 600.0
+    scale_down_unready_time_s: float = 1200.0
+    skip_nodes_with_local_storage: bool = True
+    skip_nodes_with_system_pods: bool = True
+    skip_nodes_with_custom_controller_pods: bool = True
+    ignore_daemonsets_utilization: bool = False
+    ignore_mirror_pods_utilization: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeAutoscaler:
+    """The installation of Karpenter or cluster-autoscaler that scales a pool.
+
+    Attributes
+    ----------
+    version
+        The major and minor version, or None if unknown.
+    workload
+        The ``namespace/name`` of its Deployment. Empty if it runs outside the cluster, and so is always up.
+    pod_selector
+        Selects its pods in the namespace of ``workload``.
+    flags
+        Applies only to cluster-autoscaler.
+    feature_gates, has_interruption_queue, batch_idle_s, batch_max_s, ignores_preferences
+        Apply only to Karpenter. The defaults are from its pkg/operator/options/options.go.
+    """
+
+    scaler: Scaler
+    version: tuple[int, int] | None = None
+    workload: str = ""
+    pod_selector: LabelSelector = field(default_factory=LabelSelector)
+    flags: AutoscalerFlags = AutoscalerFlags()
+    feature_gates: frozenset[str] = frozenset()
+    has_interruption_queue: bool = False
+    batch_idle_s: float = 1.0
+    batch_max_s: float = 10.0
+    ignores_preferences: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeBudget:
+    """A Karpenter disruption budget. ``nodes`` is a count or a percentage, and no ``reasons`` means all.
+
+    With a cron ``schedule``, it applies only for ``duration_s`` after each match.
+    """
+
+    nodes: int | str = "10%"
+    reasons: tuple[str, ...] = ()
+    schedule: str = ""
+    duration_s: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DisruptionSettings:
+    """When Karpenter removes or replaces a pool's nodes. Defaults are from its pkg/apis/v1/nodepool.go.
+
+    ``Never`` is inf.
+    """
+
+    consolidation_policy: str = "WhenEmptyOrUnderutilized"
+    consolidate_after_s: float = 0.0
+    budgets: tuple[NodeBudget, ...] = (NodeBudget(),)
+    expire_after_s: float = 720 * 3600.0
+    termination_grace_period_s: float | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Offering:
+    """A kind of node that a pool can launch: one node shape in one zone, as Spot or on demand.
+
+    ``node`` is the template. ``price_per_hour`` is the on-demand price, or None if unknown. ``attach_limits`` and
+    ``topology_keys`` are the content of its CSINode, by driver.
+    """
+
+    node: Node
+    price_per_hour: float | None = None
+    attach_limits: Mapping[str, int] = field(default_factory=dict)
+    topology_keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+
+    @property
+    def zone(self) -> str:
+        return zone_of(self.node)
+
+    def build_node(self, name: str) -> Node:
+        """Return a new node with this *name*."""
+        return replace(self.node, name=name, labels=labels_for_clone(self.node.labels, self.node.name, name))
+
+
+class StartTimeSource(Enum):
+    DEFAULT = auto()
+    MEASURED = auto()  # the median of the pool's NodeClaims
+    MODEL = auto()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodePool:
+    """A Karpenter NodePool, a node group of cluster-autoscaler, or a managed node group.
+
+    Attributes
+    ----------
+    name
+        Unique in the cluster. A GKE node pool has one group per zone, named ``POOL/ZONE``.
+    node_selector
+        The labels that identify its nodes.
+    autoscaler
+        None if only the cloud manages the pool.
+    offerings
+        The nodes that it can launch, as far as they are known.
+    has_unknown_offerings
+        True if it may also launch instance types that gxsim does not know.
+    limits
+        The maximum total capacity by resource, and the maximum size as NODE_COUNT. Empty is unlimited, None is unknown.
+    unregistered
+        The number of instances that count towards the limit but have no Node.
+    is_ready, is_backing_off
+        Whether the NodePool is Ready, and whether cluster-autoscaler avoids the group after a failed scale-up.
+    start_s
+        The time from requesting a node until it takes pods.
+    replace_stopped_after_s, replace_unready_after_s
+        When a node is terminated because its host has stopped, or because it is not Ready. inf is never.
+    keeps_size
+        True if the cloud launches a replacement for each terminated instance.
+    weight, requirements, labels, taints, startup_taints, node_class, disruption
+        As in a NodePool and its template. ``disruption`` is None for other pools, and if the input lacks the NodePool.
+    custom_requirements
+        The requirements on labels that no instance type sets. New nodes get the value that their pods ask for.
+    """
+
+    name: str
+    node_selector: Mapping[str, str]
+    cloud: Cloud = Cloud.OTHER
+    autoscaler: NodeAutoscaler | None = None
+    offerings: tuple[Offering, ...] = field(default=(), repr=False)
+    has_unknown_offerings: bool = False
+    limits: Mapping[str, int] | None = None
+    min_nodes: int = 0
+    unregistered: int = 0
+    is_ready: bool = True
+    is_backing_off: bool = False
+    start_s: float = 120.0
+    start_source: StartTimeSource = StartTimeSource.DEFAULT
+    replace_stopped_after_s: float = math.inf
+    replace_unready_after_s: float = math.inf
+    keeps_size: bool = False
+    weight: int = 0
+    requirements: tuple[Requirement, ...] = ()
+    custom_requirements: tuple[Requirement, ...] = ()
+    labels: Mapping[str, str] = field(default_factory=dict)
+    taints: tuple[Taint, ...] = ()
+    startup_taints: tuple[Taint, ...] = ()
+    node_class: str = ""
+    disruption: DisruptionSettings | None = None
+    source: str = field(default="", compare=False)
+
+    @property
+    def scaler(self) -> Scaler:
+        return self.autoscaler.scaler if self.autoscaler else Scaler.CLOUD
+
+    @property
+    def max_nodes(self) -> int | None:
+        """The maximum number of nodes, or None if it is unknown or not limited."""
+        return (self.limits or {}).get(NODE_COUNT)
+
+    @property
+    def family(self) -> str:
+        """The name without the zone of a GKE group."""
+        return self.name.partition("/")[0]
+
+    def has(self, node: Node) -> bool:
+        """Return True if *node* belongs to the pool."""
+        return self.node_selector.items() <= node.labels.items()
+
+
+class RefusalCause(StrEnum):
+    """Why a pool adds no node for a Pending pod."""
+
+    MISMATCH = "mismatch"  # the pod would not fit on a new node
+    FIXED_SIZE = "fixed-size"  # the pool has no autoscaler
+    AT_LIMIT = "at-limit"
+    ZONE_DOWN = "zone-down"
+    AUTOSCALER_DOWN = "autoscaler-down"
+    TOO_MANY_UNREADY = "too-many-unready"
+    POOL_NOT_READY = "pool-not-ready"
+    EXPENDABLE = "expendable"  # its priority is below cluster-autoscaler's cutoff
+    UNKNOWN_LIMIT = "unknown-limit"
+    UNKNOWN_SHAPE = "unknown-shape"
+    UNKNOWN_ZONE = "unknown-zone"  # the group spans zones, so the cloud decides where a new node goes
+    FAILING = "failing"  # the snapshot shows that the scale-up fails or does not happen
+
+    @property
+    def is_unknown(self) -> bool:
+        """True if the pool may well add a node, but the input does not show it."""
+        return self in (self.UNKNOWN_LIMIT, self.UNKNOWN_SHAPE, self.UNKNOWN_ZONE)
+
+
+class PoolRefusal(NamedTuple):
+    """Why one pool adds no node for a pod.
+
+    ``violations`` are the scheduler's reasons for a MISMATCH. ``limit`` is the resource and amount for AT_LIMIT.
+    """
+
+    pool: str
+    cause: RefusalCause
+    violations: tuple[Violation, ...] = ()
+    limit: tuple[str, int] | None = None
+
+
+def is_spot(node: Node) -> bool:
+    """Return True for a Spot or preemptible instance of any provider."""
+    return any(node.labels.get(key, "").lower() == value for key, value in SPOT_LABELS.items())
+
+
+def is_instance_label(key: str) -> bool:
+    """Return True for a label that the instance type determines, such as ``karpenter.k8s.aws/instance-cpu``."""
+    domain, _, name = key.rpartition("/")
+    is_provider = domain.endswith(("kubernetes.io", "k8s.aws", "amazonaws.com", "azure.com"))
+    return is_provider and name.startswith(("instance-", "sku-"))
+
+
+def find_pool(pools: tuple[NodePool, ...], node: Node) -> NodePool | None:
+    """Return the pool that *node* belongs to, or None."""
+    return next((pool for pool in pools if pool.has(node)), None)

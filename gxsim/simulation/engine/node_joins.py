@@ -1,0 +1,80 @@
+"""Add the nodes that pools have launched to a running simulation.
+
+Components keep only caches, so they are created anew for the larger state. Their records are extended with the values
+that a new node starts with.
+"""
+
+import copy
+from dataclasses import fields, is_dataclass, replace
+from typing import Any, TypeVar
+
+import numpy as np
+
+from gxsim.kube.controllers.common.sync_offsets import draw_sync_offsets
+from gxsim.kube.controllers.node.lease import Leases
+from gxsim.kube.kubelet.disks import DiskContents
+from gxsim.kube.kubelet.memory import MemoryUse
+from gxsim.kube.kubelet.memory_pressure import MemoryChecks
+from gxsim.kube.node_pools.trial import add_offered_nodes
+from gxsim.kube.state import Event
+from gxsim.kube.state.control_plane import MonitoredNodes, SeenTaints
+from gxsim.kube.state.node_resources import DiskUse, FullDisks, PressureState
+from gxsim.simulation.engine.components import Components
+from gxsim.simulation.engine.heartbeats import Renewals
+from gxsim.simulation.engine.setup import Setup
+from gxsim.util.rng import Streams
+
+Record = TypeVar("Record")
+# The records that have an array or a list with one entry per node.
+PER_NODE_RECORDS = (Renewals, PressureState, MemoryUse, MemoryChecks, DiskUse, FullDisks, MonitoredNodes, SeenTaints)
+
+
+def join_nodes(components: Components, setup: Setup, streams: Streams, now: float) -> tuple[Components, Setup]:
+    """Register the nodes that are ready at *now*. Return the components and the setup of the larger cluster."""
+    state, leases = components.state, components.leases
+    launches = components.node_pools.take_joining(now)
+    rows = add_offered_nodes(state, [(launch.node, launch.offering) for launch in launches])
+    for launch in launches:
+        state.emit(Event(now, "Node", launch.node.name, "RegisteredNode", f"pool {launch.pool} added the node"))
+    phases = draw_sync_offsets(streams, state, setup.control_plane, setup.kubelet)
+    _extend(leases, Leases(phases.leases_s, leases.period_s))
+    if setup.contents:
+        empty = DiskContents.nothing(state)
+        empty = replace(empty, unused_image_rate_bytes=empty.used_bytes)
+        setup = replace(setup, contents=_extend(copy.copy(setup.contents), empty))
+
+    def create_components() -> Components:
+        return Components(state, setup, framework=components.framework, streams=streams, leases=leases, phases=phases)
+
+    records = state.records.take(PER_NODE_RECORDS)
+    create_components()
+    initial = state.records.take(PER_NODE_RECORDS)
+    state.records.put({key: _extend(record, initial[key]) for key, record in records.items()})
+    larger = create_components()
+    larger.update(now)
+    # A real node is not Ready while its DaemonSet pods are bound, so that other pods cannot take their place.
+    for row in rows:
+        state.cordon(row)
+    for controller in larger.active_controllers(now):
+        controller.reconcile(state, now)
+    for row in rows:
+        state.uncordon(row)
+    return larger, setup
+
+
+def _extend(record: Record, initial: Record) -> Record:
+    """Append to each array and list in the dataclass *record* the further entries of that in *initial*."""
+    assert is_dataclass(record)
+    for field in fields(record):
+        object.__setattr__(record, field.name, _extended(getattr(record, field.name), getattr(initial, field.name)))
+    return record
+
+
+def _extended(value: Any, initial: Any) -> Any:
+    if isinstance(value, np.ndarray) and initial is not None:
+        return np.concatenate([value, initial[len(value) :]])
+    if isinstance(value, list):
+        return [*value, *initial[len(value) :]]
+    if isinstance(value, tuple) and value and isinstance(value[0], np.ndarray):
+        return tuple(map(_extended, value, initial))
+    return _extend(value, initial) if is_dataclass(value) else value
