@@ -1,6 +1,6 @@
 - id: gxsim-diff
   name: gxsim diff
-  description: Names what a commit does to placement, resilience and capacity, and stops it if it is not safe.
+  description: Names what a commit does to placement, resilience and capacity, and stops it if it is not safe or cannot be rendered.
   language: python
   entry: gxsim diff --base HEAD
   args: [-f, cluster, -f, apps]

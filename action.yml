@@ -2,7 +2,7 @@ name: gxsim placement gate
 description: Comments on how a pull request affects placement, resilience and capacity, and fails if the change is unsafe.
 inputs:
   paths:
-    description: Files and folders with nodes and workloads, one per line. With old and new, the files that both sides share.
+    description: Files and folders with workloads, Flux or Argo CD objects, and optionally nodes, one per line. With old and new, the files that both sides share.
     default: ""
   base:
     description: Branch or commit to compare with. Defaults to the target of the pull request.
@@ -16,6 +16,15 @@ inputs:
   api-versions:
     description: API versions available to Helm charts, as printed by `kubectl api-versions`.
     default: ""
+  destination:
+    description: The cluster to check, if the Argo CD Applications deploy to several.
+    default: ""
+  fetch-charts:
+    description: Whether to download the remote charts that the manifests name. They are cached between runs.
+    default: "false"
+  allow-unrendered:
+    description: Whether the job passes although a changed release could not be rendered.
+    default: "false"
   fail-on:
     description: Lowest severity that fails the job (error, warning or never).
     default: error
@@ -83,6 +92,10 @@ runs:
     - if: ${{ steps.cache.outputs.cache-hit != 'true' }}
       uses: actions/cache/save@v6
       with: { path: "${{ steps.venv.outputs.path }}", key: "${{ steps.venv.outputs.key }}" }
+    - id: charts
+      if: ${{ inputs.fetch-charts == 'true' }}
+      uses: actions/cache/restore@v6
+      with: { path: "${{ runner.temp }}/gxsim-charts", key: gxsim-charts, restore-keys: gxsim-charts- }
     - name: Compare the placements
       if: ${{ inputs.paths != '' || inputs.old != '' && inputs.new != '' }}
       shell: bash
@@ -94,6 +107,9 @@ runs:
         VALUES: ${{ inputs.values }}
         API_VERSIONS: ${{ inputs.api-versions }}
         RELEASES: ${{ inputs.releases }}
+        DESTINATION: ${{ inputs.destination }}
+        FETCH_CHARTS: ${{ inputs.fetch-charts }}
+        ALLOW_UNRENDERED: ${{ inputs.allow-unrendered }}
         SUITE: ${{ inputs.suite }}
         OLD: ${{ inputs.old }}
         NEW: ${{ inputs.new }}
@@ -103,6 +119,12 @@ runs:
         PULL_REQUEST: ${{ github.event.pull_request.number }}
       run: |
         words=(--fail-on "${FAIL_ON:-error}" ${SUITE:+--suite "$SUITE"} ${API_VERSIONS:+--api-versions "$API_VERSIONS"})
+        words+=(${DESTINATION:+--destination "$DESTINATION"})
+        if [ "$ALLOW_UNRENDERED" = true ]; then words+=(--allow-unrendered); fi
+        if [ "$FETCH_CHARTS" = true ]; then
+          words+=(--fetch-charts)
+          export GXSIM_CHART_CACHE="$RUNNER_TEMP/gxsim-charts"
+        fi
         while read -r path; do
           if [ -n "$path" ]; then words+=(-f "$path"); fi
         done <<< "$PATHS"
@@ -124,13 +146,25 @@ runs:
         code=0
         "$VENV_BIN/gxsim" diff "${words[@]}" --markdown "$out/comment.md" -o json > "$out/result.json" 2> "$out/errors" || code=$?
         cat "$out/errors" >&2
-        if [ "$code" -gt 1 ] || [ ! -s "$out/comment.md" ]; then
+        # Exit code 2 comes with a full result if only some releases could not be rendered.
+        if [ "$code" -gt 2 ] || [ ! -s "$out/comment.md" ]; then
           { printf '### gxsim: this change could not be checked\n\n'; sed '/^progress: /d' "$out/errors" | tail -c 10000 | sed 's/^/    /'; } > "$out/comment.md"
           : > "$out/result.json"
         fi
         { cat "$out/comment.md"; echo; } | tee -a "$GITHUB_STEP_SUMMARY"
         "$VENV_BIN/python" -P -m gxsim.cli.github "$out/comment.md" "$out/result.json"
         exit "$code"
+    # A cache entry cannot be updated, so each set of charts gets its own key.
+    - name: List the charts
+      id: fetched
+      if: ${{ !cancelled() && inputs.fetch-charts == 'true' }}
+      shell: bash
+      run: |
+        cd "$RUNNER_TEMP/gxsim-charts" 2> /dev/null || exit 0
+        echo "key=gxsim-charts-$(find . -type f | LC_ALL=C sort | git hash-object --stdin)" >> "$GITHUB_OUTPUT"
+    - if: ${{ !cancelled() && steps.fetched.outputs.key && steps.fetched.outputs.key != steps.charts.outputs.cache-matched-key }}
+      uses: actions/cache/save@v6
+      with: { path: "${{ runner.temp }}/gxsim-charts", key: "${{ steps.fetched.outputs.key }}" }
     - name: Compare the metrics
       if: ${{ !cancelled() && inputs.suite != '' }}
       shell: bash

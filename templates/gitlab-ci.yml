@@ -5,11 +5,16 @@ gxsim:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   variables:
     GIT_DEPTH: "0"
+    GXSIM_CHART_CACHE: $CI_PROJECT_DIR/.cache/gxsim-charts
+  cache: { key: gxsim-charts, paths: [.cache/gxsim-charts], when: always }
   before_script:
     - python -m pip install --quiet "${GXSIM_PACKAGE:?set it to the pip requirement for gxsim}"
   script:
     - |
       words=(--fail-on "${GXSIM_FAIL_ON:-error}" ${GXSIM_SUITE:+--suite "$GXSIM_SUITE"} ${GXSIM_API_VERSIONS:+--api-versions "$GXSIM_API_VERSIONS"})
+      words+=(${GXSIM_DESTINATION:+--destination "$GXSIM_DESTINATION"})
+      if [ "${GXSIM_FETCH_CHARTS:-}" = true ]; then words+=(--fetch-charts); fi
+      if [ "${GXSIM_ALLOW_UNRENDERED:-}" = true ]; then words+=(--allow-unrendered); fi
       while read -r path; do
         if [ -n "$path" ]; then words+=(-f "$path"); fi
       done <<< "${GXSIM_PATHS:?set it to the files and folders to compare, one per line}"

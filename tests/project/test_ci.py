@@ -39,6 +39,11 @@ spec:
     metadata: {labels: {app: api}}
     spec: {containers: [{name: api, image: api, resources: {requests: {cpu: "1"}}}]}
 """
+RELEASE = """apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {name: queue, namespace: shop}
+spec: {chartRef: {kind: OCIRepository, name: queue}}
+"""
 
 
 class GitHub(HTTPServer):
@@ -117,7 +122,8 @@ def run_action(
     repository: Path, server: GitHub, name: str = "Compare the placements", /, **inputs: str
 ) -> tuple[int, str, str]:
     """Exit code, log and job summary of the documented workflow, with *inputs* beside its own."""
-    given = documented(".github/workflows/placement.yaml")["jobs"]["gate"]["steps"][-1]["with"] | inputs
+    given = documented(".github/workflows/placement.yaml")["jobs"]["gate"]["steps"][-1]["with"]
+    given = {name: value for name, value in given.items() if name != "fetch-charts"} | inputs  # no network
     assert given.keys() <= ACTION["inputs"].keys()
     context = {"github.token": "secret", "github.event.pull_request.number": "7"}
     context |= {"steps.venv.outputs.bin": str(Path(sys.executable).parent), "steps.venv.outputs.libraries": ""}
@@ -188,6 +194,29 @@ def test_a_change_that_cannot_be_judged_replaces_the_old_verdict(repository: Pat
     (body,) = server.bodies
     assert "could not be checked" in body
     assert "git fetch" in body
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("allowed", "expected"), [("false", 2), ("true", 0)])
+def test_an_unrendered_release_gets_the_full_comment(
+    repository: Path, server: GitHub, allowed: str, expected: int
+) -> None:
+    write_files({"apps/api.yaml": API, "apps/queue.yaml": RELEASE}, repository)
+    code, log, summary = run_action(repository, server, **{"allow-unrendered": allowed})
+    assert code == expected
+    assert server.bodies == [f"<!-- gxsim: placement -->\n{summary.strip()}"]
+    assert "UNKNOWN" in summary
+    assert "HelmRelease shop/queue" in summary
+    assert ("::error file=apps/queue.yaml,line=1,title=gxsim%3A unrendered::" in log) == bool(expected)
+
+
+def test_the_action_caches_each_set_of_charts_under_its_own_key(tmp_path: Path) -> None:
+    step = next(step for step in ACTION["runs"]["steps"] if step.get("id") == "fetched")
+    for charts in ([], ["a-1.tgz"], [], ["a-2.tgz"]):
+        write_files(dict.fromkeys(charts, ""), tmp_path / "gxsim-charts")
+        run(step["run"], tmp_path, RUNNER_TEMP=str(tmp_path), GITHUB_OUTPUT=str(tmp_path / "output")).check_returncode()
+    first, same, other = (tmp_path / "output").read_text().splitlines()
+    assert first == same != other
 
 
 @pytest.mark.parametrize("own", [[], ["<!-- gxsim: placement -->\nnot safe"]])
@@ -278,3 +307,5 @@ def test_the_hook_stops_a_harmful_commit(repository: Path) -> None:
     done = run(f"{hook['entry']} {shlex.join(given['args'])}", repository)
     assert done.returncode == 1
     assert "apps/api.yaml:5" in done.stdout
+    write_files({"apps/api.yaml": API, "apps/queue.yaml": RELEASE}, repository)
+    assert run(f"{hook['entry']} {shlex.join(given['args'])}", repository).returncode == 2

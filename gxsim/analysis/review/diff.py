@@ -428,8 +428,9 @@ def _summarise_input(change: Change, notes: list[Note], has_effect: bool) -> Inp
     if loses_control_plane(before, after):
         notes = [note for note in notes if note.code is not NoteCode.CONTROL_PLANE_CONTINUES]
     # the old side's copy of a file has the same notes
-    old_notes = {(note.subject, note.reason) for note in before.beginning.notes}
-    summary = before.beginning.with_notes(note for note in notes if (note.subject, note.reason) not in old_notes)
+    summary = before.beginning
+    old_notes = {(note.subject, note.reason) for note in summary.notes}
+    summary = summary.with_notes(note for note in notes if (note.subject, note.reason) not in old_notes)
     summary = summary.with_change(before.state, after.state)
     staying = [databases for databases in summary.separate_databases if databases in after.beginning.separate_databases]
     summary = replace(summary, separate_databases=tuple(staying))  # new ones are findings

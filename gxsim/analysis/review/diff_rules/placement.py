@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.review.base.change import Change, ClusterView
-from gxsim.analysis.review.check_rules.ineffective_affinity import unmatched_rule_kinds
+from gxsim.analysis.review.check_rules.ineffective_affinity import placement_rules, unmatched_rule_kinds
 from gxsim.analysis.review.diff_rules.pinning import pinning_findings
 from gxsim.analysis.review.diff_rules.workload import WorkloadChange, existing_workloads
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name, unmatched_selector_finding
@@ -162,7 +162,8 @@ def _unmatched_rule_findings(change: Change, key: Key) -> Iterator[Finding]:
     def unmatched(side: ClusterView) -> list[str]:
         if (owner := side.workloads.get(key) or side.workloads.get(change.old_key(key))) is None:
             return []
-        return unmatched_rule_kinds(side.selectable, owner.workload.template)
+        template = owner.workload.template
+        return unmatched_rule_kinds(side.selectable, template) if any(placement_rules(template)) else []
 
     for name in dict.fromkeys(name for name in unmatched(change.new) if name not in unmatched(change.old)):
         yield unmatched_selector_finding(key, name, summary=f"{qualified_name(key)}: {name}", workloads=(key,))
