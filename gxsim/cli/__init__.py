@@ -1,4 +1,4 @@
-"""The command line. Each command is one module in ``commands``, and imports its analysis only when it runs."""
+"""The command line. Each command is one module in ``commands``, which is imported only if the command is needed."""
 
 import codecs
 import errno
@@ -6,8 +6,9 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from importlib import import_module
 from io import TextIOWrapper
 from pathlib import Path
 from textwrap import shorten
@@ -16,35 +17,6 @@ from typing import Annotated, Any, get_args, get_origin, get_type_hints
 import typer
 from typer.core import TyperGroup
 
-from gxsim.cli.commands.advise import advise
-from gxsim.cli.commands.alerts import alerts
-from gxsim.cli.commands.audit import audit
-from gxsim.cli.commands.availability import availability
-from gxsim.cli.commands.bench import bench
-from gxsim.cli.commands.can_i import can_i
-from gxsim.cli.commands.check import check
-from gxsim.cli.commands.diff import diff
-from gxsim.cli.commands.drain import drain
-from gxsim.cli.commands.explain import explain
-from gxsim.cli.commands.forecast import forecast
-from gxsim.cli.commands.graph import graph
-from gxsim.cli.commands.headroom import headroom
-from gxsim.cli.commands.init import init
-from gxsim.cli.commands.ledger import ledger
-from gxsim.cli.commands.lose import lose
-from gxsim.cli.commands.optimise import optimise
-from gxsim.cli.commands.paths import paths
-from gxsim.cli.commands.place import place
-from gxsim.cli.commands.quorum import quorum
-from gxsim.cli.commands.reach import reach
-from gxsim.cli.commands.run import run
-from gxsim.cli.commands.scenarios import scenarios
-from gxsim.cli.commands.size import size
-from gxsim.cli.commands.snapshot import snapshot
-from gxsim.cli.commands.survive import survive
-from gxsim.cli.commands.sweep import sweep
-from gxsim.cli.commands.validate import validate
-from gxsim.cli.commands.whatif import whatif
 from gxsim.cli.common.live import with_live_cluster
 from gxsim.cli.common.output import close_output, echo, stopped_code
 from gxsim.cli.common.progress import shown_progress
@@ -138,34 +110,47 @@ def _reject_empty_paths(command: Command) -> None:
                 parameter.parser = _parse_path
 
 
-def _register(name: str, summary: str) -> None:
-    """Add the subcommand *name* to the app, with the live cluster options if it takes them."""
-    command = COMMANDS[name]
-    _reject_empty_paths(command)
-    if "filename" in command.__annotations__ and name not in WITHOUT_LIVE_OPTIONS:
-        command = with_live_cluster(command)
-    app.command(name, cls=CommandWithHelp, short_help=summary)(command)
+def load_command(name: str) -> Command:
+    """Import the function that implements the subcommand *name*."""
+    identifier = name.replace("-", "_")
+    command: Command = getattr(import_module(f"gxsim.cli.commands.{identifier}"), identifier)
+    return command
 
 
-app = typer.Typer(
-    cls=Help,
-    name="gxsim",
-    help="Simulate failures, capacity and changes of a Kubernetes cluster without touching it.",
-    no_args_is_help=True,
-    pretty_exceptions_enable=False,
-    rich_markup_mode=None,
-    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
-)
-COMMANDS: dict[str, Any] = {
-    command.__name__.replace("_", "-"): command
-    for command in (
-        *(advise, alerts, audit, availability, bench, can_i, check, diff, drain, explain, forecast, graph, headroom),
-        *(init, ledger, lose, optimise, paths, place, quorum, reach, run, scenarios, size, snapshot, survive, sweep),
-        *(validate, whatif),
+def build_app(names: Iterable[str]) -> typer.Typer:
+    """Build the command line with the subcommands *names*, adding the live cluster options to those that take them."""
+    application = typer.Typer(
+        cls=Help,
+        name="gxsim",
+        help="Simulate failures, capacity and changes of a Kubernetes cluster without touching it.",
+        no_args_is_help=True,
+        pretty_exceptions_enable=False,
+        rich_markup_mode=None,
+        context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
     )
-}
-for name, entry in ENTRIES.items():
-    _register(name, entry.summary)
+    application.callback()(options)
+    for name in names:
+        command = load_command(name)
+        _reject_empty_paths(command)
+        if "filename" in command.__annotations__ and name not in WITHOUT_LIVE_OPTIONS:
+            command = with_live_cluster(command)
+        application.command(name, cls=CommandWithHelp, short_help=ENTRIES[name].summary)(command)
+    return application
+
+
+def _build_invoked_app() -> typer.Typer:
+    """Build only the subcommand that the first argument names, or all of them if it names none."""
+    return build_app([name for name in sys.argv[1:2] if name in ENTRIES] or ENTRIES)
+
+
+app: typer.Typer  # the whole command line, built on first use
+
+
+def __getattr__(name: str) -> typer.Typer:
+    if name != "app":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    application = globals()[name] = build_app(ENTRIES)
+    return application
 
 
 def _print_version(show: bool) -> None:
@@ -174,7 +159,6 @@ def _print_version(show: bool) -> None:
         raise typer.Exit
 
 
-@app.callback()
 def options(
     version: Annotated[
         bool, typer.Option("--version", callback=_print_version, is_eager=True, help="Show the version and exit.")
@@ -195,7 +179,7 @@ def main() -> None:
     try:
         try:
             with _exit_on_signal(), shown_progress(), printed_warnings(), skipped_files() as skipped:
-                app()
+                _build_invoked_app()()
         finally:
             if sys.stdout is not None:  # None after >&-
                 sys.stdout.flush()  # so that a full disk is reported below
@@ -282,7 +266,7 @@ def _report_crash(error: Exception) -> str:
     cause = str(error) if isinstance(error, InvariantError) else f"{type(error).__name__}: {error}"
     cause = shorten(cause, MAX_CRASH_MESSAGE_LENGTH, placeholder=" …")
     try:
-        attachment = write_report(error, sys.argv[1:], app)
+        attachment = write_report(error, sys.argv[1:], _build_invoked_app())
     except OSError:
         attachment = "your command"
     return f"{cause}. This is a bug in gxsim {VERSION}; please report it with {attachment}"

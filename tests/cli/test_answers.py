@@ -10,8 +10,7 @@ import typer
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.cli import COMMANDS as FUNCTIONS
-from gxsim.cli import app
+from gxsim.cli import app, load_command
 from gxsim.report.common.document import to_json_types
 from tests.released.offers import RECORDING, world
 from tests.support.studies import Serial
@@ -52,7 +51,7 @@ def arguments(name: str, folder: Path) -> dict[str, str]:
     examples |= {"path": str(folder / "claims.yaml"), "study": str(folder / "study.yaml")}
     main = ("scenario", "nodes", "clusters", "old", "new", "verb", "resource", "path", "study", "targets")
     needed = [parameter.name for parameter in COMMANDS[name].params if parameter.required or parameter.name in main]
-    files = inspect.signature(FUNCTIONS[name]).parameters.get("filename")
+    files = inspect.signature(load_command(name)).parameters.get("filename")
     if files is not None and files.default is files.empty:
         needed.insert(0, "filename")
     return {argument: examples[argument] for argument in needed}

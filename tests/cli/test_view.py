@@ -3,6 +3,7 @@
 import csv
 import io
 import json
+import pkgutil
 import re
 import shlex
 
@@ -11,7 +12,7 @@ import typer
 import yaml
 from typer.testing import CliRunner
 
-from gxsim.cli import COMMANDS, app
+from gxsim.cli import app, commands
 from gxsim.cli.help import GROUPS, example_lines
 from gxsim.errors import ScenarioError
 from tests.support import builders
@@ -33,7 +34,7 @@ def place(tmp_path):
     return lambda *options: CliRunner().invoke(app, [*words, *options], catch_exceptions=False).stdout
 
 
-@pytest.mark.parametrize("name", sorted(COMMANDS.keys() - {"snapshot", "init"}))
+@pytest.mark.parametrize("name", sorted(PARSED.keys() - {"snapshot", "init"}))
 def test_each_command_has_the_options_of_the_output(name):
     options = {spelling for option in PARSED[name].params for spelling in option.opts}
     assert {"-o", "--json", "--table", "-q", "-v", *["-n"] * (name not in WITHOUT_NAMESPACES)} <= options
@@ -82,10 +83,10 @@ def test_the_help_lists_every_command_in_its_group():
     text = CliRunner().invoke(app, ["--help"]).stdout.partition("Options:")[0]
     listed = re.findall(r"^(?:([A-Z][\w ]+):$|  ([a-z][a-z-]*)  )", text, re.MULTILINE)
     assert [group or name for group, name in listed] == [line for group in GROUPS for line in (group, *GROUPS[group])]
-    assert {name for entries in GROUPS.values() for name in entries} == COMMANDS.keys()
+    assert {module.name.replace("_", "-") for module in pkgutil.iter_modules(commands.__path__)} == PARSED.keys()
 
 
-@pytest.mark.parametrize("name", ["", *sorted(COMMANDS)])
+@pytest.mark.parametrize("name", ["", *sorted(PARSED)])
 def test_the_help_shows_no_python_types(name):
     text = CliRunner().invoke(app, [*name.split(), "--help"]).stdout
     assert text.count("Usage:") == 1
@@ -98,7 +99,7 @@ def test_a_redundant_spelling_is_accepted_but_not_shown(name, alias):
     assert alias not in CliRunner().invoke(app, [name, "--help"]).stdout
 
 
-@pytest.mark.parametrize("name", sorted(COMMANDS))
+@pytest.mark.parametrize("name", sorted(PARSED))
 def test_the_help_of_a_command_ends_with_two_examples_that_it_takes(name):
     examples = CliRunner().invoke(app, [name, "--help"]).stdout.rstrip().splitlines()[-2:]
     assert examples == example_lines(name)[1:]

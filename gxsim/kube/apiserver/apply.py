@@ -7,7 +7,6 @@ from typing import Any
 from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.apiserver.field_errors import FieldError
 from gxsim.kube.apiserver.merge import last_applied, three_way_merge
-from gxsim.kube.apiserver.redaction import keep_redactions
 from gxsim.kube.apiserver.schema import pointers, structs
 from gxsim.kube.apiserver.service_types import drop_type_dependent_fields
 from gxsim.kube.apiserver.validation.updates import update_violations
@@ -67,6 +66,8 @@ def apply_manifest(live: Object, manifest: Object) -> Object:
         changed = drop_type_dependent_fields(before, changed)
     after = default_fields(changed)
     if after != before:
+        from gxsim.kube.apiserver.redaction import keep_redactions  # start-up time
+
         after = keep_redactions(before, after, last_applied(before))
         after = _keep_equivalent_fields(before, after, kind, spelled=kind in BYTEWISE_REVISION_KINDS)
     return live if after == before else after

@@ -3,7 +3,24 @@
 from dataclasses import dataclass, replace
 
 from gxsim.model.spec.model import HEARTBEATS_S, MIN_ETCD_TICKS, ConsensusGroup
-from gxsim.simulation.raft.voter import RaftConfig
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RaftConfig:
+    """The configuration shared by all voters.
+
+    Election timeouts range from E to 2E - 1 ticks, where E is ``election_ticks``.
+    """
+
+    voters: int
+    election_ticks: int = 10
+    heartbeat_ticks: int = 1
+    pre_vote: bool = True
+    check_quorum: bool = True
+
+    @property
+    def quorum(self) -> int:
+        return self.voters // 2 + 1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,7 +5,6 @@ the caller counts ticks, and passes the election *timeout* to use if a new one i
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from enum import IntEnum
 from typing import NamedTuple
 
@@ -22,6 +21,7 @@ from gxsim.simulation.raft.messages import (
     Vote,
     VoteResponse,
 )
+from gxsim.simulation.raft.profiles import RaftConfig
 
 NO_MEMBER = -1
 
@@ -33,24 +33,6 @@ class Role(IntEnum):
     PRE_CANDIDATE = 1
     CANDIDATE = 2
     LEADER = 3
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RaftConfig:
-    """The configuration shared by all voters.
-
-    Election timeouts range from E to 2E - 1 ticks, where E is ``election_ticks``.
-    """
-
-    voters: int
-    election_ticks: int = 10
-    heartbeat_ticks: int = 1
-    pre_vote: bool = True
-    check_quorum: bool = True
-
-    @property
-    def quorum(self) -> int:
-        return self.voters // 2 + 1
 
 
 class Progress(NamedTuple):

@@ -17,8 +17,8 @@ from gxsim.simulation.raft.messages import (
     Vote,
     VoteResponse,
 )
-from gxsim.simulation.raft.profiles import RaftProfile
-from gxsim.simulation.raft.voter import HANDLERS, NO_MEMBER, RaftConfig, Role, Voter, campaign, propose, step, tick
+from gxsim.simulation.raft.profiles import RaftConfig, RaftProfile
+from gxsim.simulation.raft.voter import HANDLERS, NO_MEMBER, Role, Voter, campaign, propose, step, tick
 
 RULES = RaftConfig(voters=3)
 

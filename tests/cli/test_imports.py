@@ -1,0 +1,43 @@
+"""A command imports only what it uses."""
+
+import subprocess
+import sys
+
+import pytest
+
+from tests.support import builders
+
+pytestmark = pytest.mark.slow
+
+PROGRAM = """
+import sys
+from gxsim import cli
+try:
+    cli.main()
+except SystemExit as end:
+    print(end.code, *sys.modules, file=sys.stderr)
+"""
+HEAVY_PACKAGES = {"jinja2", "joblib", "matplotlib", "networkx", "numba", "pandas", "rich", "scipy", "yaml"}
+
+
+def imported_modules(*arguments):
+    ended = subprocess.run([sys.executable, "-c", PROGRAM, *map(str, arguments)], capture_output=True, text=True)
+    code, *modules = ended.stderr.split()
+    assert code in ("0", "1"), ended.stderr
+    return set(modules)
+
+
+def test_lose_on_a_plain_snapshot_imports_no_heavy_package_and_no_other_command(tmp_path):
+    nodes = builders.snapshot(builders.node("node-1"), builders.node("node-2"))
+    web = builders.running(builders.workload("Deployment", "shop/web"), on=["node-1"])
+    file = builders.write_list(tmp_path / "cluster.json", [*nodes, *web, builders.live(builders.service("shop/web"))])
+    modules = imported_modules("lose", "node-1", "-f", file, "--no-advise")
+    assert "gxsim.simulation.simulator" in modules
+    assert not modules & HEAVY_PACKAGES
+    assert not modules & {"gxsim.traffic", "gxsim.fabric", "gxsim.monitoring", "gxsim.notebook"}
+    assert {name for name in modules if name.startswith("gxsim.cli.commands.")} == {"gxsim.cli.commands.lose"}
+
+
+@pytest.mark.parametrize("arguments", ["--help", "--version", "lose --help"])
+def test_help_and_version_import_no_heavy_package(arguments):
+    assert not imported_modules(*arguments.split()) & {*HEAVY_PACKAGES, "numpy", "simpy"}
