@@ -1,4 +1,4 @@
-"""Simulate every request of a run over the cluster's Timeline, with whichever engine the plan needs.
+"""Simulate the requests of a run over the cluster's Timeline, with whichever engine the plan needs.
 
 The vectorized engine is faster and needs no compiler, so it is used unless requests feed back on each other. Random
 draws are hashes of the request's ID, so both engines give the same counts, however time is divided into chunks.
@@ -19,6 +19,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.health import Health
 from gxsim.traffic.loop.run import EventLoopEngine
+from gxsim.traffic.sampling import SteadyStateSampler
 from gxsim.traffic.topology.configured_load import ConfiguredLoad, configured_load
 from gxsim.traffic.topology.phases import TimeSlots, divide_into_slots, mark_cold_caches, split_at_load_changes
 from gxsim.traffic.topology.routes import TrafficPlan, plan_traffic
@@ -67,16 +68,23 @@ class Traffic:
     """The result of simulating requests. ``tally`` holds the counts by population and reporting interval.
 
     ``writes_s`` maps the last step of each writing path to the sorted times at which its writes completed. It is empty
-    unless ``keep_writes`` was set.
+    unless ``keep_writes`` was set. ``simulated_share`` is 1 for each interval, or less where counts are extrapolated.
     """
 
     plan: TrafficPlan
     load: ConfiguredLoad
     slots: TimeSlots
     tally: RequestCounts
+    simulated_share: NDArray
     horizon_s: float
     writes_s: Mapping[str, NDArray]
     has_all_routes: bool = True
+
+    @property
+    def simulated_requests(self) -> int:
+        """The number of requests that were simulated rather than extrapolated."""
+        sent = self.tally.sent.reshape(-1, len(self.simulated_share)).sum(axis=0)
+        return round(float(sent @ self.simulated_share))
 
     def select_routes(self, route_indices: Sequence[int]) -> "Traffic":
         """Return a copy restricted to some request paths. Counts by Service or by population still cover all paths."""
@@ -107,7 +115,9 @@ def run_traffic(
     run if it is already computed. *progress* is called with the simulated time.
 
     Queues are exact: time is processed in chunks only to bound memory. Requests in flight at the end are served as if
-    nothing changed any more. Raise ScenarioError if the Model has no users or paths, or a path cannot be simulated.
+    nothing changed any more. Long steady periods are sampled, unless a ledger needs the time of every write.
+
+    Raise ScenarioError if the Model has no users or paths, or a path cannot be simulated.
     """
     if not model.populations or not any(path.share > 0 for path in model.paths):
         raise ScenarioError("model", "no requests are configured; add populations, and paths with a share")
@@ -139,15 +149,25 @@ def run_traffic(
                 keep_writes=keep_writes,
                 compiled=visits > COMPILED_QUEUE_MIN_VISITS,
             )
-        for chunk_end_s in np.linspace(0.0, end_s, chunks + 1)[1:].tolist():
-            engine.advance(chunk_end_s)
+        needs_every_write = keep_writes and any(route.path.writes for route in plan.routes)
+        sampler = SteadyStateSampler(engine, time_slots, load, exact=needs_every_write)
+        for chunk_end_s in np.union1d(np.linspace(0.0, end_s, chunks + 1)[1:], sampler.decision_times_s).tolist():
+            sampler.advance(chunk_end_s)
             requests.advance(chunk_end_s, end_s)
             if progress is not None:
                 progress(chunk_end_s)
-        tally = engine.finish()
+        tally, simulated_share = sampler.finish()
     time_slots = mark_cold_caches(time_slots, plan, tally.warm_s)
     writes_s = {name: np.sort(np.concatenate(times)) for name, times in (engine.written_s or {}).items()}
-    return Traffic(plan=plan, load=load, slots=time_slots, tally=tally, horizon_s=end_s, writes_s=writes_s)
+    return Traffic(
+        plan=plan,
+        load=load,
+        slots=time_slots,
+        tally=tally,
+        simulated_share=simulated_share,
+        horizon_s=end_s,
+        writes_s=writes_s,
+    )
 
 
 LEVELS = (0.1, 0.3, 0.5, 0.7, 0.8, 0.9, 0.95)  # as shares of the saturation rate

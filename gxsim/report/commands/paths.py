@@ -97,7 +97,9 @@ def _summarise(
     findings.sort(key=lambda finding: -finding[0])
     sentences = [text for _, text in findings]
     if sent and not failures:
-        sentences.insert(min(len(sentences), 1), f"All {sent:,} simulated requests in {horizon} succeed.")
+        simulated = result.traffic.simulated_requests
+        sample = f", a sample of {sent:,}," if simulated < sent else ""
+        sentences.insert(min(len(sentences), 1), f"All {simulated:,} simulated requests in {horizon}{sample} succeed.")
     return max((verdict for verdict, _ in findings), default=Verdict.OK), sentences[0], sentences[1:]
 
 
@@ -275,6 +277,8 @@ def _caveats(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[
             yield "Latency and capacity are unknown; set service times in the Model (-o model)."
     if not case.scenario.faults:
         yield "No fault is simulated; add a Scenario with -f."
+    if any(counts[result.traffic.simulated_share < 1].any() for counts in result.failures.counts.values()):
+        yield "Failures in long steady periods are extrapolated from a sample."
     if failures:
         yield "Only retries configured in the Model are simulated."
     yield from advice_caveats(result.tables)

@@ -38,6 +38,7 @@ class EventLoopEngine:
         self.tally = RequestCounts(plan, len(sources), slot_edges_s)
         self.written_s: dict[str, list[NDArray]] | None = {} if keep_writes else None
         self.world = build_world(plan, sources, streams, self.tally, keep_writes=keep_writes)
+        self.route_salt = self.world.route_salt
         self._run: Callable[[int, NDArray, NDArray, float], int] = partial(events.run, self.world)
         if compiled:
             from gxsim.traffic.loop.compiled import compiled_run  # numba takes half a second to import

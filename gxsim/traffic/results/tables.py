@@ -253,7 +253,7 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
                 "observed_p99_s": float(quantile(pooled, QUANTILES["p99"])) if pooled.any() else None,
             }
             for name, probability in QUANTILES.items():
-                interval = _quantile_interval(histogram[slots], probability, splits)
+                interval = _quantile_interval(histogram[slots], traffic.simulated_share[slots], probability, splits)
                 row[f"{name}_s"], row[f"{name}_low_s"], row[f"{name}_high_s"] = interval
             rows.append(row)
     return PATHS.table(rows)
@@ -370,17 +370,21 @@ def _success_interval(outcomes: NDArray, splits: int | list[int]) -> list[float 
     return [percent, max(0.0, percent - half_width), min(100.0, percent + half_width)]
 
 
-def _quantile_interval(histogram: NDArray, probability: float, splits: int | list[int] = BATCHES) -> list[float | None]:
+def _quantile_interval(
+    histogram: NDArray, simulated_share: NDArray, probability: float, splits: int | list[int] = BATCHES
+) -> list[float | None]:
     """Return the latency quantile *probability* and its 95% confidence bounds; each is None with too few samples.
 
-    *histogram* is (reporting intervals, bins), and *splits* divides the intervals into batches.
+    *histogram* is (reporting intervals, bins), and *splits* divides the intervals into batches. Only the
+    *simulated_share* of each interval's requests counts as observed.
     """
-    pooled = histogram.sum(axis=0)
-    if pooled.sum() * (1 - probability) < MIN_TAIL_OBSERVATIONS:
+    pooled, counts = histogram.sum(axis=0), histogram.sum(axis=1)
+    observed_share = pooled.sum() / max((counts / simulated_share).sum(), 1)  # Kish's effective sample size
+    if observed_share * pooled.sum() * (1 - probability) < MIN_TAIL_OBSERVATIONS:
         return [None, None, None]
     value = float(quantile(pooled, probability))
     batches = np.array([part.sum(axis=0) for part in np.array_split(histogram, splits)])
-    if (batches.sum(axis=1) * (1 - probability)).min() < MIN_TAIL_OBSERVATIONS / (2 * BATCHES):
+    if (observed_share * batches.sum(axis=1) * (1 - probability)).min() < MIN_TAIL_OBSERVATIONS / (2 * BATCHES):
         return [value, None, None]
     half_width = T_975 * quantile(batches, probability).std(ddof=1) / math.sqrt(BATCHES)
     return [value, max(0.0, value - half_width), value + half_width]
@@ -536,7 +540,7 @@ def time_series_table(traffic: Traffic) -> Table:
         if path != ALL:
             continue
         values = {name: quantile(histogram, probability) for name, probability in QUANTILES.items()}
-        counts, attempts = histogram.sum(axis=1), _attempts(traffic, population)
+        counts, attempts = histogram.sum(axis=1) * traffic.simulated_share, _attempts(traffic, population)
         for slot, phase in enumerate(_user_phases(traffic, outcomes)):
             sent = int(outcomes[:, slot].sum())
             row = {
@@ -563,10 +567,11 @@ def delay_comparison_table(runs: Mapping[str, Traffic]) -> Table:
     latencies: dict[tuple[str, str], dict[str, float | None]] = {}
     for name, traffic in runs.items():
         slots = np.flatnonzero(traffic.slots.phase == traffic.slots.phase[0])
+        shares = traffic.simulated_share[slots]
         for path, population, _, histogram, _ in _groups(traffic):
             row = latencies.setdefault((path, population), {})
             for level in ("p50", "p99"):
-                row[f"{name}_{level}_s"] = _quantile_interval(histogram[slots], QUANTILES[level])[0]
+                row[f"{name}_{level}_s"] = _quantile_interval(histogram[slots], shares, QUANTILES[level])[0]
     return DELAYS.for_each("HYPOTHESIS", runs).table(
         {"path": path, "population": population, **row}
         for (path, population), row in latencies.items()
@@ -586,8 +591,8 @@ def load_latency_table(curve: Sequence[tuple[float, Traffic]], saturation_rate: 
                 "saturation_percent": 100 * rate / saturation_rate,
                 "answered": answered,
                 "mean_s": float(latency_s.sum() / answered) if answered else None,
-                "p50_s": _quantile_interval(histogram, QUANTILES["p50"])[0],
-                "p99_s": _quantile_interval(histogram, QUANTILES["p99"])[0],
+                "p50_s": _quantile_interval(histogram, traffic.simulated_share, QUANTILES["p50"])[0],
+                "p99_s": _quantile_interval(histogram, traffic.simulated_share, QUANTILES["p99"])[0],
             }
         )
     return LOAD_LATENCY.table(rows)

@@ -66,9 +66,12 @@ class RequestSource:
                 self._append(trace_request_times_s(self.population))
                 self.block = 1
         else:
+            blocks = []
             while self._block_start_s(self.block) < until_s:
-                self._append(self._draw(self._block_start_s(self.block), self._block_start_s(self.block + 1)))
+                blocks.append(self._draw(self._block_start_s(self.block), self._block_start_s(self.block + 1)))
                 self.block += 1
+            if blocks:
+                self._append(np.concatenate(blocks))
         upto = int(np.searchsorted(self.drawn.times_s, until_s))
         return SentRequests(self.drawn.times_s[:upto], self.drawn.ident[:upto])
 

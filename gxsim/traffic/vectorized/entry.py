@@ -13,6 +13,11 @@ from gxsim.traffic.vectorized.tally import RequestCounts
 from gxsim.util.kernels.keyed import uniforms
 
 
+def pick_routes(salt: int, shares: NDArray, ident: NDArray) -> NDArray:
+    """Draw the route index of each request ID according to the cumulative *shares* of the paths."""
+    return np.searchsorted(shares[:-1], uniforms(salt, ident) * shares[-1], side="right")
+
+
 class RequestIntake:
     """Turns the requests of all populations into batches by route."""
 
@@ -45,7 +50,7 @@ class RequestIntake:
         Yield a batch per path, and a mask of those passing its rate limit.
         """
         key = self._count_keys(sent.times_s, population)
-        route_index = self._pick_routes(sent.ident)
+        route_index = pick_routes(self.salt, self.shares, sent.ident)
         tally.count_sent(route_index * tally.keys + key)
         needs_client = bool(self.limits) or len(source.answers[0]) > 1
         client = source.pick_clients(sent.ident) if needs_client else np.zeros(len(key), np.int64)
@@ -82,11 +87,6 @@ class RequestIntake:
         ends = np.searchsorted(times_s, cuts)
         slot = np.repeat(np.arange(self.slots), np.diff([0, *ends, len(times_s)]))
         return slot + population * self.slots
-
-    def _pick_routes(self, ident: NDArray) -> NDArray:
-        """Draw the route index of each request ID according to the shares of the paths."""
-        drawn = uniforms(self.salt, ident) * self.shares[-1]
-        return np.searchsorted(self.shares[:-1], drawn, side="right")
 
     def _apply_rate_limits(
         self,

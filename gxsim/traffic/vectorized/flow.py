@@ -83,8 +83,8 @@ class VectorizedEngine:
         self.network = NetworkDelays(
             plan, LinkFaults(plan.degradations, draw_salt(streams.take("traffic/links"))), self.slots
         )
-        salt = draw_salt(streams.take("traffic/routes"))
-        self.intake = RequestIntake(plan, sources, self.network, salt, slot_edges_s)
+        self.route_salt = draw_salt(streams.take("traffic/routes"))
+        self.intake = RequestIntake(plan, sources, self.network, self.route_salt, slot_edges_s)
         assert plan.order is not None
         self.order = plan.order
 
