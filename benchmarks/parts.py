@@ -60,6 +60,18 @@ def changes(folder: str, cluster: str = "") -> Metrics:
     return {}
 
 
+def unit(file: str) -> Metrics:
+    """Time ten ``json.load``s of *file*. For the 100-node snapshot, that is the unit of the benchmark table."""
+
+    def decode() -> None:
+        for _ in range(10):
+            with Path(file).open("rb") as stream:
+                json.load(stream)
+
+    gc.disable()  # collections would make the unit depend on the Python version
+    return {"cpu_s": _cpu_s(decode, 1)}
+
+
 def load(file: str) -> Metrics:
     """Time reading the objects in *file* into a Cluster."""
     from gxsim.loader.apply.manifests import build_cluster
@@ -160,7 +172,7 @@ def path(servers: str, engine: str) -> Metrics:
     return {"cpu_s": _cpu_s(simulate), "count": requests, "peer_per_s": _simpy_per_s(5, int(servers))}
 
 
-PARTS = (inputs, apps, changes, load, load_and_start, placing, templates, kernel, path)
+PARTS = (inputs, apps, changes, unit, load, load_and_start, placing, templates, kernel, path)
 
 if __name__ == "__main__":
     gc.set_threshold(100_000, 20, 20)  # as the command line does

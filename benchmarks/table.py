@@ -2,13 +2,14 @@
 
 python -m benchmarks.table [--nodes 10,100] [--only TEXT]
 
-Each measurement runs in its own process. "× peer" is shown only where another tool is timed in the same run.
+Without options it measures the rows of that page. The options select from a longer list, which covers every command.
+Each measurement runs in its own process, and is compared only with others of the same run.
 """
 
 import argparse
 import json
-import math
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -20,7 +21,11 @@ from pathlib import Path
 from benchmarks.realistic import SHAPE
 
 ROOT = Path(__file__).parent.parent
-SIZES = (10, 100, 1_000, 5_000)
+SHARED = ROOT.parent / "shared/truth"
+REAL_SNAPSHOT = SHARED / "dumps/kubeops/dump.json"
+STOCK_RULES = SHARED / "promql/kube-prometheus"
+UNIT_NODES = 100
+SIZES = (10, 100, 500, 1_000, 5_000)
 MAX_ROUNDS, REPEAT_FOR_S = 5, 4.0
 # Modules that time themselves and print JSON, by the first word of a command.
 SELF_TIMED = {
@@ -30,8 +35,9 @@ SELF_TIMED = {
     "policies": "benchmarks.network_policies",
     "policy-change": "benchmarks.policy_change",
 }
+PEERS = {"part": "SimPy", "rules": "promtool", "policies": "the reference evaluator"}  # by the same word
 # The width of each column. A negative width aligns it to the left.
-COLUMNS = {"work": -37, "nodes": 5, "CPU s": 6, "MiB": 5, "growth": 6, "× peer": 6}
+COLUMNS = {"Work": -37, "Nodes": 5, "Units": 6, "CPU s": 6, "MiB": 5, "Comparison": -30}
 
 Metrics = dict[str, float]
 
@@ -41,20 +47,44 @@ class Benchmark:
     """One row of the table.
 
     ``command`` holds the arguments of gxsim, or a key of ``SELF_TIMED`` followed by the arguments of that module.
-    ``nodes`` is the size of the generated cluster, or 0 if the input has a fixed size.
+    ``nodes`` is the size of the generated cluster, or 0 if the input has a fixed size. ``requires`` is a file
+    outside the repository. With ``is_first_use``, the command starts with empty caches and uses no workers.
     """
 
     name: str
     command: str
     nodes: int = 0
+    requires: Path | None = None
+    is_first_use: bool = False
 
 
+def _first_use(name: str, command: str, nodes: int = 0, requires: Path | None = None) -> Benchmark:
+    return Benchmark(name, command, nodes, requires, is_first_use=True)
+
+
+LOSE = "lose node-00005 -f snapshot.json --for 1h --no-advise"
+SNAPSHOT_DIFF = "diff --base HEAD -f snapshot.json"
+SUMMARY = (
+    *(_first_use("`lose`", f"{LOSE} -o json", nodes) for nodes in (10, 1_000)),
+    _first_use("`survive`, a real 6-node snapshot", f"survive -f {REAL_SNAPSHOT.name} -o json", 0, REAL_SNAPSHOT),
+    *(_first_use("`survive`", "survive -f snapshot.json -o json", nodes) for nodes in (100, 1_000)),
+    _first_use("`diff` of a comment", f"{SNAPSHOT_DIFF} -f comment -o table", 1_000),
+    _first_use("`diff` of changed requests", f"{SNAPSHOT_DIFF} -f requests -o json", 1_000),
+    _first_use("`advise`", "advise -f snapshot.json -o json", 100),
+    _first_use("`availability`", "availability -f snapshot.json -o json", 100),
+    _first_use("first `paths` after installation", "paths gx/retry-storm --no-advise -o json"),
+    *(_first_use("scaling of `lose`", f"{LOSE} -o json", nodes) for nodes in (500, 5_000)),
+    Benchmark("kernel: M/M/1", "part kernel 1 1"),
+    Benchmark("kernel: five M/M/1", "part kernel 5 1"),
+    Benchmark("kernel: five M/M/3", "part kernel 5 3"),
+    Benchmark("whole path: five M/M/3, vectorized", "part path 3 arrays"),
+    Benchmark("whole path: five M/M/3, event loop", "part path 3 loop"),
+)
 REALISTIC = {
     "`place`": "place -f cluster.yaml",
     "scheduling only": "part placing cluster.yaml",
     "snapshot: load only its pods": "part load pods.json",
     "snapshot: load and start": "part load_and_start snapshot.json",
-    "`lose` a node of the snapshot": "lose node-00005 -f snapshot.json --for 1h --no-advise",
     "`headroom`": "headroom -f cluster.yaml",
     "`whatif` without a node": "whatif -f cluster.yaml --remove-node node-00005",
     "`forecast`": "forecast -f cluster.yaml -f model.yaml",
@@ -63,8 +93,8 @@ REALISTIC = {
     "`size --new-nodes`": f"size -f cluster.yaml --new-nodes --shape {SHAPE}",
     "`size`: removable nodes": "size -f cluster.yaml",
     "`optimise`": "optimise -f cluster.yaml",
-    "`advise`": "advise -f cluster.yaml",
-    "`availability`": "availability -f cluster.yaml -f model.yaml --all-cut-sets",
+    "`advise` of manifests": "advise -f cluster.yaml",
+    "`availability`, all cut sets": "availability -f cluster.yaml -f model.yaml --all-cut-sets",
 }
 NOTEBOOK_NODES = 100
 NOTEBOOK = {
@@ -90,8 +120,8 @@ MAX_NODES = {  # larger clusters would take minutes each
     "`size --new-nodes`": 1_000,
     "`size`: removable nodes": 1_000,
     "`optimise`": 1_000,
-    "`advise`": 100,
-    "`availability`": 100,
+    "`advise` of manifests": 100,
+    "`availability`, all cut sets": 100,
 }
 THREE_SHAPES = ("cpu=4,memory=16Gi,price=0.2", "cpu=8,memory=32Gi,price=0.38", "cpu=16,memory=64Gi,price=0.64")
 SIZE = f"size -f apps.json --shape {' --shape '.join(THREE_SHAPES)} --survive node --growth 30%"
@@ -107,23 +137,16 @@ OTHERS = (
     Benchmark("`run gx/node-loss`", "run gx/node-loss --out out --no-advise"),
     Benchmark("`run gx/two-node-loss --no-report`", "run gx/two-node-loss --no-report --out out --no-advise"),
     Benchmark("`availability` of `gx`", "availability -f gx --all-cut-sets"),
-    Benchmark("kernel: M/M/1", "part kernel 1 1"),
-    Benchmark("kernel: five M/M/1", "part kernel 5 1"),
-    Benchmark("kernel: five M/M/3", "part kernel 5 3"),
-    Benchmark("whole path: five M/M/3, vectorized", "part path 3 arrays"),
-    Benchmark("whole path: five M/M/3, event loop", "part path 3 loop"),
     Benchmark("25 000 pods, 500 policies: matrix", "policies 2500"),
     Benchmark("5 000 pods, 100 policies: `diff`", "policy-change 500"),
-)
-STOCK_RULES = ROOT.parent / "shared/truth/promql/kube-prometheus"
-ALERTS = (
-    Benchmark("alerts: 139 stock alerts, 1 hour", "rules 1"),
-    Benchmark("alerts: 234 stock rules, 30 days", "rules 720 all"),
+    Benchmark("alerts: 139 stock alerts, 1 hour", "rules 1", requires=STOCK_RULES),
+    Benchmark("alerts: 234 stock rules, 30 days", "rules 720 all", requires=STOCK_RULES),
 )
 
 
 def list_benchmarks(sizes: list[int]) -> Iterator[Benchmark]:
     """Yield the benchmarks for clusters with these numbers of nodes, and those with a fixed input."""
+    yield from (benchmark for benchmark in SUMMARY if benchmark.nodes in (0, *sizes))
     for name, command in REALISTIC.items():
         for nodes in sizes:
             if nodes <= MAX_NODES.get(name, nodes):
@@ -132,8 +155,6 @@ def list_benchmarks(sizes: list[int]) -> Iterator[Benchmark]:
         for step, name in NOTEBOOK.items():
             yield Benchmark(f"notebook: {name}", f"notebook snapshot.json {step}", NOTEBOOK_NODES)
     yield from (benchmark for benchmark in (*_diff_benchmarks(), *OTHERS) if benchmark.nodes in (0, *sizes))
-    if STOCK_RULES.exists():
-        yield from ALERTS
 
 
 def _diff_benchmarks() -> Iterator[Benchmark]:
@@ -146,7 +167,7 @@ def _diff_benchmarks() -> Iterator[Benchmark]:
         yield Benchmark(f"`diff` of `gx`: {name}", f"{DIFF} -f {change}/gx.yaml")
 
 
-def measure(command: str, folder: Path) -> Metrics:
+def measure(command: str, folder: Path, *, is_first_use: bool = False) -> Metrics:
     """Run *command* once in *folder* and return its metrics. Exit if it fails.
 
     ``cpu_s`` includes worker processes, and ``mib`` is the peak memory of the largest process. The JSON that a
@@ -157,7 +178,9 @@ def measure(command: str, folder: Path) -> Metrics:
     arguments = [SELF_TIMED[words[0]], *words[1:]] if is_self_timed else ["gxsim", *words]
     environment = os.environ | {"PYTHONPATH": str(ROOT), "OPENBLAS_NUM_THREADS": "1", "GXSIM_PROGRESS": "0"}
     environment.pop("PYTHONDONTWRITEBYTECODE", None)
-    with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:
+    with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors, tempfile.TemporaryDirectory() as cache:
+        if is_first_use:
+            environment |= {"XDG_CACHE_HOME": cache, "NUMBA_CACHE_DIR": cache, "LOKY_MAX_CPU_COUNT": "1"}
         process = subprocess.Popen(
             [sys.executable, "-m", *arguments], cwd=folder, env=environment, stdout=output, stderr=errors
         )
@@ -165,7 +188,9 @@ def measure(command: str, folder: Path) -> Metrics:
         process.returncode = os.waitstatus_to_exitcode(status)
         output.seek(0)
         errors.seek(0)
-        if process.returncode not in ((0,) if is_self_timed else (0, 1)):  # gxsim exits with 1 for a negative verdict
+        # gxsim exits with 1 for a negative verdict, but so does Python after a crash, which leaves no answer.
+        has_answer = not is_self_timed and process.returncode == 1 and os.fstat(output.fileno()).st_size > 0
+        if process.returncode and not has_answer:
             sys.exit(f"{command} exited with {process.returncode}:\n{errors.read().decode()}")
         mib = usage.ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10)
         metrics = {"cpu_s": usage.ru_utime + usage.ru_stime, "mib": mib}
@@ -174,40 +199,60 @@ def measure(command: str, folder: Path) -> Metrics:
     return metrics
 
 
-def measure_median(command: str, folder: Path) -> Metrics:
-    """Run *command* several times, or once if it is slow, and return the metrics of the run with the median time."""
+def measure_median(benchmark: Benchmark, folder: Path) -> Metrics:
+    """Run *benchmark* several times, or once if it is slow, and return the metrics of the run with the median time."""
     rounds, began_s = [], time.monotonic()
     while len(rounds) < MAX_ROUNDS and time.monotonic() - began_s < REPEAT_FOR_S:
-        rounds.append(measure(command, folder))
+        rounds.append(measure(benchmark.command, folder, is_first_use=benchmark.is_first_use))
     return sorted(rounds, key=lambda metrics: metrics["cpu_s"])[(len(rounds) - 1) // 2]
 
 
-def write_inputs(benchmark: Benchmark, folder: Path) -> None:
-    """Generate the files that *benchmark* reads in *folder*, unless an earlier benchmark has written them."""
+def measure_unit_s(root: Path) -> float:
+    """Return the CPU seconds of one unit now. Another process loads the file, so that this one stays small.
+
+    A child process inherits the peak memory of its parent.
+    """
+    return measure("part unit snapshot.json", write_cluster(root, UNIT_NODES))["cpu_s"]
+
+
+def write_cluster(root: Path, nodes: int) -> Path:
+    """Return the folder in *root* with the generated cluster of that many *nodes*, and write it on first use."""
+    folder = root / str(nodes)
+    if not (folder / "cluster.yaml").exists():
+        folder.mkdir(exist_ok=True)
+        measure(f"part inputs . {nodes}", folder)
+    return folder
+
+
+def write_inputs(benchmark: Benchmark, root: Path) -> Path:
+    """Return the folder in *root* with the files that *benchmark* reads, and write those that are missing."""
+    folder = root / str(benchmark.nodes)
     folder.mkdir(exist_ok=True)
-    needs_cluster = benchmark.name in REALISTIC or benchmark.command.startswith(("diff", "notebook"))
-    if needs_cluster and benchmark.nodes and not (folder / "cluster.yaml").exists():
-        measure(f"part inputs . {benchmark.nodes}", folder)
+    if benchmark.nodes and not benchmark.command.startswith("part templates"):
+        write_cluster(root, benchmark.nodes)
+    if benchmark.requires == REAL_SNAPSHOT:
+        shutil.copy(REAL_SNAPSHOT, folder)
     if benchmark.command == SIZE:
         measure(f"part apps apps.json {APPS_NODES}", folder)
     if benchmark.command.startswith("diff") and not (folder / ".git").exists():
         measure("part changes ." if benchmark.nodes else "part changes . gx", folder)
+    return folder
 
 
-def format_cells(benchmark: Benchmark, metrics: Metrics, previous: tuple[Benchmark, float] | None) -> list[str]:
-    """Format the cells of one row. *previous* is the benchmark in the row above, with its CPU seconds.
-
-    Growth is the exponent k in "time is proportional to nodes ** k", relative to the next smaller cluster.
-    """
-    cpu_s, growth, speedup = metrics["cpu_s"], "", ""
-    if previous is not None and benchmark.name in REALISTIC:
-        smaller, smaller_s = previous
-        if smaller.name == benchmark.name:
-            growth = f"{math.log(cpu_s / smaller_s, benchmark.nodes / smaller.nodes):.2f}"
+def compare(benchmark: Benchmark, metrics: Metrics, previous: tuple[Benchmark, Metrics] | None) -> str:
+    """Compare the speed with that of another tool, or the time with that of a smaller cluster in the *previous* row."""
     if "peer_per_s" in metrics:
-        speedup = format_number(metrics["count"] / cpu_s / metrics["peer_per_s"])
+        speedup = metrics["count"] / metrics["cpu_s"] / metrics["peer_per_s"]
+        return f"{format_number(speedup)} × as fast as {PEERS[benchmark.command.split()[0]]}"
+    if previous is not None and previous[0].name == benchmark.name:
+        growth = metrics["units"] / previous[1]["units"]
+        return f"{format_number(growth)} × as long as at {format_number(previous[0].nodes)} nodes"
+    return ""
+
+
+def format_cells(benchmark: Benchmark, metrics: Metrics, comparison: str) -> list[str]:
     nodes = format_number(benchmark.nodes) if benchmark.nodes else ""
-    return [benchmark.name, nodes, format_number(cpu_s), format_number(round(metrics["mib"])), growth, speedup]
+    return [benchmark.name, nodes, *(format_number(metrics[name]) for name in ("units", "cpu_s", "mib")), comparison]
 
 
 def format_number(value: float) -> str:
@@ -221,27 +266,40 @@ def format_row(cells: list[str]) -> str:
     return f"| {' | '.join(padded)} |"
 
 
-def main() -> None:
-    """Run the selected benchmarks, and print each row as soon as it is measured."""
+def select_benchmarks() -> list[Benchmark]:
+    """Return the benchmarks that the command line selects, without those whose input is missing."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--nodes", default=",".join(map(str, SIZES)), help="cluster sizes, each at least 10")
+    parser.add_argument("--nodes", help="cluster sizes, each at least 10")
     parser.add_argument("--only", default="", help="measure only the rows whose name contains this text")
     options = parser.parse_args()
-    sizes = sorted(map(int, options.nodes.split(",")))
-    selected = [benchmark for benchmark in list_benchmarks(sizes) if options.only in benchmark.name]
-    if not selected:
+    benchmarks = list(SUMMARY)
+    if options.nodes or options.only:
+        sizes = sorted(map(int, options.nodes.split(","))) if options.nodes else list(SIZES)
+        benchmarks = [benchmark for benchmark in list_benchmarks(sizes) if options.only in benchmark.name]
+    if not benchmarks:
         parser.error(f"no row has {options.only!r} in its name")
+    missing = [benchmark for benchmark in benchmarks if benchmark.requires and not benchmark.requires.exists()]
+    for benchmark in missing:
+        print(f"skipped {benchmark.name}: {benchmark.requires} does not exist", file=sys.stderr)
+    return [benchmark for benchmark in benchmarks if benchmark not in missing]
+
+
+def main() -> None:
+    """Run the selected benchmarks, and print each row as soon as it is measured."""
+    benchmarks = select_benchmarks()
     print(format_row(list(COLUMNS)))
     rules = ["-" * -width if width < 0 else "-" * (width - 1) + ":" for width in COLUMNS.values()]
     print(format_row(rules), flush=True)
     with tempfile.TemporaryDirectory() as temporary:
-        previous = None
-        for benchmark in selected:
-            folder = Path(temporary, str(benchmark.nodes))
-            write_inputs(benchmark, folder)
-            metrics = measure_median(benchmark.command, folder)
-            print(format_row(format_cells(benchmark, metrics, previous)), flush=True)
-            previous = benchmark, metrics["cpu_s"]
+        root, previous = Path(temporary), None
+        for benchmark in benchmarks:
+            folder = write_inputs(benchmark, root)
+            unit_before_s = measure_unit_s(root)
+            metrics = measure_median(benchmark, folder)
+            unit_s = (unit_before_s + measure_unit_s(root)) / 2  # the speed of shared cores drifts
+            metrics["units"] = metrics["cpu_s"] / unit_s
+            print(format_row(format_cells(benchmark, metrics, compare(benchmark, metrics, previous))), flush=True)
+            previous = benchmark, metrics
 
 
 if __name__ == "__main__":
