@@ -12,7 +12,7 @@ PYTEST := $(BIN)/python -m pytest -n auto --dist worksteal
 # Without cached bytecode every process compiles gxsim and its dependencies again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test test-slow test-all check bench bench-parts docs site screenshots notebooks history validate fit swarm fuzz clean
+.PHONY: demo test test-slow test-all check e2e bench bench-parts bench-scheduler docs site screenshots notebooks history validate fit swarm fuzz clean
 
 demo: $(RUNTIME)  ## fail a node of the bundled GX cluster, then show its headroom; exit code 1 means an outage
 	$(BIN)/gxsim lose srv1089624 -f gx --for 6h || test $$? = 1
@@ -33,11 +33,17 @@ check: $(READY)  ## lint, format, import layers, types
 	$(BIN)/lint-imports --no-cache
 	$(BIN)/mypy gxsim
 
+e2e: $(READY)  ## random trials against a real control plane; or SEEDS=0-39 JOBS=3
+	$(BIN)/python -m tests.e2e run --seeds $(or $(SEEDS),0-9) --jobs $(or $(JOBS),2)
+
 bench: $(READY)  ## the table of docs/development/benchmarks.md; or NODES=10,100, or ONLY=place
 	@$(BIN)/python -m benchmarks.table $(if $(NODES),--nodes $(NODES)) $(if $(ONLY),--only '$(ONLY)')
 
 bench-parts: $(READY)  ## single kernels and mechanisms, for tuning
 	$(BIN)/python -m pytest benchmarks --benchmark-only --benchmark-columns=min,median,rounds -p no:xdist
+
+bench-scheduler: $(READY)  ## placement beside the real kube-scheduler; or NODES=100
+	@$(BIN)/python -m tests.e2e benchmark $(if $(NODES),--nodes $(NODES))
 
 validate: $(READY)  ## replay every recording of the real components
 	$(BIN)/gxsim validate tests/truth $(wildcard $(SHARED)/truth)

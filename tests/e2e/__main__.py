@@ -1,0 +1,133 @@
+"""Test gxsim against a real Kubernetes control plane. CONTRIBUTING.md describes the commands."""
+
+import argparse
+import signal
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+from queue import SimpleQueue
+
+from tests.e2e.api import APIError
+from tests.e2e.benchmark import compare_placement
+from tests.e2e.control_plane import ControlPlane, HarnessError, find_or_install_programs
+from tests.e2e.prediction import CommandError
+from tests.e2e.scoring import find_errors, summarise
+from tests.e2e.trial import RECORD, load_trial, predict_again, run_trial
+
+MAX_ATTEMPTS = 3  # per seed; only an invalid attempt is repeated, and its outcome is never scored
+
+
+def say(line):
+    sys.stdout.write(f"{line}\n")
+    sys.stdout.flush()
+
+
+def run_trials(options):
+    """Run the trials of ``options.seeds`` on ``options.jobs`` control planes, and return the exit code."""
+    find_or_install_programs()
+    idle_planes, invalid_seeds = SimpleQueue(), []
+
+    def run_seed(seed):
+        plane = idle_planes.get()
+        try:
+            for _ in range(MAX_ATTEMPTS):
+                try:
+                    if plane.client is None:
+                        plane.start_api()
+                    return report(run_trial(plane, seed, options.out / f"seed-{seed}", is_live=options.live))
+                except (HarnessError, APIError, CommandError) as error:
+                    if plane.is_closed:
+                        break
+                    say(f"seed {seed}: INVALID: {error}")
+                    invalid_seeds.append(seed)
+                    plane.client = None  # the next attempt starts with an empty etcd
+            return None
+        finally:
+            idle_planes.put(plane)
+
+    # The control planes close first, which ends the trials that the pool waits for.
+    with ThreadPoolExecutor(options.jobs) as pool, ExitStack() as stack:
+        for _ in range(options.jobs):
+            idle_planes.put(stack.enter_context(ControlPlane()))
+        trials = [trial for trial in pool.map(run_seed, options.seeds) if trial]
+    exit_code = report_summary(trials)
+    say(f"Invalid attempts: {len(invalid_seeds)}. Seeds without a valid trial: {len(options.seeds) - len(trials)}")
+    return exit_code if len(trials) == len(options.seeds) else 2
+
+
+def score_trials(options):
+    """Score the saved trials under ``options.folder``, and return the exit code."""
+    folders = [path.parent for path in options.folder.rglob(RECORD)]
+    if not folders:
+        sys.exit(f"{options.folder} holds no trials.")
+    folders.sort(key=lambda folder: load_trial(folder).seed)
+    return report_summary([report((load_trial if options.saved else predict_again)(folder)) for folder in folders])
+
+
+def run_benchmark(options):
+    """Print a Markdown table that compares the CPU time of placement with that of kube-scheduler."""
+    find_or_install_programs()
+    say("| Nodes | Pods | Measured | gxsim CPU s | kube-scheduler CPU s | Ratio |\n|--:|--:|---|--:|--:|--:|")
+    for nodes in options.nodes:
+        gxsim, scheduler = compare_placement(nodes)
+        pods = f"{gxsim.pods:,}" if scheduler.pods == gxsim.pods else f"{gxsim.pods:,} ({scheduler.pods:,} bound)"
+        for name, gxsim_s, scheduler_s in (
+            ("Scheduling alone", gxsim.scheduling_s, scheduler.scheduling_s),
+            ("Whole process", gxsim.process_s, scheduler.process_s),
+        ):
+            say(f"| {nodes:,} | {pods} | {name} | {gxsim_s:.2f} | {scheduler_s:.2f} | {scheduler_s / gxsim_s:.1f} |")
+    return 0
+
+
+def report(trial):
+    errors = find_errors(trial.prediction, trial.outcome)
+    verdict = "WRONG: " + "; ".join(f"{error} ({name})" for error, name in errors) if errors else "right"
+    remark = "" if trial.prediction.is_definite else " (several possible outcomes)"
+    say(f"seed {trial.seed}: {trial.action.kind} at {trial.cpu_load:.0%} load: {verdict}{remark}")
+    return trial
+
+
+def report_summary(trials):
+    """Print the summary, and return 1 if a trial was wrong."""
+    results = [(trial.prediction, trial.outcome) for trial in trials]
+    say("\n".join(["", *summarise(results)]))
+    return int(any(find_errors(*result) for result in results))
+
+
+def parse_numbers(text):
+    """Parse a list of numbers and ranges, such as ``0-9,17``."""
+    bounds = [part.split("-") for part in text.split(",")]
+    return list(dict.fromkeys(number for ends in bounds for number in range(int(ends[0]), int(ends[-1]) + 1)))
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="python -m tests.e2e", description=__doc__)
+    commands = parser.add_subparsers(required=True)
+    run = commands.add_parser("run", help="predict, act and compare, once per seed")
+    run.add_argument("--seeds", type=parse_numbers, required=True, help="such as 0-39 or 3,17")
+    run.add_argument("--jobs", type=int, default=1, choices=range(1, 17), metavar="N", help="control planes at a time")
+    run.add_argument("--live", action="store_true", help="predict with --live instead of from the snapshot")
+    run.add_argument("--out", type=Path, default=Path("out/e2e"), help="where to save the trials (default: out/e2e)")
+    run.set_defaults(command=run_trials)
+    score = commands.add_parser("score", help="predict saved trials again; needs no control plane")
+    score.add_argument("folder", type=Path)
+    score.add_argument("--saved", action="store_true", help="score the saved predictions instead")
+    score.set_defaults(command=score_trials)
+    benchmark = commands.add_parser("benchmark", help="time placement beside kube-scheduler")
+    benchmark.add_argument("--nodes", type=parse_numbers, default=[300, 1000], help="default: 300,1000")
+    benchmark.set_defaults(command=run_benchmark)
+    options = parser.parse_args()
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)  # clean up as after Ctrl-C
+    try:
+        return options.command(options)
+    except (HarnessError, APIError) as error:
+        say(f"error: {error}")
+        return 2
+    except KeyboardInterrupt:
+        return 128 + signal.SIGINT
+
+
+if __name__ == "__main__":
+    sys.exit(main())

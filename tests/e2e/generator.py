@@ -1,0 +1,195 @@
+"""Generate the cluster and the action of a trial from its seed. All proportions are assumed."""
+
+import copy
+import random
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+from tests.e2e.control_plane import APISERVER, CONTROLLERS, ETCD
+from tests.e2e.kubelets import HOSTNAME
+
+NAMESPACE, ZONE, STORAGE_CLASS = "shop", "topology.kubernetes.io/zone", "local"
+SUBJECT = "app-00"  # the workload that is scaled or rolled out, or whose node reboots
+PRIORITIES = {"high": 1000, "low": -5}
+TOLERATION_S = 5  # of a NotReady or unreachable node, instead of 300
+DRAIN_TIMEOUT_S = 33  # between two of kubectl's retries, which are 5 s apart
+
+
+class Kind(StrEnum):
+    DRAIN = "drain"
+    SCALE_UP = "scale-up"
+    ROLLING_UPDATE = "rolling-update"
+    RECREATE = "recreate"
+    STATEFUL_SET_UPDATE = "statefulset-update"
+    NODE_FAILURE = "node-failure"
+    REBOOT = "reboot"
+    CONTROL_PLANE_OUTAGE = "control-plane-outage"
+
+
+# The last digit of a seed selects the kind, so any ten consecutive seeds cover all kinds.
+KINDS = (*Kind, Kind.DRAIN, Kind.CONTROL_PLANE_OUTAGE)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Action:
+    """What a trial does to its cluster. Times count from the start of the action.
+
+    ``manifest`` is the changed workload of a scale-up or rollout. ``node`` is drained, or fails at ``node_at_s`` for
+    ``node_down_s`` (None means permanently). ``component`` stops at ``component_at_s`` for ``component_down_s``.
+    """
+
+    kind: Kind
+    manifest: dict = field(default_factory=dict)
+    node: str = ""
+    node_at_s: int = 0
+    node_down_s: int | None = None
+    component: str = ""
+    component_at_s: int = 0
+    component_down_s: int = 0
+
+
+def kind_of(seed):
+    return KINDS[seed % len(KINDS)]
+
+
+def generate_cluster(seed, kubelet_version):
+    """Return the objects of a cluster of 5 to 8 nodes whose workloads request 60 to 95% of its CPU."""
+    rng = random.Random(f"cluster/{seed}")
+    cpus = [rng.choice((4, 4, 4, 2, 6)) for _ in range(rng.randint(5, 8))]
+    objects = [_node(number, cpu, kubelet_version) for number, cpu in enumerate(cpus)]
+    objects += [_object("scheduling.k8s.io/v1/PriorityClass", name, value=value) for name, value in PRIORITIES.items()]
+    late_binding = {"provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer"}
+    objects.append(_object("storage.k8s.io/v1/StorageClass", STORAGE_CLASS, **late_binding))
+    agent = _workload_spec("agent", 100, 64, ready_s=1)
+    agent["template"]["spec"]["priorityClassName"] = "high"
+    objects.append(_object("apps/v1/DaemonSet", "agent", NAMESPACE, spec=agent))
+    free_milli, names = rng.uniform(0.6, 0.95) * 1000 * sum(cpus) - 100 * len(cpus), []
+    while free_milli >= 200:
+        name = f"app-{len(names):02}"
+        cpu_milli = rng.choice([size for size in (200, 300, 500, 700, 1000, 1400) if size <= free_milli])
+        replicas = min(rng.choice((1, 1, 2, 2, 3, 3, 4, 6)), int(free_milli // cpu_milli))
+        workload, *others = _application(rng, name, replicas, cpu_milli, names, None if names else kind_of(seed))
+        objects += [*others, workload]
+        free_milli -= workload["spec"]["replicas"] * cpu_milli
+        names.append(name)
+    return objects
+
+
+def generate_action(seed, subject, subject_nodes, nodes):
+    """Choose the action for a running cluster. *subject* is the manifest of ``SUBJECT``, on *subject_nodes*."""
+    rng, kind = random.Random(f"action/{seed}"), kind_of(seed)
+    if kind in (Kind.DRAIN, Kind.NODE_FAILURE):
+        return Action(kind=kind, node=rng.choice(nodes))
+    if kind is Kind.REBOOT:  # back before the node is NotReady, before its pods are evicted, or afterwards
+        return Action(kind=kind, node=rng.choice(subject_nodes), node_down_s=rng.choice((3, 10, 20, 20)))
+    if kind is Kind.CONTROL_PLANE_OUTAGE:
+        node_at_s, component_at_s = rng.choice(((2, 0), (0, 3), (0, 11)))
+        return Action(
+            kind=kind,
+            node=rng.choice(nodes),
+            node_at_s=node_at_s,
+            node_down_s=rng.choice((None, None, 15)),
+            component=rng.choice((APISERVER, ETCD, CONTROLLERS)),
+            component_at_s=component_at_s,
+            component_down_s=rng.choice((8, 12)),
+        )
+    manifest = copy.deepcopy(subject)
+    if kind is Kind.SCALE_UP:
+        manifest["spec"]["replicas"] += rng.randint(2, 6)
+    else:
+        [container] = manifest["spec"]["template"]["spec"]["containers"]
+        requests = container["resources"]["requests"]
+        container["image"] = container["image"].replace(":1", ":2")
+        requests["cpu"] = f"{int(int(requests['cpu'].removesuffix('m')) * rng.choice((1, 1.5, 2)))}m"
+    return Action(kind=kind, manifest=manifest)
+
+
+def _object(kind, name, namespace="", **fields):
+    """Build an object. *kind* is prefixed with its API version, as in ``apps/v1/Deployment``."""
+    version, _, kind = kind.rpartition("/")
+    metadata = {"name": name} | ({"namespace": namespace} if namespace else {})
+    return {"apiVersion": version, "kind": kind, "metadata": metadata, **fields}
+
+
+def _node(number, cpus, kubelet_version):
+    name, size = f"worker-{number + 1}", {"cpu": str(cpus), "memory": f"{2 * cpus}Gi", "pods": "110"}
+    status = {"capacity": size, "allocatable": size, "nodeInfo": {"kubeletVersion": kubelet_version}}
+    node = _object("v1/Node", name, status=status)
+    node["metadata"]["labels"] = {HOSTNAME: name, ZONE: "abc"[number % 3], "kubernetes.io/os": "linux"}
+    return node
+
+
+def _selector(name):
+    return {"matchLabels": {"app": name}}
+
+
+def _workload_spec(name, cpu_milli, memory_mib, ready_s):
+    container = {
+        "name": "main",
+        "image": f"registry.example/{name}:1",
+        "resources": {"requests": {"cpu": f"{cpu_milli}m", "memory": f"{memory_mib}Mi"}},
+        "readinessProbe": {"tcpSocket": {"port": 8080}, "initialDelaySeconds": ready_s, "periodSeconds": 1},
+    }
+    template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [container]}}
+    return {"selector": _selector(name), "template": template}
+
+
+def _application(rng, name, replicas, cpu_milli, earlier_names, subject_of):
+    """Return a workload, followed by its Service, PDB and PVC. *subject_of* is the kind of trial that acts on it."""
+    is_stateful = subject_of is Kind.STATEFUL_SET_UPDATE or (subject_of in (None, Kind.SCALE_UP) and rng.random() < 0.2)
+    is_recreated = subject_of in (Kind.RECREATE, Kind.REBOOT) or (subject_of is None and rng.random() < 0.1)
+    has_volume = subject_of is Kind.REBOOT or ((is_stateful or is_recreated) and rng.random() < 0.6)
+    if has_volume:
+        replicas = min(replicas, 3 if is_stateful else 1)
+    spec = _workload_spec(name, cpu_milli, int(cpu_milli * rng.choice((0.5, 1, 2, 2.5))), ready_s=rng.randint(1, 2))
+    spec |= {"replicas": replicas, "minReadySeconds": rng.choice((0, 0, 2))}
+    pod = spec["template"]["spec"]
+    pod |= _scheduling_rules(rng, name, earlier_names)
+    others = [_object("v1/Service", name, NAMESPACE, spec={"selector": {"app": name}, "ports": [{"port": 8080}]})]
+    if rng.random() < (0.6 if replicas > 1 else 0.05):
+        limit = rng.choice(({"maxUnavailable": 1}, {"maxUnavailable": 1}, {"minAvailable": "50%"}, {"minAvailable": 1}))
+        others.append(
+            _object("policy/v1/PodDisruptionBudget", name, NAMESPACE, spec=limit | {"selector": _selector(name)})
+        )
+    size = {"requests": {"storage": "1Gi"}}
+    claim = {"accessModes": ["ReadWriteOnce"], "storageClassName": STORAGE_CLASS, "resources": size}
+    if has_volume:
+        pod["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
+    if is_stateful:
+        spec |= {"serviceName": name, "podManagementPolicy": rng.choice(("Parallel", "Parallel", "OrderedReady"))}
+        if has_volume:
+            spec["volumeClaimTemplates"] = [{"metadata": {"name": "data"}, "spec": claim}]
+        return [_object("apps/v1/StatefulSet", name, NAMESPACE, spec=spec), *others]
+    if has_volume:
+        pod["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": name}}]
+        others.append(_object("v1/PersistentVolumeClaim", name, NAMESPACE, spec=claim))
+    surge, unavailable = rng.choice((("25%", "25%"), ("25%", "25%"), (1, 0), (0, 1)))
+    rolling = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": surge, "maxUnavailable": unavailable}}
+    spec["strategy"] = {"type": "Recreate"} if is_recreated else rolling
+    return [_object("apps/v1/Deployment", name, NAMESPACE, spec=spec), *others]
+
+
+def _scheduling_rules(rng, name, earlier_names):
+    """Return the fields of a pod spec that set its priority, tolerations, topology spread and affinity."""
+    tolerations = [
+        {"key": f"node.kubernetes.io/{key}", "operator": "Exists", "effect": "NoExecute"}
+        | {"tolerationSeconds": TOLERATION_S}
+        for key in ("not-ready", "unreachable")
+    ]
+    fields = {"tolerations": tolerations}
+    if priority := rng.choice(("high", "", "", "low")):
+        fields["priorityClassName"] = priority
+    own_pods = {"topologyKey": rng.choice((HOSTNAME, ZONE)), "labelSelector": _selector(name)}
+    rule = rng.choice(("", "", "", "", "spread", "spread", "soft spread", "anti", "soft anti", "affinity"))
+    if rule in ("spread", "soft spread"):
+        mode = "DoNotSchedule" if rule == "spread" else "ScheduleAnyway"
+        fields["topologySpreadConstraints"] = [own_pods | {"maxSkew": 1, "whenUnsatisfiable": mode}]
+    elif rule == "anti":
+        fields["affinity"] = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [own_pods]}}
+    elif rule == "soft anti":
+        weighted = {"weight": 100, "podAffinityTerm": own_pods}
+        fields["affinity"] = {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [weighted]}}
+    elif rule == "affinity" and earlier_names:
+        term = own_pods | {"labelSelector": _selector(rng.choice(earlier_names))}
+        fields["affinity"] = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    return fields
