@@ -37,6 +37,7 @@ from gxsim.kube.state import (
 )
 from gxsim.kube.state.applied_objects import store_objects
 from gxsim.kube.state.columns import REPLICA_SET_CREATE_ERROR
+from gxsim.kube.state.roles import with_current_roles
 from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
@@ -358,7 +359,7 @@ class Rollout:
             *map(self._taint_note, self.taints),
             *(self._preemption_note(row, count) for row, count in preempted.items()),
         ]
-        return replace(self.case, cluster=cluster, notes=(*self.case.notes, *notes))
+        return replace(self.case, cluster=with_current_roles(self.state, cluster), notes=(*self.case.notes, *notes))
 
     def _final_storage(self) -> tuple[list[Claim], list[Volume]]:
         """Return the PVCs and PVs after the run. Keep bindings to the input's PVs, and drop assumed objects."""
@@ -496,12 +497,15 @@ class Rollout:
         started_s, ready_s = float(state.pod_started_s[row]), float(state.pod_ready_since_s[row])
         if labels:
             template = replace(template, labels={**labels, **template.labels})
+        reference = None if owner is None else OwnerReference(kind=owner.kind, name=owner.name)
+        if owner and template.recreation:  # the owner stands in for a custom resource
+            reference = owner.workload.owner
         return Pod(
             name=state.pod_names[row],
             template=template,
             uid=state.input_uid(row),
             node_name="" if node == PENDING else state.nodes[node].name,
-            owner=None if owner is None else OwnerReference(kind=owner.kind, name=owner.name),
+            owner=reference,
             phase=PHASES[int(state.pod_phase[row])],
             ready=bool(state.pod_ready[row]),
             created_unix_s=self._to_unix_s(float(state.pod_created_s[row])),

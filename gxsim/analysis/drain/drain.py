@@ -15,6 +15,7 @@ from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
+from gxsim.analysis.core.races import PENDING_AT_END, RACES, find_races, pending_at_end_table, races_verdict
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.core.seeds import check_runs, start_extra_runs
@@ -91,6 +92,7 @@ from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_
 from gxsim.simulation.dependencies.propagation import MAY_FAIL
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.results.health import FAILING, find_permanent_policy_outages, outage_table
+from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.ranges import MetricKey
 from gxsim.simulation.upgrade import TIMEOUT_S
 
@@ -183,6 +185,12 @@ class DrainPlan(CommandResult):
         Downtime of Services and of consensus groups, with ranges.
     jobs : Table
         Jobs that fail permanently.
+    pending : Table
+        Workloads with pods that are Pending at the end.
+    new_nodes, pool_refusals : Table or None
+        Nodes that node pools add, and why they add none for Pending pods. None without node pools.
+    races : Table
+        Outcomes that depend on the order in which pods reach the scheduler.
     is_drawn : bool
         Whether some pod timings are configured as ranges and sampled.
     runs, done_runs : int
@@ -202,12 +210,16 @@ class DrainPlan(CommandResult):
     verdict: Verdict = Verdict.OK
     failing: Table = field(default_factory=lambda: FAILING.table(()))
     still_refused: frozenset[Vertex] = frozenset()
+    new_nodes: Table | None = None
+    pool_refusals: Table | None = None
     helped_s: float | None = None
     beginning: InputSummary | None = None
     assumed: str = ""
     away: Table = field(default_factory=lambda: SERVICES_AWAY.table(()))
     quorums: Table = field(default_factory=lambda: QUORUMS.table(()))
     jobs: Table = field(default_factory=lambda: DRAIN_JOBS.table(()))
+    pending: Table = field(default_factory=lambda: PENDING_AT_END.table(()))
+    races: Table = field(default_factory=lambda: RACES.table(()))
     is_drawn: bool = False
     seed: int = 0
     runs: int = 1
@@ -260,6 +272,7 @@ def drain(
     changes: str | Sequence[str] = (),
     advise: bool | None = None,
     namespace: str = "",
+    autoscaling: bool = True,
 ) -> DrainPlan:
     """Simulate draining nodes one after another.
 
@@ -277,7 +290,8 @@ def drain(
     timeout_s : float or str, optional
         Timeout of each drain, in seconds or as a duration such as ``"10m"``.
     with_range : bool, default True
-        Also simulate the fastest and slowest pod timings, where they are not configured or are configured as ranges.
+        Also simulate the fastest and slowest pod timings, where they are not configured or are configured as ranges,
+        and other scheduling orders if pods compete for capacity.
     seed : int, optional
         Seed of the first run. Defaults to the Scenario's seed.
     runs : int, default 1
@@ -286,6 +300,8 @@ def drain(
         Called with the completed fraction of the runs.
     changes, advise, namespace : optional
         See ``run``.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -307,7 +323,7 @@ def drain(
     """
     max_drain_s = parse_seconds("timeout_s", timeout_s)
     check_runs(runs)
-    case = resolve_case(case).with_seed(seed)
+    case = resolve_case(case, autoscaling=autoscaling).with_seed(seed)
     if selector:
         nodes = [*as_list(nodes), *select_nodes(case.cluster.nodes, selector)]
     if not nodes:
@@ -362,7 +378,8 @@ def _simulate_plan(
 ) -> DrainPlan:
     """Simulate the drains with one *seed* (None for that of *case*) and build the plan.
 
-    *with_range* adds the fastest and slowest pod timings. *build_advice* creates the advice tables, if they are wanted.
+    *with_range* adds the fastest and slowest pod timings. *build_advice* creates the advice tables. It is given for the
+    first run only, which also gets the table ``races``.
     """
     case = case.with_seed(seed)
     start = SimulationStart(case)
@@ -415,10 +432,14 @@ def _simulate_plan(
         state, order, drains, pods, obstacles, _simulate_fixed_duration_s(start, order, timeout_s, blocking)
     )
     plan = _with_outages(plan, start, drains.run, health, outages, obstacles)
-    plan = replace(plan, failing=failing, still_refused=frozenset(denied), model=case.model)
+    pending = pending_at_end_table(drains.run.timeline)
+    plan = replace(plan, failing=failing, pending=pending, still_refused=frozenset(denied), model=case.model)
     if build_advice:
         replay = partial(_rerun_drains, order, timeout_s)
         plan = replace(plan, advice=build_advice(loss=drains.run.spec, health=health, from_s=BEGIN_S, replay=replay))
+        if with_range:
+            races = find_races(start, drains.run.timeline, lambda other: replay(other).timeline, from_s=BEGIN_S)
+            plan = replace(plan, races=races, verdict=max(plan.verdict, races_verdict(races)))
     if with_range:
         timings = find_extreme_timings(start, drains.run.state, evicted, in_turn=len(order) > 1)
         plan, initial = (
@@ -433,8 +454,11 @@ def _simulate_plan(
                 plan.jobs, start, lambda variant: _simulate_drains(variant, order, timeout_s).run
             ),
         )
+    new_nodes, refusals = pool_tables(drains.run.state) or (None, None)
     return replace(
         plan,
+        new_nodes=new_nodes,
+        pool_refusals=refusals,
         affected_pods=find_affected_pods(state, drains.run.state, plan.away.columns["service"], obstacles),
         beginning=initial.with_run(health, has_outage=len(failing) + len(plan.away) > 0),
     )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -12,6 +13,7 @@ from gxsim.simulation.dependencies.graph import SERVICE, Vertex
 if TYPE_CHECKING:
     from gxsim.analysis.core.runner import SimulationStart
     from gxsim.analysis.drain.node_removal import NodeRemoval
+    from gxsim.model.base.table import Table
 
 Rows = tuple[dict[str, Any], ...]
 
@@ -51,9 +53,12 @@ class RolloutResult:
     unready: Rows = ()
     held: Rows = ()
     preempted: Rows = ()
+    new_nodes: Rows = ()
+    pool_refusals: Rows = ()  # of the pods that stay Pending
     interruptions: tuple[Interruption, ...] = ()
     baseline_interruptions: tuple[Interruption, ...] = ()  # these also occur without the change
     removals: tuple[NodeRemoval, ...] = ()
+    race_finders: tuple[Callable[[], Table], ...] = ()  # one per simulation; each builds its ``races`` table
 
     @property
     def interrupted(self) -> list[Interruption]:

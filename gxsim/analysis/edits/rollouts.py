@@ -2,13 +2,14 @@
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from math import inf
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.core.input_summary import find_unready_services, pending_pods_table
+from gxsim.analysis.core.races import find_races
 from gxsim.analysis.core.rollout import APPLY_AT_S, PROGRESS_DEADLINE_S, Rollout, simulate_rollout_baseline
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
@@ -17,7 +18,9 @@ from gxsim.analysis.edits.rollout_result import Interruption, RolloutResult
 from gxsim.analysis.placement.place import Placed
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import PENDING, pod_workload_key, pod_workload_kind, top_owner
-from gxsim.model.base.table import Column, TableSchema
+from gxsim.kube.state.timeline import Timeline
+from gxsim.loader.case import Case
+from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages, outage_candidates
@@ -25,6 +28,7 @@ from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.reasons import Reason
+from gxsim.simulation.results.node_pools import final_refusal_table, new_node_rows
 from gxsim.simulation.upgrade import NodeUpgrade, blocked_s
 
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
@@ -169,9 +173,17 @@ def summarise_rollout(
             for owner, why in (run.find_held_back() if run else ())
         ),
         preempted=tuple({"workload": subject, "pods": pods} for subject, pods in preempted.items()),
+        new_nodes=tuple(new_node_rows(run.state)) if run else (),
+        pool_refusals=tuple(final_refusal_table(run.state).typed_rows()) if run else (),
         interruptions=tuple(sorted(gaps.values(), key=lambda gap: gap.name)),
         baseline_interruptions=tuple(baseline),
+        race_finders=(partial(_find_races, run.case, run.start, run.removed_nodes, run.timeline),) if run else (),
     )
+
+
+def _find_races(case: Case, start: SimulationStart, removed_nodes: Sequence[str], timeline: Timeline) -> Table:
+    """Tabulate the outcomes of the rollout in *timeline* that depend on the order in which pods are scheduled."""
+    return find_races(start, timeline, lambda other: Rollout(case, other, removed_nodes).timeline, from_s=APPLY_AT_S)
 
 
 def _find_image_pull_errors(placed: Placed) -> dict[str, str]:
@@ -228,9 +240,12 @@ def combine_steps(steps: Sequence[RolloutResult]) -> RolloutResult:
         unready=tuple(_still_unready(steps)),
         held=tuple(row for step in steps for row in step.held),
         preempted=tuple(row for step in steps for row in step.preempted),
+        new_nodes=tuple(row for step in steps for row in step.new_nodes),
+        pool_refusals=next((step.pool_refusals for step in reversed(steps) if step.start), ()),
         interruptions=tuple(interruptions),
         baseline_interruptions=tuple(baseline),
         removals=tuple(removal for step in steps for removal in step.removals),
+        race_finders=tuple(finder for step in steps for finder in step.race_finders),
     )
 
 

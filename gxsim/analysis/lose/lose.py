@@ -24,6 +24,7 @@ from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preempted
+from gxsim.analysis.core.races import Outcome, pending_at_end_table, race_objects
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.seeds import check_runs, start_extra_runs
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact, find_immediate_impact
@@ -105,6 +106,7 @@ from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.results.health import outage_table
 from gxsim.simulation.results.lags import lag_table
+from gxsim.simulation.results.node_pools import pool_tables, uncertain_workloads
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.ranges import RunMetrics, range_table
 from gxsim.simulation.results.recovery_order import RETURNS, returns_table
@@ -146,6 +148,7 @@ def lose(
     progress: Callable[[float], None] | None = None,
     changes: str | Sequence[str] = (),
     advise: bool | None = None,
+    autoscaling: bool = True,
 ) -> LossAnswer | ImmediateImpact:
     """Simulate a failure and report which Services go down, for how long and why.
 
@@ -174,6 +177,8 @@ def lose(
         Fixes to apply first, as for ``--with``: for example ``replica=shop/cart``.
     advise : bool, optional
         Whether to search for fixes. By default the search is limited by the size of the cluster.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -202,7 +207,7 @@ def lose(
     if isinstance(case, SimulationStart):  # lets several failures share one initial state
         start, case = case, case.case
     missing_nodes = MissingNodes.REJECT if changes or at or selector else MissingNodes.PLACEHOLDERS
-    case = resolve_case(case, missing_nodes=missing_nodes).with_seed(seed)
+    case = resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling).with_seed(seed)
     if case.cluster.has_placeholder_nodes:
         return find_immediate_impact(case, as_list(targets), namespace)
     fixes = parse_fixes(changes, case.cluster, namespace)
@@ -214,6 +219,9 @@ def lose(
     with start_extra_runs(partial(_measure_seed, simulate, fixed_case), case.scenario.seed, runs) as extra_runs:
         failure = simulate(start if start and start.case is fixed_case else fixed_case)
         result = _ResultBuilder(failure).build()
+        races = failure.find_races()
+        contending = sorted(race_objects(races, Outcome.PENDING, Outcome.PENDING_BEFORE_REPAIR))
+        result = replace(result, races=races, contending=tuple(contending))
         result = replace(result, at=at, advice=_prepare_advice(result, failure, case, fixes, advise))
         by_seed = {case.scenario.seed: (extract_failure_metrics(result), result.is_outage)} if runs > 1 else {}
         for run_seed, measured in extra_runs:
@@ -385,7 +393,17 @@ class _ResultBuilder:
         fixed_or_headless = {
             service.key for service in state.cluster.services if service.selector is None or service.headless
         }
+        new_nodes, refusals = pool_tables(state) or (None, None)
+        refusals = refusals and refusals.where(lambda row: self._is_in_scope(row["workload"]))
+        uncertain = uncertain_workloads(refusals)
         return LossAnswer(
+            new_nodes=new_nodes,
+            pool_refusals=refusals,
+            on_unknown_pools=frozenset(
+                name
+                for name, pods in (service_pods | workload_pods).items()
+                if uncertain and uncertain.intersection(pod_workload_key(state, pod) for pod in pods) & down_at_end
+            ),
             health=self.failure.health,
             outages=tuple(outage for outage in outages if outage.is_certain),
             on_unknown_nodes=unknown,
@@ -446,7 +464,7 @@ class _ResultBuilder:
             returns=self._recovery_order_table(),
             lags=lag_table(self.failure.health).where(lambda row: self._is_in_scope(row["workload"])),
             degraded=self._find_degraded(service_pods, failing),
-            contending=self.failure.find_contending(),
+            pending=pending_at_end_table(self.timeline).where(lambda row: self._is_in_scope(row["workload"])),
             partly_evicted=self.failure.is_partly_evicted(),
             on_new_nodes=self._find_waiting_for_nodes(services, service_pods)
             | self._find_waiting_for_nodes(workloads, workload_pods),

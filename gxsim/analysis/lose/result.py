@@ -9,6 +9,7 @@ from typing import Any
 
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.races import PENDING_AT_END, RACES, races_verdict
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.kube.state import ClusterState
@@ -19,6 +20,7 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage
+from gxsim.simulation.results.node_pools import uncertain_workloads
 from gxsim.simulation.results.ranges import (
     ALL,
     DATA_LEFT,
@@ -142,12 +144,20 @@ class LossAnswer(CommandResult):
         The (dead, total) endpoints of each Service until the failure is detected.
     anyway
         Services and workloads that also go down in the baseline.
+    pending
+        Workloads with pods that are Pending at the end.
+    races
+        Outcomes that depend on the order in which pods reach the scheduler.
     contending
         Workloads that compete for capacity which suffices for only some of them.
     partly_evicted
         Whether evictions stopped after only some of the failed nodes were emptied.
     on_new_nodes
         Services and workloads that only wait for a per-pod node, as on Fargate.
+    new_nodes, pool_refusals
+        The nodes that node pools add, and why they add none for Pending pods. None without node pools.
+    on_unknown_pools
+        Services and workloads that are down at the end, but may get a node from a pool that is not fully known.
     beginning
         A summary of the input and of the cluster before the failure.
     health
@@ -218,9 +228,14 @@ class LossAnswer(CommandResult):
     control_plane_down: bool
     failing: Mapping[str, tuple[int, int]]
     anyway: tuple[str, ...]
-    contending: tuple[str, ...]
+    pending: Table = field(default_factory=lambda: PENDING_AT_END.table(()))
+    races: Table = field(default_factory=lambda: RACES.table(()))
+    contending: tuple[str, ...] = ()
     partly_evicted: bool
     on_new_nodes: frozenset[str]
+    new_nodes: Table | None = None
+    pool_refusals: Table | None = None
+    on_unknown_pools: frozenset[str] = frozenset()
     beginning: InputSummary
     health: Health
     stopped: tuple[str, ...]
@@ -300,12 +315,18 @@ class LossAnswer(CommandResult):
     def verdict(self) -> Verdict:
         """The worst effect of the failure. It is at least OUTAGE exactly if ``is_outage``."""
         verdict = derive_verdict(
-            downtimes_s=[outage.downtime_s for outage in self.outages],
-            is_degraded=bool(len(self.missing_pods) or len(self.out_of_memory) or self.degraded),
-            is_uncertain=bool(self.on_unknown_nodes or len(self.failing_objects)),
+            downtimes_s=[o.observed_s if o.name in self.on_unknown_pools else o.downtime_s for o in self.outages],
+            is_degraded=bool(self.certainly_missing or len(self.out_of_memory) or self.degraded),
+            is_uncertain=bool(self.on_unknown_nodes or len(self.missing_pods) or len(self.failing_objects)),
             has_warnings=any(map(len, (self.host_paths, self.empty_dirs, self.failed_jobs, self.failed_pods))),
         )
-        return max(verdict, Verdict.OUTAGE) if self.is_outage else verdict
+        return max(verdict, races_verdict(self.races), Verdict.OUTAGE if self.is_outage else Verdict.OK)
+
+    @property
+    def certainly_missing(self) -> int:
+        """The number of ``missing_pods``, except those that may get a node from a pool that is not fully known."""
+        uncertain = uncertain_workloads(self.pool_refusals)
+        return sum(row["pods"] for row in self.missing_pods.rows() if row["workload"] not in uncertain)
 
     @property
     def runs_nothing(self) -> bool:

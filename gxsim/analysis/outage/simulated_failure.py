@@ -12,9 +12,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.reschedule import Disruption, is_reschedulable
+from gxsim.analysis.core.races import find_races, races_in_namespace
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
-from gxsim.analysis.outage.contention import find_contending_workloads
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
 from gxsim.analysis.placement.unschedulable import is_fargate_pod
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
@@ -22,6 +21,7 @@ from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_key
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, LABELS, ObjectTarget
+from gxsim.model.base.table import Table
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.spec.fault import Fault, FaultSelector
@@ -195,32 +195,16 @@ class SimulatedFailure:
             return False
         return any(missing.cause == "not evicted" for missing in self.not_replaced_by_workload.values())
 
-    def find_contending(self) -> tuple[str, ...]:
-        """List the workloads whose pods fit on the remaining nodes only in some scheduling orders."""
-        evicted_s = {
-            pod: fate["evicted_s"]
-            for pod, fate in self.fates.items()
-            if fate["evicted_s"] and fate["created_s"] and fate["created_s"] < self.ends_s
-        }
-        if not self.nodes or not evicted_s:
-            return ()
-        # By then, pods that were starting have claimed their resources, and finished Jobs have released theirs.
-        at_first_eviction = self._simulate(self.duration_s, (), until_s=min(evicted_s.values())).state
-        moving = sorted({*evicted_s, *self._find_other_competitors(at_first_eviction)})
-        names = find_contending_workloads(at_first_eviction, self.start.case.profile, self.nodes, moving)
-        return tuple(name for name in names if is_in_namespace(name, self.namespace))
-
-    def _find_other_competitors(self, earlier: ClusterState) -> list[int]:
-        """Return the rows of the pods that were not serving but also compete for capacity after the failure.
-
-        These are the Pending pods of the state *earlier*, and its unready, reschedulable pods that are later evicted
-        from the failed nodes.
-        """
-        count = len(earlier.pod_names)
-        evicted = (self.state.pod_terminating | ~self.state.pod_exists)[:count] & ~self.ready[:count]
-        unready = np.flatnonzero(earlier.pod_active & evicted & np.isin(earlier.pod_node, self.nodes)).tolist()
-        waiting = earlier.pending_pods()
-        return waiting + [pod for pod in unready if is_reschedulable(earlier, pod, self.nodes, Disruption.FAILURE)]
+    def find_races(self) -> Table:
+        """Tabulate the outcomes in the requested namespace that depend on the order in which pods are scheduled."""
+        races = find_races(
+            self.start,
+            self.timeline,
+            lambda start: next(simulate_failures(start, (), [self.run.spec])).timeline,
+            from_s=self.lost_s,
+            repair_s=None if self.duration_s is None else self.ends_s,
+        )
+        return races_in_namespace(races, self.namespace)
 
     def replacement_denial(self, pods: Sequence[int]) -> Denial | None:
         """Return why admission rejects the replacements of *pods* while the failure lasts, or None if it does not."""
@@ -297,12 +281,14 @@ def build_target_faults(
 
     Nodes stop. Pods keep running but stop responding, because their controllers would replace killed pods at once.
     """
-    nodes = sorted({row for target in targets if target.kind != DOMAIN for row in target.nodes})
+    areas = {target: fault for target in targets if (fault := area_outage_fault(state, target, lost_s, duration_s))}
+    nodes = sorted({row for target in targets if target.kind != DOMAIN and target not in areas for row in target.nodes})
     pods: dict[str, tuple[str, ...]] = {}
     for pod in sorted({row for target in targets for row in target.pods}):
         namespace = state.templates[state.pod_template[pod]].namespace
         pods[namespace] = (*pods.get(namespace, ()), state.pod_names[pod])
     faults = [node_stop_fault([state.nodes[row].name for row in nodes], lost_s, duration_s)] if nodes else []
+    faults += areas.values()
     if domains := tuple(target.name for target in targets if target.kind == DOMAIN):
         selector = FaultSelector(failure_domains=domains)
         faults.append(replace(node_stop_fault((), lost_s, duration_s), name="loss/domains", selector=selector))
@@ -320,6 +306,22 @@ def build_target_faults(
             )
         )
     return tuple(faults)
+
+
+def area_outage_fault(
+    state: ClusterState, target: ObjectTarget, lost_s: float, duration_s: float | None
+) -> Fault | None:
+    """Build the outage of the zone or region *target*, in which node pools can start no node.
+
+    Return None for other targets, and without node pools, where it is enough to stop the nodes.
+    """
+    kind = target.kind.capitalize()
+    if not (state.cluster.node_pools and kind in LABELS and target.nodes):
+        return None
+    if target.name not in map(state.nodes[target.nodes[0]].labels.get, LABELS[kind]):
+        return None  # a group of nodes with some other label
+    stop = node_stop_fault([state.nodes[row].name for row in target.nodes], lost_s, duration_s)
+    return replace(stop, name=f"loss/{target.name}", kind="ZoneChaos", action=f"{kind.lower()}-outage")
 
 
 def failure_horizon_s(lost_s: float, duration_s: float | None) -> float:

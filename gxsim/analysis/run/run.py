@@ -5,14 +5,20 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.core.case import Input, load
-from gxsim.analysis.core.runner import RunSpec
+from gxsim.analysis.core.races import RACES, find_races, races_in_namespace
+from gxsim.analysis.core.result import tables_by_name
+from gxsim.analysis.core.runner import RunSpec, simulate_failures
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
+from gxsim.model.base.table import Table
+from gxsim.model.spec.fault import has_random_faults
 from gxsim.simulation.dependencies.health import Health
+
+MAX_FAULT_EVENTS = 8  # a Scenario with more starts and ends of faults is too costly to repeat unless --runs asks for it
 
 
 def run(
@@ -24,6 +30,7 @@ def run(
     changes: str | Sequence[str] = (),
     advise: bool | None = None,
     namespace: str = "",
+    autoscaling: bool = True,
 ) -> Result:
     """Simulate a Scenario, check its expectations, and suggest fixes for its outages.
 
@@ -41,6 +48,8 @@ def run(
         True searches fixes for all outages, and False for none. By default the search stops after a few seconds.
     namespace : str, optional
         Limit advice and expectations to this namespace.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -57,13 +66,28 @@ def run(
     >>> {row["service"]: row["answering_at_start"] for row in result.tables["services"].rows()}["shop/cart"]
     2
     """
-    case = load(case).with_seed(seed)
+    case = load(case, autoscaling=autoscaling).with_seed(seed)
     fixes = parse_fixes(changes, case.cluster, namespace)
     result = simulate(apply_fixes(case, fixes), runs=runs, progress=progress, namespace=namespace)
     health = Health(result.timeline, case.model, result.services)
     advice = scenario_advice(case, fixes, health, advise=advise, namespace=namespace)
+    races = tables_by_name(races_in_namespace(_find_scenario_races(result), namespace))
     # ChainMap expects mutable mappings, but this one is only read.
-    return replace(result, advice=advice, tables=ChainMap(advice, result.tables))  # type: ignore[arg-type]
+    return replace(result, advice=advice, tables=ChainMap(advice, races, result.tables))  # type: ignore[arg-type]
+
+
+def _find_scenario_races(result: Result) -> Table:
+    """Tabulate the outcomes that depend on scheduling order, if the Scenario is a single, fixed incident."""
+    scenario, events = result.case.scenario, result.timeline.fault_events
+    if result.start is None or not 0 < len(events) <= MAX_FAULT_EVENTS or has_random_faults(scenario.faults):
+        return RACES.table(())
+    spec = RunSpec(faults=scenario.faults, horizon_s=scenario.horizon_s)
+    return find_races(
+        result.start,
+        result.timeline,
+        lambda start: next(simulate_failures(start, (), [spec])).timeline,
+        from_s=min(event.time_s for event in events),
+    )
 
 
 def scenario_advice(

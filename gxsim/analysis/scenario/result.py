@@ -10,6 +10,7 @@ from gxsim.analysis.core.result import CommandResult
 
 if TYPE_CHECKING:
     from gxsim.analysis.core.input_summary import InputSummary
+    from gxsim.analysis.core.runner import SimulationStart
     from gxsim.analysis.scenario.expectations import ExpectationResult
     from gxsim.fabric.series import LedgerSeries
     from gxsim.kube.state import ClusterState
@@ -77,6 +78,7 @@ class Result(CommandResult):
     command: tuple[str, ...] = ()
     namespace: str = ""
     advice: Mapping[str, Table] = field(default_factory=dict)  # also included in ``tables``
+    start: SimulationStart | None = field(default=None, repr=False)  # for repeating the run
 
     @property
     def not_judged(self) -> tuple[str, ...]:

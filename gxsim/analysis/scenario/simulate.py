@@ -31,6 +31,7 @@ from gxsim.simulation.results.degradations import fault_caveats
 from gxsim.simulation.results.events import event_flags
 from gxsim.simulation.results.health import FAILING, HEALTH, failing_table, health_table
 from gxsim.simulation.results.incident.pods import EVICTED
+from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.placement import placement_table
 from gxsim.simulation.results.ranges import (
     EXPECTATION,
@@ -66,6 +67,7 @@ def simulate(
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
     namespace: str = "",
+    autoscaling: bool = True,
 ) -> Result:
     """Simulate a Scenario up to its horizon and check its expectations. Unlike ``run``, this gives no advice.
 
@@ -81,6 +83,8 @@ def simulate(
         Called with the simulated seconds, summed over all runs.
     namespace : str, optional
         Check expectations only for the objects in this namespace and cluster-wide ones.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -98,7 +102,7 @@ def simulate(
     [0.0, 0.0, 0.0]
     """
     check_runs(runs)
-    case = load(case).with_seed(seed)
+    case = load(case, autoscaling=autoscaling).with_seed(seed)
     case.check_names(*case.scenario.data_plane)
     scope = resolve_scope(case, namespace)
     with start_extra_runs(partial(_measure_seed, case, scope), case.scenario.seed, runs) as extra_runs:
@@ -278,11 +282,18 @@ def _simulate_scenario(
     summary = summary.with_run(run_tables.health, has_outage=len(run_tables["failing"]) > 0)
     summary = replace(summary, one_run=SingleRun(seed, "run") if scenario.faults else None)
     tables = {
-        table.name: table for table in (*(run_tables[name] for name in TABLE_NAMES), *initial_tables, *results.tables)
+        table.name: table
+        for table in (
+            *(run_tables[name] for name in TABLE_NAMES),
+            *pool_tables(run.state),
+            *initial_tables,
+            *results.tables,
+        )
     }
     return Result(
         case=case,
         seed=seed,
+        start=start,
         state=run.state,
         timeline=run.timeline,
         tables=tables,

@@ -9,7 +9,6 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.analysis.scenario.simulate import LazyRun
-from gxsim.analysis.sweep.exposure import has_random_faults
 from gxsim.kube.kubelet.pod_timing import ObservedStartups, PodLifecycles, RunTimes
 from gxsim.kube.state import NO_OWNER, Owner, pod_top_owners
 from gxsim.loader.case import Case
@@ -17,6 +16,7 @@ from gxsim.loader.control_plane.defaults import configured_field_names
 from gxsim.loader.control_plane.flags import FIELDS
 from gxsim.model.base.fields import python_names, unit_of
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Note
+from gxsim.model.spec.fault import has_random_faults
 from gxsim.model.spec.study import MORRIS
 from gxsim.util.units import exact_duration, human_bytes
 

@@ -9,7 +9,7 @@ import numpy as np
 from gxsim.analysis.scenario.simulate import LazyRun
 from gxsim.analysis.sweep.intervals import MIN_RUNS
 from gxsim.kube.state import ORIGIN_SCHEDULER, ClusterState, pod_workload_key, pod_workload_kind
-from gxsim.model.spec.fault import Fault
+from gxsim.model.spec.fault import Fault, has_random_faults
 from gxsim.simulation.faults.injections import fault_name, step_name
 from gxsim.util.units import counted, listed
 
@@ -82,11 +82,6 @@ def _has_begun(name: str, fault: Fault, begun: set[str]) -> bool:
     """
     steps = (_has_begun(step_name(name, step, index), step, begun) for index, step in enumerate(fault.steps))
     return name in begun or any(other.startswith(f"{name} (") for other in begun) or any(steps)
-
-
-def has_random_faults(faults: Sequence[Fault]) -> bool:
-    """Return True if the time or the target of any of *faults* is random."""
-    return any(fault.mtbf_s or fault.mode != "all" or has_random_faults(fault.steps) for fault in faults)
 
 
 def describe_rare_fault(runs: Sequence[FaultExposure]) -> str:

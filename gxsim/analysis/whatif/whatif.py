@@ -15,6 +15,7 @@ from gxsim.analysis.core.input_summary import InputSummary, missing_storage_clas
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.core.parallel import map_failures
 from gxsim.analysis.core.pdb_eviction import eviction_blocker
+from gxsim.analysis.core.races import combine_races, races_in_namespace, races_verdict
 from gxsim.analysis.core.reschedule import (
     MAX_NODE_SETS,
     Disruption,
@@ -129,6 +130,13 @@ class WhatIf(CommandResult):
         """The result of ``diff`` for the same change. It simulates node failures, so it is computed on first use."""
         return diff_revisions(*self.revisions)
 
+    @cached_property
+    def races(self) -> Table:
+        """The outcomes that depend on the order in which pods reach the scheduler. It is computed on first use."""
+        first, last = self.revisions
+        finders = (finder for revision in last.since(first) or () for finder in revision.rolled_out.race_finders)
+        return combine_races([find() for find in finders])
+
     @property
     def findings(self) -> Table:
         """The findings on what the changes make worse, worst first."""
@@ -137,20 +145,23 @@ class WhatIf(CommandResult):
     @property
     def verdict(self) -> Verdict:
         """The worst effect of the changes."""
-        return self.review.verdict
+        return max(self.review.verdict, races_verdict(self.races))
 
     def fails_on(self, fail_on: str | None = None, namespace: str = "") -> bool:
         """Return True if applying the changes does damage, or if a finding has the severity that *fail_on* names."""
         if self.more_waiting(namespace) > 0 or self.difference.in_namespace(namespace).fails:
             return fail_on != "never"
-        return fail_on is not None and has_failing_finding(self.review.in_namespace(namespace).findings, fail_on)
+        if fail_on in (None, "never"):
+            return False
+        is_at_risk = races_verdict(races_in_namespace(self.races, namespace)).is_error
+        return is_at_risk or has_failing_finding(self.review.in_namespace(namespace).findings, fail_on)
 
     @property
     def tables(self) -> Mapping[str, Table]:
         return {
             **tables_by_name(self.figures, self.steps),
             **self.difference.tables,
-            **tables_by_name(self.emptying, self.findings),
+            **tables_by_name(self.emptying, self.findings, self.races),
         }
 
     def more_waiting(self, namespace: str = "") -> int:
@@ -165,6 +176,7 @@ class WhatIf(CommandResult):
         """
         initial = add_missing_kind_notes(self.before.beginning, self.before.state, evicts=True)
         initial = initial.with_change(self.before.state, self.after.state)
+        initial = initial.with_pools(self.after.state.cluster, self.difference.new_nodes, self.difference.pool_refusals)
         new_volumes = missing_storage_class_notes(self.before.case.cluster, self.after.state)
         removed_nodes = self.before.state.node_index.keys() - self.after.state.node_index.keys()
         control_plane_notes = (
@@ -194,6 +206,7 @@ def whatif(
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
+    autoscaling: bool = True,
     **changes: Unpack[Changes],
 ) -> WhatIf:
     """Apply changes to a cluster, roll them out, and compare the cluster before and after.
@@ -207,6 +220,8 @@ def whatif(
         Manifests, a snapshot or a loaded Case. ``case`` is an alias.
     shapes, node_shapes, scheduler, variables, strict : optional
         See ``place``.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
     **changes : str or sequence of str
         Each takes the same text as the command-line option of that name.
 
@@ -237,7 +252,9 @@ def whatif(
     >>> result.more_waiting()
     0
     """
-    case = resolve_case(paths, [*as_list(shapes), *as_list(node_shapes)], variables, scheduler, strict=strict)
+    case = resolve_case(
+        paths, [*as_list(shapes), *as_list(node_shapes)], variables, scheduler, strict=strict, autoscaling=autoscaling
+    )
     first = Revision.first(case, strict=strict)
     answer = compare_revisions(first, first.apply_edits(parse_edits(changes, variables)))
     notes = notes_on_growth(as_list(changes.get("grow", ())), answer.after.case.cluster)

@@ -1,6 +1,8 @@
 """The scheduling framework: filter nodes, score them, pick the best, and bind the pod."""
 
 from collections.abc import Callable, Generator, Hashable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import cache
 from itertools import pairwise
 from typing import Any
 
@@ -55,7 +57,7 @@ class Framework:
         self.assumed = promises.assumed  # pod -> node reserved while its volumes are provisioned
         self._observed_rejections = state.records.get_or_create(ObservedRejections)
         self._ties = ties
-        self._get_pdbs = budgets or (lambda: state.cluster.disruption_budgets)
+        self._get_pdbs = self._get_current_pdbs = budgets or (lambda: state.cluster.disruption_budgets)
         self._rebuild()
         self._node_revision, self._cluster = state.node_revision, state.cluster
         self._terms = 0  # Number of known affinity terms.
@@ -69,9 +71,36 @@ class Framework:
         self._plugins = ActivePlugins(self._nodes, self._bindings, self.profile)
         self._demands = DemandCache(self._plugins, self._bindings)
         self._pinned = PinnedPods(self._plugins, self.profile)
-        self._preemption = DefaultPreemption(self.state)
+        self._preemption = DefaultPreemption(self.state, self._ties)
         self._failures: dict[Hashable, Decision] = {}
         self._failures_at = -1, -1  # The journal length and storage revision for which _failures is valid.
+
+    # ---- races with the controllers ----------------------------------------------------------------------------
+
+    def arrival_order(self, pods: Sequence[int]) -> list[int]:
+        """Return *pods*, which were created at the same instant, in the order in which they reach the scheduler.
+
+        Their controllers run concurrently, so the order is random if ties are. Otherwise it is the order of creation.
+        """
+        ordered = sorted(pods)
+        if self._ties is None or len(ordered) < 2:
+            return ordered
+        draws = self._ties.draw("scheduler/arrival", self.state.pod_draw_key[ordered])
+        return [ordered[index] for index in draws.argsort().tolist()]
+
+    @contextmanager
+    def lagging_pdb_status(self) -> Iterator[None]:
+        """Let all preemptions within the block see the same PDB status. If ties are random, half of the blocks do.
+
+        The scheduler reads the status from its informer (getPodDisruptionBudgets in pkg/scheduler/framework/
+        preemption). Unlike an eviction, a preemption changes it only once the disruption controller has synced.
+        """
+        if self._ties is None or self._ties.draw_one("scheduler/pdb-lag", count=len(self.state.journal)) < 0.5:
+            self._get_pdbs = cache(self._get_current_pdbs)
+        try:
+            yield
+        finally:
+            self._get_pdbs = self._get_current_pdbs
 
     # ---- one attempt -------------------------------------------------------------------------------------------
 

@@ -16,6 +16,7 @@ from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.fit_error import FitError, count_violations
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector
+from gxsim.util.rng import Streams
 
 NAME = "DefaultPreemption"
 _NEVER = "not eligible due to preemptionPolicy=Never."
@@ -63,8 +64,10 @@ class PreemptionPDBs:
 
 
 class DefaultPreemption:
-    def __init__(self, state: ClusterState):
-        self._state = state
+    """Chooses victims. Ties go by row and node name, or are random if *ties* is given, as in kube-scheduler."""
+
+    def __init__(self, state: ClusterState, ties: Streams | None = None):
+        self._state, self._ties = state, ties
         self._priorities = np.zeros(0, np.int64)  # By template row, for the templates seen so far.
         self._pdbs = PreemptionPDBs(state)
 
@@ -98,7 +101,11 @@ class DefaultPreemption:
             reported = count_violations((rejection.violations, count) for rejection, count in rejection_counts.items())
             return Nomination(PENDING, message=f"preemption: {FitError(diagnosis.node_count, reported).message}")
         tied = self._cheapest(candidates)
-        return Nomination(tied[0].node, tied[0].victims, tuple(candidates), tuple(c.node for c in tied))
+        best = tied[0]
+        if self._ties:  # pickOneNodeForPreemption takes the first of them in the order of a Go map
+            keys = self._state.node_draw_key[[candidate.node for candidate in tied]]
+            best = tied[int(self._ties.draw("scheduler/preemption-node", keys, len(self._state.journal)).argmin())]
+        return Nomination(best.node, best.victims, tuple(candidates), tuple(c.node for c in tied))
 
     def _ineligible(self, template: PodTemplate, diagnosis: Diagnosis, nominated: int) -> str:
         """Return why the pod may not preempt others, or an empty string if it may.
@@ -148,7 +155,10 @@ class DefaultPreemption:
             self._state.pod_started_s[lower_priority],
             self._priorities[self._state.pod_template[lower_priority]],
         )
-        for pod in lower_priority[np.lexsort((np.where(np.isnan(started_s), np.inf, started_s), -priorities))].tolist():
+        sort_keys = [np.where(np.isnan(started_s), np.inf, started_s), -priorities]
+        if self._ties:  # status.startTime has whole seconds, so pods often tie
+            sort_keys.insert(0, self._ties.draw("scheduler/victims", self._state.pod_draw_key[lower_priority]))
+        for pod in lower_priority[np.lexsort(sort_keys)].tolist():
             promising[pod_node.item(pod)].append(pod)
         return promising, rejection_counts
 

@@ -1,7 +1,8 @@
 """The scheduling queue, which runs the scheduler during a simulation and retries unschedulable pods."""
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import ClassVar, Protocol
@@ -21,6 +22,10 @@ MAX_DOUBLINGS = 60  # Enough doublings for a back-off to reach any cap.
 
 class Framework(Protocol):
     """The methods of the scheduling framework that the queue uses."""
+
+    def arrival_order(self, pods: Sequence[int]) -> list[int]: ...
+
+    def lagging_pdb_status(self) -> AbstractContextManager[None]: ...
 
     def decide(self, pod: int) -> Decision: ...
 
@@ -51,7 +56,7 @@ class Backoffs:
 
 
 class Scheduler:
-    """kube-scheduler: binds pending pods in order of priority and age, and parks those that do not fit.
+    """kube-scheduler: binds pending pods in the order of its queue, and parks those that do not fit.
 
     An unschedulable pod is retried after a cluster event that may help it, or after ``unschedulable_flush_s``. Back-off
     has an effect only without SchedulerPopFromBackoffQ, which lets an idle queue pop pods early.
@@ -88,10 +93,12 @@ class Scheduler:
         self._flush(state, now)
         changed = self._poll_volumes(state, now)
         pods = [pod for pod in self._active if self._backoffs.until_s.get(pod, now) <= now + TOLERANCE_S]
-        pods.sort(key=lambda pod: (-state.templates[state.pod_template[pod]].priority, pod))
-        for decision in chain.from_iterable(self.framework.decide_batches(pods)) if pods else ():
-            del self._active[decision.pod]
-            changed |= self._apply_decision(state, decision, now)
+        if not pods:
+            return changed
+        with self.framework.lagging_pdb_status():
+            for decision in chain.from_iterable(self.framework.decide_batches(self._queue_order(state, pods, now))):
+                del self._active[decision.pod]
+                changed |= self._apply_decision(state, decision, now)
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
@@ -142,6 +149,17 @@ class Scheduler:
         return still_s if is_prompt else math.inf
 
     # ---- the active queue ---------------------------------------------------------------------------------------
+
+    def _queue_order(self, state: ClusterState, pods: Sequence[int], now: float) -> list[int]:
+        """Return the active *pods* in the order in which they are scheduled.
+
+        Pods that were already waiting go by priority and age (PrioritySort). New pods follow as they arrive, whatever
+        their priority, because scheduling a pod takes less time than creating the next one.
+        """
+        new = {pod for pod in pods if state.pod_created_s[pod] >= now - TOLERANCE_S}
+        waiting = [pod for pod in pods if pod not in new]
+        waiting.sort(key=lambda pod: (-state.templates[state.pod_template[pod]].priority, pod))
+        return [*waiting, *self.framework.arrival_order([*new])]
 
     def _on_pod_updates(self, state: ClusterState, now: float) -> None:
         """Queue newly pending pods, and drop those that were bound or deleted."""

@@ -1,6 +1,6 @@
 """Faults: what fails, where and when. The fields follow Chaos Mesh."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
@@ -117,3 +117,8 @@ class Fault:
         if self.trace or self.trace_file:
             reasons |= dict.fromkeys(("at_s", "duration_s"), "trace determines the start and duration")
         return reasons
+
+
+def has_random_faults(faults: Sequence[Fault]) -> bool:
+    """Return True if the time or the target of any of *faults* is random."""
+    return any(fault.mtbf_s or fault.mode != "all" or has_random_faults(fault.steps) for fault in faults)

@@ -6,12 +6,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
+from gxsim.analysis.core.races import RACES, races_in_namespace, races_verdict
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.drain.blockers import NO_ACTION, NO_API_SERVER, NODE_DOWN
 from gxsim.analysis.drain.drain import DrainPlan
 from gxsim.analysis.drain.outages import API_SERVER, PDB, PROBE, has_any_outage
 from gxsim.analysis.drain.upgrade import NOT_READY, UpgradePlan
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
+from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
 from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids
 from gxsim.report.common.answer import Answer, Fix
@@ -26,6 +28,8 @@ from gxsim.report.failures.drain_outages import (
     outage_end,
     time_range,
 )
+from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_grids
+from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.wrapping import find_commands
 from gxsim.simulation.reasons import Cause
@@ -61,7 +65,7 @@ def drain_answer(
         command=command,
         with_fixes=with_fixes,
         headline=first_that_fits(*(f"{subject} {outcome}." for subject in subjects)),
-        facts=list(_drain_facts(plan, impacts)),
+        facts=[*race_facts(_races(plan, namespace)), *pool_facts(*_pool_tables(plan)), *_drain_facts(plan, impacts)],
         document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=ABOUT_OUTAGES,
     )
@@ -102,7 +106,7 @@ def _answer(
     **fields: Any,
 ) -> Answer:
     """Build the Answer for a drain or an upgrade. *fields* are further fields of it, such as the headline."""
-    advice = plan.advice if with_fixes else {}
+    advice, (new_nodes, refusals) = plan.advice if with_fixes else {}, _pool_tables(plan)
     down = [impact.name for impact in impacts if impact.verdict is Verdict.PERMANENT_OUTAGE]
     endpoints = {pod for service in down for pod in plan.affected_pods.endpoints.get(service, ())}
     # The row of a Service that stays down already names the cause of its Pending pods.
@@ -110,14 +114,29 @@ def _answer(
     return Answer(
         verdict=_verdict(plan, impacts, namespace),
         table=impacts_grid(shown),
-        fixes=_fixes(plan, impacts, advice_fixes(advice, command)),
-        caveats=[*_caveats(plan), *advice_caveats(advice)],
-        details=lambda: [*detail_grids(plan), *advice_grids(advice)],
+        fixes=[*pool_fixes(refusals), *_fixes(plan, impacts, advice_fixes(advice, command))],
+        caveats=[*race_caveats(_races(plan, namespace)), *_caveats(plan), *advice_caveats(advice)],
+        details=lambda: [
+            *race_grids(_races(plan, namespace)),
+            *detail_grids(plan),
+            *pool_grids(new_nodes, refusals),
+            *advice_grids(advice),
+        ],
         beginning=plan.beginning,
         cluster_wide_parts="blockers, side effects, times and quorums",
         unfiltered_tables=("impacts", "obstacles", "upgrade_quorums"),
         **fields,
     )
+
+
+def _pool_tables(plan: Plan) -> tuple[Table | None, Table | None]:
+    """Return the tables ``new_nodes`` and ``pool_refusals`` of a drain."""
+    return (plan.new_nodes, plan.pool_refusals) if isinstance(plan, DrainPlan) else (None, None)
+
+
+def _races(plan: Plan, namespace: str) -> Table:
+    """Return the outcomes in *namespace* that depend on scheduling order. Upgrades do not compare orders."""
+    return races_in_namespace(plan.races, namespace) if isinstance(plan, DrainPlan) else RACES.table(())
 
 
 def _verdict(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> Verdict:
@@ -127,7 +146,7 @@ def _verdict(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> Verd
     *namespace* is given.
     """
     course = derive_verdict(is_blocked=plan.done_runs < plan.runs, has_warnings=plan.slowest_duration_s is None)
-    verdicts = [course, *(impact.verdict for impact in impacts)]
+    verdicts = [course, races_verdict(_races(plan, namespace)), *(impact.verdict for impact in impacts)]
     return max(verdicts if namespace else [plan.verdict, *verdicts])
 
 
@@ -152,6 +171,8 @@ def _fixes(plan: Plan, impacts: Sequence[DrainImpact], simulated: Sequence[Fix])
 def _outcome(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> str:
     """Return the end of the headline, such as "times out" or "takes ~2m; no Service goes down"."""
     harm = _worst_harm(impacts, f" in {namespace}" if namespace else "")
+    if all(impact.verdict < Verdict.OUTAGE for impact in impacts):
+        harm = race_clause(_races(plan, namespace)) or harm
     if plan.done_runs < plan.runs:
         return f"{_blockage(plan)} and {harm}" if harm else _blockage(plan)
     if harm:
@@ -230,7 +251,7 @@ def _drain_facts(plan: DrainPlan, impacts: Sequence[DrainImpact]) -> Iterator[st
         node = join_nodes([plan.only_control_plane_node], 32)
         yield f"{node} is the only control-plane node; rebooting it stops the API server."
     is_safe = plan.done_runs == plan.runs and not any(impact.verdict > Verdict.WARNING for impact in impacts)
-    if is_safe and not plan.verdict.is_error and len(names) == 1:
+    if is_safe and not plan.verdict.is_error and not len(plan.races) and len(names) == 1:
         yield f"Run: {plan.commands[0]}"
 
 

@@ -24,6 +24,8 @@ from gxsim.report.failures.lose import (
     impact_details,
     impact_grid,
 )
+from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_grids
+from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
@@ -55,7 +57,9 @@ def lose_answer(
     headline, facts = _headline(result, impacts), list(_facts(result, impacts))
     no_fix, arguments = no_fix_facts(advice), arguments or _default_arguments(result)
     shown = MAX_FACTS - len(no_fix)
-    is_only_at_risk = _shown_verdict(result) is Verdict.UNKNOWN and not result.on_unknown_nodes
+    is_only_at_risk = _shown_verdict(result) is Verdict.UNKNOWN and not (
+        result.on_unknown_nodes or len(result.missing_pods)
+    )
     return Answer(
         verdict=_shown_verdict(result),
         status="AT RISK" if is_only_at_risk else "",
@@ -65,7 +69,13 @@ def lose_answer(
         fixes=loss_fixes(result, command) if with_fixes else [],
         next_command=_next_command(result, arguments, is_written=is_written) if with_fixes else (),
         caveats=[*_caveats(result), *facts[shown:]],
-        details=lambda: [impact_details(impacts), *_detail_grids(result), *advice_grids(advice)],
+        details=lambda: [
+            impact_details(impacts),
+            *race_grids(result.races),
+            *pool_grids(result.new_nodes, result.pool_refusals),
+            *_detail_grids(result),
+            *advice_grids(advice),
+        ],
         document=lambda: tables_document(
             "LoseResult", result.tables.values(), verdict=str(result.verdict), headline=headline
         ),
@@ -81,7 +91,12 @@ def loss_fixes(result: LossAnswer, command: Sequence[str] = ()) -> list[Fix]:
 
     *command* is the full ``gxsim lose`` command line, which each simulated fix repeats so that the user can try it.
     """
-    return [*advice_fixes(result.advice, command), *_bare_pod_fixes(result), *_pod_fixes(result)]
+    return [
+        *pool_fixes(result.pool_refusals),
+        *advice_fixes(result.advice, command),
+        *_bare_pod_fixes(result),
+        *_pod_fixes(result),
+    ]
 
 
 def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
@@ -181,6 +196,8 @@ def _outage_clause(result: LossAnswer) -> str:
     if others := [outage for outage in result.outages if outage.is_permanent]:
         if main and not any(outage.is_permanent for outage in main):
             return f"{clause}; {_describe_permanent(result)}"
+        if all(outage.name in result.on_unknown_pools for outage in others):
+            return f"{clause} for an unknown time"
         if all(outage.name in result.on_new_nodes for outage in others):
             return f"{clause} until a new node starts"
         return f"{clause} until repair" if result.duration_s is None else f"{clause} permanently"
@@ -209,7 +226,11 @@ def _lesser_clause(result: LossAnswer, impacts: Sequence[Impact]) -> str:
         return "cannot be recovered from: the control plane is already down"
     if result.on_unknown_nodes:
         return f"has an unknown effect on {listed(result.on_unknown_nodes, 2)}"
+    if clause := race_clause(result.races):
+        return clause
     if missing := sum(result.missing_pods.columns["pods"]):
+        if not result.certainly_missing:
+            return f"causes no outage, but {counted(missing, 'pod')} may not be replaced"
         return f"causes no outage, but {counted(missing, 'pod')} {plural(missing, 'is', 'are')} not replaced"
     if count := counts[Severity.DEGRADED]:
         return f"causes no outage, but disrupts {counted(count, 'workload')}"
@@ -236,9 +257,11 @@ def _facts(result: LossAnswer, impacts: Sequence[Impact]) -> Iterator[str]:
     """Yield what the table does not show, most important first."""
     if result.taken_down and result.outages:
         yield f"The changes take down {listed(result.taken_down, 2)} even before the failure."
+    yield from race_facts(result.races)
     if result.namespace and (count := _count_down_elsewhere(result)):
         yield f"At least {counted(count, 'Service')} in other namespaces {plural(count, 'goes', 'go')} down."
     yield from _data_facts(result)
+    yield from pool_facts(result.new_nodes, result.pool_refusals)
     down = {service["service"] for service in result.lost}
     unanswered = (webhook.name for webhook in result.state.cluster.webhooks_calling(down))
     if webhooks := list(dict.fromkeys([*result.refused_by_webhooks.columns["webhook"], *unanswered])):
@@ -311,8 +334,7 @@ def _caveats(result: LossAnswer) -> Iterator[str]:
         yield f"Data loss is unknown: {reason}."
     if result.unknown_copies:
         yield f"Assumed: {listed(result.unknown_copies, 2)} replicates its volumes to other nodes."
-    if result.contending:
-        yield f"Which pods stay Pending depends on scheduling order ({counted(len(result.contending), 'workload')})."
+    yield from race_caveats(result.races)
     if result.partly_evicted:
         yield "Evictions pause when too many nodes are down; which pods move before then is random."
     if result.anyway:

@@ -5,6 +5,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.core.races import RACES, races_verdict
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.result import Result
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_ETCD, ABOUT_NODE_FAILURE, ABOUT_OUTAGES
@@ -13,12 +14,14 @@ from gxsim.model.k8s.names import split_key
 from gxsim.report.common.advice import advice_caveats, advice_fixes, as_sentence
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.faults import describe_fault
+from gxsim.report.failures.races import race_caveats, race_facts, race_grids
 from gxsim.report.run.effect import has_baseline
 from gxsim.report.run.expectations import describe_expectations, expectation_caveats
 from gxsim.report.run.impact import Impact
 from gxsim.report.run.outages import SYMPTOMS
 from gxsim.report.run.result_json import result_document
 from gxsim.report.sections.beyond_horizon import horizon_caveats
+from gxsim.report.sections.node_pools import find_pool_tables, pool_facts
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Grid
@@ -49,16 +52,18 @@ def impact_answer(impact: Impact, *, command: Sequence[str] | None = None, with_
     result, table = impact.result, impact.grid(names_width=NAMES_WIDTH, width=DEFAULT_WIDTH)
     headline = impact.headline()
     facts = list(filter(None, [_full_cause(impact, table), describe_faults(result), describe_expectations(result)]))
+    races = result.tables[RACES.name] if RACES.name in result.tables else RACES.table(())
+    facts = [*race_facts(races), *facts, *pool_facts(*find_pool_tables(result.tables))]
     fixes = _fixes(impact, result.command if command is None else command) if with_fixes else []
     return Answer(
-        verdict=impact.verdict,
+        verdict=max(impact.verdict, races_verdict(races)),
         headline=headline,
         table=table,
         facts=facts,
         fixes=fixes,
         next_command=() if fixes else _explain_command(impact),
-        caveats=[*_caveats(result), *(advice_caveats(result.tables) if with_fixes else ())],
-        details=lambda: _details(impact, table),
+        caveats=[*race_caveats(races), *_caveats(result), *(advice_caveats(result.tables) if with_fixes else ())],
+        details=lambda: [*race_grids(races), *_details(impact, table)],
         document=lambda: result_document(result, headline, facts),
         main_table="services",
         beginning=result.beginning,

@@ -6,13 +6,13 @@ from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.sweep.axes import ResolvedAxis, format_axis_value
-from gxsim.analysis.sweep.exposure import has_random_faults
 from gxsim.analysis.sweep.intervals import MIN_RUNS
 from gxsim.analysis.sweep.metrics import HOLDS, YEARLY, down_at_start
 from gxsim.analysis.sweep.plan import ASSUMED_FILE
 from gxsim.analysis.sweep.results import Row, Sweep
 from gxsim.analysis.sweep.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES, ASSUMED
+from gxsim.model.spec.fault import has_random_faults
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL
 from gxsim.report.commands.availability import rates_caveats
 from gxsim.report.common.answer import Answer, Fix

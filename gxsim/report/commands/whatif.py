@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.core.races import races_in_namespace, races_verdict
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.edits.placement_diff import Difference
 from gxsim.analysis.headroom.quality import METRICS
@@ -29,22 +30,26 @@ from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
+from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_grids
+from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.dependencies.build import DNS_SERVICES
+from gxsim.simulation.results.node_pools import uncertain_workloads
 
 MAX_SIMILAR_FINDINGS = 2
 COLUMN_GAPS = 4
 
 
 def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
-    """Report the change with the verdict that ``diff`` gives it. With a *namespace*, only its objects count."""
+    """Report the findings of ``diff`` on the change, and its races. With a *namespace*, only its objects count."""
     review, difference = result.review.in_namespace(namespace), result.difference.in_namespace(namespace)
-    beginning = result.beginning
+    beginning, races = result.beginning, races_in_namespace(result.races, namespace)
+    verdict = max(review.verdict, races_verdict(races))
     doubts = [note for note in review.notes if note.category == UNKNOWN and note not in beginning.notes]
     answer = Answer(
-        document=lambda: tables_document("WhatIfResult", result.tables.values(), verdict=str(review.verdict)),
+        document=lambda: tables_document("WhatIfResult", result.tables.values(), verdict=str(verdict)),
         new_namespaces=result.review.namespaces,
         cluster_wide_parts="headroom, totals and nodes",
         beginning=beginning.with_notes(doubts),
@@ -60,12 +65,14 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
     has_findings = len(review.findings) > 0
     return replace(
         answer,
-        verdict=review.verdict,
-        status="UNSAFE" if review.verdict.is_error and review.verdict is not Verdict.DATA_LOSS else "",
+        verdict=verdict,
+        status="UNSAFE" if verdict.is_error and verdict is not Verdict.DATA_LOSS else "",
         headline=_headline(result, review, difference, namespace),
         table=_summary_grid(review, difference) if has_findings else next(iter(moves_grids(difference)), None),
         facts=[
+            *race_facts(races),
             *_cause_facts(difference),
+            *pool_facts(difference.new_nodes, difference.pool_refusals, with_price=False),
             *_outage_facts(difference),
             *_capacity_facts(result, review),
             *cost_lines(difference.cost, unknown=False),
@@ -73,10 +80,15 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         fixes=list(_fixes(review, difference)),
         next_command=_next_command(review, difference),
         caveats=[
+            *race_caveats(races),
             *_caveats(review, difference),
             *(in_other_namespaces(result.difference, namespace) if namespace else ()),
         ],
-        details=lambda: _details(result, review),
+        details=lambda: [
+            *race_grids(races),
+            *pool_grids(difference.new_nodes, difference.pool_refusals),
+            *_details(result, review),
+        ],
     )
 
 
@@ -87,6 +99,9 @@ def _headline(result: WhatIf, review: DiffResult, difference: Difference, namesp
     """
     subject = f"In {namespace}, the change" if namespace else "The change"
     harms = list(_harms(difference, result.more_waiting(namespace)))
+    clause = race_clause(races_in_namespace(result.races, namespace))
+    if clause and not (len(difference.interrupted_services) or len(difference.drain_gaps)):
+        harms.append(clause)
     if review.verdict is Verdict.DATA_LOSS or (review.verdict.is_error and not harms):
         return format_headline(review.all_findings[0])
     if harms:
@@ -116,11 +131,18 @@ def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
     if any(difference.drain_obstacles.columns["blocks"]):
         yield "needs a drain that is blocked"
     if difference.newly_pending:
-        yield f"leaves {counted(difference.newly_pending, 'pod')} Pending"
+        verb = "may leave" if _is_pending_uncertain(difference) else "leaves"
+        yield f"{verb} {counted(difference.newly_pending, 'pod')} Pending"
     elif unready := len(difference.unready_rollouts):
         yield f"leaves {counted(unready, 'workload')} unready"
     elif more_waiting > 0:
         yield f"keeps {counted(more_waiting, 'pod')} from starting"
+
+
+def _is_pending_uncertain(difference: Difference) -> bool:
+    """Return True if every Pending pod may get a node from a pool that is not fully known."""
+    refusals = difference.pool_refusals
+    return bool(refusals and uncertain_workloads(refusals).issuperset(refusals.columns["workload"]))
 
 
 def _services_phrase(services: Sequence[str]) -> str:
@@ -207,7 +229,9 @@ def _fixes(review: DiffResult, difference: Difference) -> Iterator[Fix]:
         yield Fix(f"Make {join_nodes(obstructed or removed, 40)} safe to drain; gxsim drain lists the fixes.")
     elif difference.newly_pending:
         covered_rules = (NOT_READY,)
-        yield Fix("Add a node that the Pending pods fit (try --add-node), or relax their requirements.")
+        yield from pool_fixes(difference.pool_refusals) or [
+            Fix("Add a node that the Pending pods fit (try --add-node), or relax their requirements.")
+        ]
     errors = [
         finding for finding in review.all_findings if finding.severity == ERROR and finding.rule not in covered_rules
     ]

@@ -1,0 +1,191 @@
+"""Find the outcomes of a run that depend on the order in which pods reach the scheduler.
+
+Controllers create replacement pods concurrently, and the scheduler takes each one as it arrives. When capacity is
+scarce, that order decides which pods stay Pending and which are preempted. Such a run is repeated with other seeds.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from enum import StrEnum
+from functools import cache
+
+import numpy as np
+
+from gxsim.analysis.core.runner import SimulationStart, create_simulation
+from gxsim.analysis.core.verdict import Verdict, derive_verdict
+from gxsim.kube.state import PENDING, PHASE_PENDING, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.timeline import Timeline
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.fit_error import Constraint
+from gxsim.model.k8s.names import is_in_namespace
+from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.outages import find_outages
+from gxsim.util.rng import Streams
+
+# An outcome with a probability of 10% shows in 32 runs with a probability of 97%. Large clusters get fewer runs.
+MIN_RUNS, MAX_RUNS, MAX_SIMULATED_PODS = 4, 32, 6400
+AGREEING_RUNS = 12  # if this many runs have the same outcome, no more are simulated
+
+
+class Outcome(StrEnum):
+    """What can differ between runs. Only ``PENDING`` and ``PENDING_BEFORE_REPAIR`` have values above 1."""
+
+    GOES_DOWN = "goes down"  # a Service
+    STAYS_DOWN = "stays down"
+    DRAINED = "is drained"  # a node
+    PENDING = "Pending pods"  # of a workload, at the end
+    PENDING_BEFORE_REPAIR = "Pending pods before repair"
+
+
+RACES = TableSchema(
+    "races",
+    "Outcomes that differ between runs, because pods compete for capacity and reach the scheduler in any order",
+    (
+        Column("object", str, "Name of the Service, workload or node", "Object"),
+        Column("outcome", str, f"One of: {', '.join(Outcome)}", "Outcome"),
+        Column("value", int, "Its value in the run that the other tables describe: 0 or 1, or a number of pods"),
+        Column("min", int, "Minimum over all runs", "Min"),
+        Column("max", int, "Maximum over all runs", "Max"),
+        Column("runs_affected", int, "Runs in which the value is above 0", "Runs affected"),
+        Column("runs", int, "Runs that were compared", "Runs"),
+    ),
+    given_by=("gxsim drain", "gxsim lose", "gxsim whatif", "gxsim run"),
+)
+PENDING_AT_END = TableSchema(
+    "pending_at_end",
+    "Workloads with pods that are not scheduled when the simulation ends",
+    (
+        Column("workload", str, "Namespace and name of the workload", "Workload"),
+        Column("pods", int, "Number of such pods", "Pods"),
+    ),
+    given_by=("gxsim drain", "gxsim lose"),
+)
+
+Outcomes = Counter[tuple[Outcome, str]]
+
+
+def find_races(
+    start: SimulationStart,
+    timeline: Timeline,
+    rerun: Callable[[SimulationStart], Timeline],
+    *,
+    from_s: float,
+    repair_s: float | None = None,
+) -> Table:
+    """Build the ``races`` table for the run *timeline*, which began at *start* and is disturbed from *from_s* on.
+
+    *rerun* simulates the same disturbance from another start. *repair_s* is when a temporary failure ends.
+    """
+    if not _is_capacity_contested(start, timeline, from_s):
+        return RACES.table(())
+
+    @cache
+    def baseline() -> Health:
+        simulation = create_simulation(start, start.settled.copy(), Streams(start.seed), ())
+        return Health(simulation.run(timeline.horizon_s), start.case.model)
+
+    def measure(run: Timeline) -> Outcomes:
+        return Counter(_list_outcomes(Health(run, start.case.model), baseline, from_s, repair_s))
+
+    runs = [measure(timeline)]
+    run_count = min(MAX_RUNS, max(MIN_RUNS, MAX_SIMULATED_PODS // len(timeline.state.pod_names)))
+    for seed in range(start.seed + 1, start.seed + run_count):
+        runs.append(measure(rerun(SimulationStart(start.case.with_seed(seed), state=start.state))))
+        if len(runs) == AGREEING_RUNS and all(run == runs[0] for run in runs):
+            break
+    return RACES.table(_compare_runs(runs))
+
+
+def pending_at_end_table(timeline: Timeline) -> Table:
+    """Build the ``pending_at_end`` table of a run."""
+    counts = Counter(_pending_workloads(timeline, timeline.horizon_s))
+    return PENDING_AT_END.table({"workload": name, "pods": pods} for name, pods in sorted(counts.items()))
+
+
+def combine_races(steps: Sequence[Table]) -> Table:
+    """Merge the ``races`` tables of consecutive changes. Only the last one says what stays down or Pending."""
+    passing = (Outcome.GOES_DOWN, Outcome.DRAINED)
+    races = [race for step in steps for race in step.rows() if step is steps[-1] or race["outcome"] in passing]
+    return RACES.table(sorted(races, key=lambda race: list(Outcome).index(race["outcome"])))
+
+
+def races_in_namespace(races: Table, namespace: str) -> Table:
+    """Keep the rows of *races* about nodes and about objects in *namespace*; all rows if it is empty."""
+    return races.where(lambda race: race["outcome"] == Outcome.DRAINED or is_in_namespace(race["object"], namespace))
+
+
+def race_objects(races: Table, *outcomes: Outcome) -> list[str]:
+    """Return the names of the objects for which one of *outcomes* differs between runs."""
+    return list(dict.fromkeys(race["object"] for race in races.rows() if race["outcome"] in outcomes))
+
+
+def races_verdict(races: Table) -> Verdict:
+    """Return AT_RISK if a Service goes down in some runs, and WARNING if anything else differs between them."""
+    services = race_objects(races, Outcome.GOES_DOWN, Outcome.STAYS_DOWN)
+    return derive_verdict(is_at_risk=bool(services), has_warnings=len(races) > 0)
+
+
+def _is_capacity_contested(start: SimulationStart, timeline: Timeline, from_s: float) -> bool:
+    """Return True if another order of the pods created from *from_s* on could change which pods run.
+
+    That is assumed unless no pod lacked resources, and one more copy of each new pod would still fit at the end.
+    """
+    state = timeline.state
+    new_pods = np.flatnonzero(state.pod_created_s >= from_s).tolist()
+    new_keys = {state.pod_key(pod) for pod in new_pods}
+    for event in timeline.events:
+        if event.reason == "Preempted" and event.time_s >= from_s:
+            return True
+        lacks_resources = event.fit_error is not None and Constraint.RESOURCE in event.fit_error.constraints
+        if lacks_resources and event.name in new_keys and len(new_pods) > 1:
+            return True
+    movable = (pod for pod in new_pods if state.pod_active[pod] and pod_workload_kind(state, pod) != "DaemonSet")
+    scheduled = [pod for pod in movable if state.pod_node[pod] != PENDING]
+    if len(new_pods) < 2 or not scheduled:
+        return False
+    scheduler = start.create_scheduler(state.copy())
+    pod_by_template = {int(state.pod_template[pod]): pod for pod in scheduled}
+    return not all(scheduler.feasible(pod).any() for pod in pod_by_template.values())
+
+
+def _list_outcomes(
+    health: Health, baseline: Callable[[], Health], from_s: float, repair_s: float | None
+) -> Iterator[tuple[Outcome, str]]:
+    """Yield each outcome of one run with the name of its object, and Pending pods once per pod."""
+    timeline = health.timeline
+    services = [vertex for vertex in health.graph.vertices if vertex.kind == SERVICE]
+    for outage in find_outages(health, baseline, from_s=from_s, vertices=services):
+        yield Outcome.GOES_DOWN, outage.name
+        if outage.is_permanent:
+            yield Outcome.STAYS_DOWN, outage.name
+    for node in dict.fromkeys(event.name for event in timeline.events if event.reason == "NodeDrained"):
+        yield Outcome.DRAINED, node
+    yield from ((Outcome.PENDING, name) for name in _pending_workloads(timeline, timeline.horizon_s))
+    if repair_s is not None:
+        before_s = float(np.nextafter(repair_s, 0.0))
+        yield from ((Outcome.PENDING_BEFORE_REPAIR, name) for name in _pending_workloads(timeline, before_s))
+
+
+def _pending_workloads(timeline: Timeline, time_s: float) -> list[str]:
+    """Return the workload of each pod that waits for a node at *time_s*."""
+    exists, node, phase = (timeline.at(name, time_s) for name in ("pod_exists", "pod_node", "pod_phase"))
+    pods = np.flatnonzero((exists > 0) & (node == PENDING) & (phase == PHASE_PENDING))
+    return [pod_workload_key(timeline.state, pod) for pod in pods.tolist()]
+
+
+def _compare_runs(runs: Sequence[Outcomes]) -> Iterator[dict[str, str | int]]:
+    """Yield a ``RACES`` row for each outcome that differs between *runs*, Services and the most frequent first."""
+    affected = Counter(key for run in runs for key in run)
+    for outcome, name in sorted(affected, key=lambda key: (list(Outcome).index(key[0]), -affected[key], key[1])):
+        values = [run[outcome, name] for run in runs]
+        if min(values) < max(values):
+            yield {
+                "object": name,
+                "outcome": outcome.value,
+                "value": values[0],
+                "min": min(values),
+                "max": max(values),
+                "runs_affected": affected[outcome, name],
+                "runs": len(runs),
+            }
