@@ -399,6 +399,8 @@ def _check_replication(single_failures: SingleFailures) -> Iterator[Caveat]:
     ):
         pod = single_failures.replica_slots[workload][0].pod
         store = find_deployed_store(single_failures.model.stores, workload.namespace, workload.name)
+        if (group := state.templates[state.pod_template[pod]].managed) and group.component.role:
+            continue  # its failover is simulated
         if store and store.replicas and (store.failover_s[1] if store.failover_s else pod not in voters):
             with_failover.append(workload.key)
         elif not store and pod not in voters and keeps_data(state.templates[state.pod_template[pod]]):

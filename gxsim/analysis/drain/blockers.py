@@ -20,7 +20,7 @@ from gxsim.analysis.outage.failed_jobs import describe_controller, is_recreated_
 from gxsim.analysis.outage.quorum_loss import lost_quorums_table
 from gxsim.analysis.placement.unschedulable import (
     explain_denial,
-    explain_node_autoscaling,
+    explain_new_node,
     is_fargate_pod,
     why_no_node_fits,
 )
@@ -28,9 +28,11 @@ from gxsim.analysis.remediation.drain_remedies import DrainRemedy, pdb_remedy, s
 from gxsim.analysis.remediation.recovery_actions import taint_command
 from gxsim.analysis.remediation.safety import check_edit
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
+from gxsim.kube.controllers.operators.pdb_release import find_last_copies
 from gxsim.kube.kubelet.node_local_data import IN_CONTAINER, data_directories, empty_dirs, host_paths, required_paths
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.operators import internal_pods
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint, FitError
@@ -127,7 +129,7 @@ def confirm_obstacles(obstacles: Sequence[Obstacle], pods: Table) -> Iterator[Ob
     return (
         obstacle
         for obstacle in obstacles
-        if not (obstacle.cause == NO_CAPACITY and obstacle.pod in rescheduled)
+        if not (obstacle.cause in (NO_CAPACITY, Cause.VOLUME_ZONE) and obstacle.pod in rescheduled)
         and not (obstacle.cause in RESOLVED_BY_UNCORDON and obstacle.pod in unrecovered)
     )
 
@@ -164,7 +166,7 @@ def _explain_missing_replacement(
         return str(outcome["why"])
     key = pod_key_in_row(outcome, "successor")
     pod = next(pod for pod in np.flatnonzero(state.pod_active).tolist() if state.pod_key(pod) == key)
-    return why_no_node_fits(state, profile, pod, ()).also(explain_node_autoscaling(state, pod))
+    return why_no_node_fits(state, profile, pod, ()).also(explain_new_node(state, pod))
 
 
 def find_terminating_pods(
@@ -223,7 +225,7 @@ def find_quorum_losses(
 ) -> Iterator[Obstacle]:
     """Yield an obstacle for each evicted member of a datastore that loses quorum while nodes are drained.
 
-    *order* holds the indices of the drained nodes. An example is a Ceph monitor that is evicted while another is
+    *order* holds the indices of the drained nodes. An example is a member that is evicted while another is
     already down.
     """
     without_quorum = {row["workload"]: row for row in lost_quorums_table(health, BEGIN_S).rows()}
@@ -365,12 +367,14 @@ def find_pod_obstacle(
         if zone:
             cause, why = (
                 "volume zone",
-                Reason(ReasonCode.DRAIN_ZONAL_VOLUME, zone).also(explain_node_autoscaling(state, pod)),
+                Reason(ReasonCode.DRAIN_ZONAL_VOLUME, zone).also(explain_new_node(state, pod)),
             )
     elif error and is_fargate_pod(state, pod):
         cause, why = NEW_NODE, Reason(ReasonCode.FARGATE_STARTS_NODE)
     elif error:
-        cause, why = NO_CAPACITY, Reason.unschedulable(error).also(explain_node_autoscaling(state, pod))
+        cause, why = NO_CAPACITY, Reason.unschedulable(error).also(explain_new_node(state, pod))
+    elif internal_pods(state)[pod]:  # its files are the operator's concern
+        return None
     elif paths := host_paths(state, pod):
         cause, why = "hostPath", Reason(ReasonCode.HOST_PATH_DATA_LEFT, details={"paths": paths})
         if missing := required_paths(state, pod):
@@ -390,10 +394,10 @@ def find_pod_obstacle(
         and allowed_nodes(template, state.nodes) <= set(drained_nodes)
     ):
         why = Reason(ReasonCode.SELECTOR_MATCHES_NO_NODE, details={"noun": "other node"}).also(
-            explain_node_autoscaling(state, pod)
+            explain_new_node(state, pod)
         )
         remedy = DrainRemedy(PINNED_BY_OPERATOR if is_operated else WIDEN_NODE_SELECTOR)
-    elif cause == "node name" and is_operated:
+    elif (cause == "node name" and is_operated) or (cause == "volume" and template.managed):
         remedy = DrainRemedy(PINNED_BY_OPERATOR)
     elif cause == NO_CAPACITY and start and workload and error and Constraint.TOPOLOGY_SPREAD in error.constraints:
         remedy = spread_remedy(start.state, workload, drained_nodes, start.case.profile)
@@ -429,6 +433,8 @@ def find_blocked_evictions(
         else:
             remedy = pdb_remedy(run.state, pod, order, profile)
             why = Reason(ReasonCode.NEVER_EVICTED, details={"message": messages[key]})
+            if pvcs := tuple(find_last_copies(run.state, pod)):
+                why = Reason(ReasonCode.HOLDS_LAST_COPY, details={"pvcs": pvcs})
             obstacle = Obstacle(node, key, "budget", why, remedy.text, blocks=True, patches=remedy.patches)
         blocked.append(BlockedEviction(obstacle, remedy))
     return blocked

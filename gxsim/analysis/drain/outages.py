@@ -21,6 +21,7 @@ from gxsim.analysis.drain.blockers import (
 )
 from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON
 from gxsim.analysis.drain.ranges import Row, as_range, max_duration_s, pair_rows, widen_range
+from gxsim.analysis.outage.roles import explain_switchovers
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.datastores.catalog import keeps_data
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_workload_key
@@ -32,7 +33,7 @@ from gxsim.simulation.dependencies.health import Health, HealthInterval
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, evaluated_groups, find_outages
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES
 from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, member_count
-from gxsim.simulation.reasons import Cause
+from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.health import FAILING, outage_table
 from gxsim.simulation.upgrade import NodeUpgrade, blocked_s
 from gxsim.util.rng import Streams
@@ -110,7 +111,8 @@ def drain_verdict(
     """
     judged = [outage for outage in outages if outage.kind in JUDGED_KINDS]
     has_missing_pods = any(
-        row["until"] in (UNCORDON, NOT_ON_UNCORDON) and row["cause"] != NEW_NODE for row in pods.rows()
+        row["until"] in (UNCORDON, NOT_ON_UNCORDON) and row["cause"] not in (NEW_NODE, Cause.DAEMON_SET)
+        for row in pods.rows()
     )
     verdict = derive_verdict(
         downtimes_s=[outage.downtime_s for outage in judged if outage.is_certain],
@@ -151,7 +153,7 @@ def is_unreplicated_database(state: ClusterState, pod: int) -> bool:
         return False
     if (owner := pod_top_owner(state, pod)) == NO_OWNER:
         return True
-    # A datastore may have one workload per member, as Rook's Ceph monitors do.
+    # A datastore may have one workload per member.
     members = (member_count(state, store) for store in find_quorum_stores(state) if owner in store.voters)
     return next(members, state.owners[owner].replicas) == 1
 
@@ -339,6 +341,7 @@ class AffectedPods:
     workloads: Mapping[str, str] = field(default_factory=dict)  # by pod
     endpoints: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # by Service: its ready pods at the start
     with_data_loss: frozenset[str] = frozenset()
+    role_changes: Mapping[str, Reason] = field(default_factory=dict)  # by Service: how a moved role interrupts it
 
 
 def find_affected_pods(
@@ -361,4 +364,5 @@ def find_affected_pods(
         with_data_loss=frozenset(
             obstacle.pod for obstacle in obstacles if obstacle_verdict(start, obstacle) is Verdict.DATA_LOSS
         ),
+        role_changes=explain_switchovers(start, end, names),
     )

@@ -13,7 +13,9 @@ from gxsim.analysis.placement.restart_tables import describe_restart_obstacle
 from gxsim.analysis.placement.restarts import ADMISSION, SCHEDULER, VOLUME, RestartObstacle
 from gxsim.analysis.placement.unschedulable import why_no_node_fits
 from gxsim.kube.controllers.admission.admission import Admission
+from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.state import NO_OWNER, pod_workload_key
+from gxsim.kube.state.operators import template_of
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.denial import QUOTA_EXCEEDED, WEBHOOK
 from gxsim.model.k8s.names import is_in_namespace, split_key
@@ -84,6 +86,8 @@ class _MissingPodFinder:
                 cause = CAUSE_BY_STAGE[obstacle.stage]
             if not (is_repaired or obstacle or cause in (*PERMANENT_CAUSES, *ADMISSION_CAUSES, *PLACEMENT_CAUSES)):
                 continue
+            if cause == Cause.UNSCHEDULABLE and (pinned := self._pinned_by_operator(unrecovered)):
+                reason, cause = pinned, pinned.cause
             key = name, unrecovered["kind"], cause
             if key not in groups:
                 groups[key] = {
@@ -106,6 +110,14 @@ class _MissingPodFinder:
         worse_than_baseline = _count_by_workload(unrecovered_rows) - _count_by_workload(failure.unrecovered_in_baseline)
         rows = (row for row in groups.values() if row["workload"] in worse_than_baseline)
         return sorted(rows, key=lambda row: (not row["for_good"], not row["leaves"], row["workload"]))
+
+    def _pinned_by_operator(self, unrecovered: Mapping[str, Any]) -> Reason | None:
+        """Return a reason if an operator ties the Pending pod to one node, so that no other node would help."""
+        pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
+        template = None if pod is None else template_of(self.state, pod)
+        if template and template.managed and len(allowed_nodes(template, self.state.nodes)) == 1:
+            return Reason(ReasonCode.PINNED_BY_OPERATOR, template.managed.profile.title)
+        return None
 
     def _preexisting_obstacle(self, unrecovered: Mapping[str, Any]) -> RestartObstacle | None:
         """Return what would have blocked the replacement even before the failure.
@@ -160,7 +172,11 @@ class _MissingPodFinder:
             field = locate_denial(self.state.cluster, reason.denial, (unrecovered["kind"], namespace, name))
             return describe_denial(self._written, reason.denial, field)
         pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
-        if unrecovered["cause"] == Cause.UNSCHEDULABLE and pod is not None:
+        if (
+            unrecovered["cause"] == Cause.UNSCHEDULABLE
+            and pod is not None
+            and not self._pinned_by_operator(unrecovered)
+        ):
             failed_nodes = [
                 self.state.nodes[node].name for node in self.failure.nodes if self.failure.duration_s is None
             ]

@@ -11,9 +11,19 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.outage.lost_data import LostData, persistent_pvc_keys
+from gxsim.analysis.outage.roles import explain_failover
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, RECOVERY_S, SimulatedFailure
-from gxsim.analysis.placement.unschedulable import explain_denial, explain_node_autoscaling, why_no_node_fits
+from gxsim.analysis.placement.unschedulable import (
+    explain_denial,
+    explain_new_node,
+    explain_node_autoscaling,
+    why_no_node_fits,
+)
 from gxsim.kube.state import pod_top_owners, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.operators import managed_groups
+from gxsim.kube.state.roles import follows_role
+from gxsim.kube.state.selection import service_membership
+from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.pod import DEFAULT_TOLERATION_S
 from gxsim.simulation.dependencies.graph import Vertex
@@ -149,10 +159,22 @@ class OutageReasons:
     def _root_causes(self) -> RootCauseFinder:
         return RootCauseFinder(self.failure.health)
 
+    @cached_property
+    def _services_with_roles(self) -> dict[str | None, Service]:
+        """The Services that follow a role of an operator's pods, by ``namespace/name``."""
+        groups = [group for group in managed_groups(self.state) if group.component.role]
+        services = self.state.cluster.services
+        return {s.key: s for group in groups for s in services if follows_role(self.state, s, group)}
+
     def _explain_during_failure(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason:
         """Explain why none of *members* is ready while the failure lasts."""
         if by_probe := self._root_causes.dependency_stop_reason(members, row["none_from_s"]):
             return by_probe
+        if service := self._services_with_roles.get(row.get("service")):
+            if by_role := explain_failover(self.timeline, service, row["none_from_s"]):
+                return by_role
+            periods = service_membership(self.state, service)
+            members = np.flatnonzero(periods.pods[periods.period(np.array(row["none_from_s"]))]).tolist()
         if row["none_from_s"] > self.failure.lost_s + IMMEDIATE_S:
             return self._explain_delayed_outage(members)
         pods = [pod for pod in members if self.failure.ready[pod]] or [
@@ -228,7 +250,11 @@ class OutageReasons:
         if is_created_late and (denial := self.failure.pod_reasons.denial(int(pod_top_owners(state)[pod]))):
             yield explain_denial(denial)
         waited_s = fate["bound_s"] - fate["created_s"]
-        if waited_s > min_delay_s and ("Pod", replacement, "FailedScheduling") in self.failure.pod_reasons.last_events:
+        if waited_s > min_delay_s and fate["successor_node"] not in self.failure.start.state.node_index:
+            yield Reason(ReasonCode.WAITS_FOR_NEW_NODE, details={"pending_s": waited_s})
+        elif (
+            waited_s > min_delay_s and ("Pod", replacement, "FailedScheduling") in self.failure.pod_reasons.last_events
+        ):
             yield Reason(ReasonCode.PENDING_FOR_A_TIME, details={"pending_s": waited_s})
             if new_node_hint := explain_node_autoscaling(state, pod):
                 yield new_node_hint
@@ -286,8 +312,14 @@ class OutageReasons:
         row = next(pod for pod in waiting if pod_workload_key(state, pod) in workloads)
         failed_nodes = {self.state.nodes[node].name for node in self.failure.nodes}
         return why_no_node_fits(state, self.failure.start.case.profile, row, failed_nodes).also(
-            explain_node_autoscaling(state, row)
+            explain_new_node(state, row)
         )
+
+    def _explain_no_new_node(self, pods: Sequence[int]) -> Reason | None:
+        """Explain why no pool adds a node for the Pending replacements of *pods*. None if there are none."""
+        state, workloads = self.failure.run_until_repair.state, {pod_workload_key(self.state, pod) for pod in pods}
+        waiting = [pod for pod in state.pending_pods() if pod_workload_key(state, pod) in workloads]
+        return explain_new_node(state, waiting[0]) if waiting else None
 
     def _explain_groups(self, groups: Collection[Sequence[int]]) -> Iterator[Reason]:
         """Yield why each group of pods is not replaced, labelled with its workloads or, if these overlap, its pods."""
@@ -312,14 +344,18 @@ class OutageReasons:
                     location = f"in {self.data_loss.describe_volume_zones(pods)}, where no node is left"
                 is_assumed = self.data_loss.is_topology_assumed(pods)
                 code = ReasonCode.VOLUMES_ASSUMED_AFFECTED if is_assumed else ReasonCode.VOLUMES_AFFECTED
-                return Reason(code, details={"count": count, "place": location})
+                is_pooled = cause is Cause.VOLUME_ZONE and self.state.cluster.node_pools
+                refusal = self._explain_no_new_node(pods) if is_pooled else None
+                return Reason(code, details={"count": count, "place": location}).also(refusal)
             case Cause.UNSCHEDULABLE:
                 return (
                     self._explain_fargate(pods)
                     if self.failure.is_waiting_for_own_nodes(pods)
                     else self._explain_unschedulable(pods)
                 )
-            case Cause.QUOTA | Cause.ADMISSION | Cause.WEBHOOK if denial := self.failure.replacement_denial(pods):
+            case Cause.QUOTA | Cause.ADMISSION | Cause.WEBHOOK | Cause.OPERATOR if (
+                denial := self.failure.replacement_denial(pods)
+            ):
                 return explain_denial(denial)
             case Cause.TOLERATION:
                 tolerated_s = min(self.failure.unreachable_toleration_s(pod) for pod in pods)

@@ -11,12 +11,48 @@ from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
-from gxsim.kube.state.operators import managed_groups
-from gxsim.kube.state.roles import follows_role
+from gxsim.kube.state.operators import group_pods, managed_groups, managed_pods
+from gxsim.kube.state.roles import follows_role, group_terms, leader_services, role_change_times_s
 from gxsim.kube.state.selection import service_pod_mask
+from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.scenario.targets import top_controller
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.selectors import LabelSelector
+from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.util.kernels.intervals import at
+
+
+def explain_failover(timeline: Timeline, service: Service, from_s: float) -> Reason | None:
+    """Explain the part that a role plays in the outage of *service* that begins at *from_s*. None if it plays none."""
+    state = timeline.state
+    group = next((group for group in managed_groups(state) if follows_role(state, service, group)), None)
+    if group is None or group.component.role is None:
+        return None
+    terms = [term for term in group_terms(state, group) if term.from_s >= from_s and term.is_serving]
+    if service.key not in leader_services(state):
+        return Reason(ReasonCode.LAST_STANDBY_PROMOTED) if terms and terms[0].from_s == from_s else None
+    serving = timeline.at("pod_serving", from_s) > 0
+    if not serving[list(group_pods(state, group))].any():
+        return None
+    operator_pods = managed_pods(state).operator_pods.get(group.profile.name)
+    if not at(*timeline.levels("apiserver_up"), from_s):
+        return Reason(ReasonCode.FAILOVER_WAITS_FOR_API)
+    needs_operator = group.component.role.failover.needs_operator and operator_pods is not None
+    if needs_operator and not serving[list(operator_pods or ())].any():
+        return Reason(ReasonCode.FAILOVER_WAITS_FOR_OPERATOR, group.profile.title)
+    return Reason(ReasonCode.FAILS_OVER, terms[0].leader) if terms else None
+
+
+def explain_switchovers(start: ClusterState, end: ClusterState, services: Collection[str]) -> dict[str, Reason]:
+    """Explain the downtime of those of *services* that a drain from *start* to *end* interrupts by moving a role."""
+    moved = [
+        service for service in end.cluster.services if service.key in services and role_change_times_s(end, service)
+    ]
+    leading = leader_services(start) if moved else {}
+    return {
+        service.key: Reason(ReasonCode.SWITCHES_OVER if service.key in leading else ReasonCode.NO_STANDBY_LEFT)
+        for service in moved
+    }
 
 
 def failover_remarks(state: ClusterState, services: Collection[str], remaining: NDArray[np.bool_]) -> dict[str, str]:

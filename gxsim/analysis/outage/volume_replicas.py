@@ -1,13 +1,15 @@
-"""Decide whether failed nodes held all replicas of a volume on in-cluster storage, such as Longhorn or Rook.
+"""Decide whether failed nodes held all replicas of a volume on in-cluster storage.
 
 A volume counts as safe only if it has more replicas than storage nodes have failed.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 
 import numpy as np
 
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.operators import managed_groups
+from gxsim.kube.state.provided_volumes import volume_attributes
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.volume_drivers import StorageSystem, find_storage_system
 
@@ -21,11 +23,23 @@ def find_sole_replica_nodes(
     """
     systems = {volume.name: find_storage_system(volume) for volume in volumes}
     hosts = {system: set(_storage_nodes(state, system)) for system in set(systems.values()) if system}
-    return {
+    nodes = {
         volume.name: _sole_replica_nodes(state, volume, system, hosts[system], failed_nodes)
         for volume in volumes
         if (system := systems[volume.name])
     }
+    return nodes | dict(_from_recorded_copies(state, volumes, failed_nodes))
+
+
+def _from_recorded_copies(
+    state: ClusterState, volumes: Collection[Volume], failed_nodes: Collection[int]
+) -> Iterator[tuple[str, list[int]]]:
+    """Decide ``find_sole_replica_nodes`` for the *volumes* whose copies an operator's custom resources locate."""
+    for group in (group for group in managed_groups(state) if group.copy_nodes):
+        for volume in volumes:
+            names = group.copy_nodes.get(volume.csi_handle or volume.name, ())
+            if rows := sorted(state.node_index[name] for name in names if name in state.node_index):
+                yield volume.name, rows if set(rows) <= set(failed_nodes) else []
 
 
 def _sole_replica_nodes(
@@ -37,11 +51,11 @@ def _sole_replica_nodes(
         return []
     if failed_hosts == hosts:
         return sorted(failed_hosts)
-    parameters = _volume_parameters(state, volume)
-    if parameters.get("dataLocality") == "strict-local":  # longhorn.io/docs: one copy, on the node of the pod
+    parameters = volume_attributes(state, volume)
+    if system.local and system.local in parameters.items():
         users = set(_consumer_nodes(state, volume))
         return sorted(users & failed_hosts) if users else None
-    if parameters.get("replicaSoftAntiAffinity") == "enabled":  # Longhorn may then put all copies on one node
+    if system.colocated and system.colocated in parameters.items():
         return None
     replicas = next((int(parameters[key]) for key in system.copies if parameters.get(key, "").isdecimal()), 0)
     return [] if min(replicas, len(hosts)) > len(failed_hosts) else None
@@ -58,17 +72,6 @@ def _storage_nodes(state: ClusterState, system: StorageSystem) -> Iterator[int]:
         if system.pods and state.pod_names[pod].startswith(system.pods) and "-prepare-" not in state.pod_names[pod]
     ]
     yield from nodes or (() if system.elsewhere else range(len(state.nodes)))
-
-
-def _volume_parameters(state: ClusterState, volume: Volume) -> Mapping[str, str]:
-    """Merge the StorageClass parameters with the volume's attributes, where Longhorn and Mayastor record them."""
-    attributes = (volume.spec.get("csi") or {}).get("volumeAttributes") or {}
-    classes = (
-        storage_class.parameters
-        for storage_class in state.cluster.storage_classes
-        if storage_class.name == volume.storage_class
-    )
-    return {**next(classes, {}), **attributes}
 
 
 def _consumer_nodes(state: ClusterState, volume: Volume) -> Iterator[int]:

@@ -6,6 +6,7 @@ from functools import lru_cache
 
 from gxsim.analysis.rbac.pod_groups import WorkloadPods
 from gxsim.kube.decode.pods import MIRROR
+from gxsim.model.k8s.volume_drivers import SYSTEM_IMAGES
 
 
 class AddOn(Enum):
@@ -34,7 +35,8 @@ IMAGES = {
     ),
     AddOn.STORAGE: (
         *("*node-driver-registrar", "csi-provisioner", "csi-attacher", "csi-resizer", "csi-snapshotter"),
-        *("*-csi-driver", "cephcsi", "rook/ceph", "ceph/ceph", "longhornio/*"),
+        "*-csi-driver",
+        *SYSTEM_IMAGES,
     ),
     AddOn.GITOPS: ("argocd", "fluxcd/*-controller"),
     AddOn.NODE_AGENT: ("node-exporter", "fluent-bit", "fluentd*", "filebeat", "promtail"),

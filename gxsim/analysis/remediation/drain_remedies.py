@@ -16,13 +16,18 @@ from gxsim.analysis.remediation.patches import ONE_AT_A_TIME, honor_taints_patch
 from gxsim.analysis.remediation.safety import check_edit, check_scale_up
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_labels, pdbs_for_pod
+from gxsim.kube.controllers.operators.pdb_release import find_last_copies
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owner, pod_workload_key
+from gxsim.kube.state.operators import is_operator_running
+from gxsim.kube.state.roles import current_leader
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import KINDS, top_controller
 from gxsim.model.k8s.cluster import PodDisruptionBudget, Workload
+from gxsim.model.k8s.operator_profile import AFTER_DETACH, ManagedGroup
 from gxsim.model.k8s.pod import Pod
+from gxsim.util.units import listed
 
 MAX_EXTRA_REPLICAS = 100  # a PDB with minAvailable 99% allows an eviction from 100 replicas on
 
@@ -54,6 +59,9 @@ def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], prof
     if len(pdbs) != 1:
         return DrainRemedy("keep only one of the PDBs that cover it")
     pdb, row = pdbs[0], pod_top_owner(state, pod)
+    group = state.templates[state.pod_template[pod]].managed
+    if group and group.maintains(pdb.namespace, pdb.name):
+        return _operator_remedy(state, pod, group, drained_nodes)
     operator = check_edit(pdb)
     edit = f"relax PDB {pdb.name} through {operator.object}" if operator else f"edit PDB {pdb.name}"
     if failure := compute_pdb_status(state, pdb).failure:
@@ -82,6 +90,30 @@ def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], prof
     if problem:
         return DrainRemedy(f"{edit} during the drain: {problem}")
     return _add_standby_remedy(owner, extra) if selects_role else _scale_up(state, owner, owner.replicas + extra)
+
+
+def _operator_remedy(state: ClusterState, pod: int, group: ManagedGroup, drained_nodes: Sequence[int]) -> DrainRemedy:
+    """Say what the operator of *group* waits for before it lets *pod* go. Its PDB is never to be edited."""
+    title, role, pdbs = group.profile.title, group.component.role, group.component.pdbs
+    [pdb] = pdbs_for_pod(state, pod)
+    down = np.flatnonzero(state.pod_active & ~state.pod_ready).tolist()
+    unready = [other for other in down if pdb in pdbs_for_pod(state, other)]
+    if pvcs := list(find_last_copies(state, pod)):
+        return DrainRemedy(f"give PVC {listed(pvcs, 2)} a copy on another node first, through {title}")
+    if not is_operator_running(state, group):
+        return DrainRemedy(f"restore {title} first, because it has to release the pod")
+    if running := [state.pod_names[member] for member in unready if state.pod_node[member] != PENDING]:
+        return DrainRemedy(f"repair {listed(running, 2)} first, because the PDB counts healthy pods")
+    if unready and len(drained_nodes) > 1:
+        return DrainRemedy("drain one node at a time, and wait until its pods are Ready again")
+    if unready:
+        return DrainRemedy(f"move one of its pods to another node first, through {title}: the PDB allows one at a time")
+    if role and pod == current_leader(state, group):
+        text = f"add a standby to {group.name} on another node first, through {title}"
+        return _switchover_remedy(state, pod, pdb, drained_nodes) or DrainRemedy(text)
+    if pdbs and pdbs.release == AFTER_DETACH:
+        return DrainRemedy(f"unblock the pods that use {title} volumes on this node first")
+    return DrainRemedy(f"follow the node maintenance guide of {title}")
 
 
 def spread_remedy(
@@ -135,11 +167,7 @@ def _repair_remedy(state: ClusterState, blocked_pod: int, pdb: PodDisruptionBudg
 def _switchover_remedy(
     state: ClusterState, pod: int, pdb: PodDisruptionBudget, drained_nodes: Sequence[int]
 ) -> DrainRemedy | None:
-    """Advise moving the role that the PDB selects to another pod, if no PDB then blocks the eviction of *pod*.
-
-    CloudNativePG does so once the node is cordoned (reconcileTargetPrimaryFromPods in internal/controller/replicas.go),
-    and so does Zalando's Postgres operator (moveMasterPodsOffNode in pkg/controller/node.go).
-    """
+    """Advise moving the role that the PDB selects to another pod, if no PDB then blocks the eviction of *pod*."""
     if pdb.selector is None:
         return None
     is_holder = np.arange(len(state.pod_names)) == pod

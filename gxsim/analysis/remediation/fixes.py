@@ -19,6 +19,7 @@ class ObjectionCode(Enum):
     OPERATOR_OWNED = "{} manages it and would revert an edit"
     SHARED_VOLUME = "a second replica would write to the same volume ({})"
     LOCAL_DATA = "a new pod would not have its data"
+    SINGLE_OPERATOR = "{} must run as a single replica"
     SINGLETON = "its Recreate strategy allows only one pod at a time"
     CONTROL_PLANE_NODE = "{} is reserved for the control plane"
     ALREADY_SET = "it already has {}"

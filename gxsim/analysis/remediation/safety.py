@@ -59,6 +59,8 @@ def check_scale_up(state: ClusterState, pod: int, *, allow_standby: bool = False
     hpas = [hpa for hpa in state.cluster.autoscalers if hpa.target == workload.full_key]
     if hazard := check_edit(workload) or next(filter(None, map(check_edit, hpas)), None):
         return hazard
+    if (profile := workload.template.operator_of) and profile.single_operator:
+        return Objection(ObjectionCode.SINGLE_OPERATOR, profile.title)
     is_single = workload.replicas < 2  # more replicas show that the application copes with sharing
     if is_single and (volumes := shared_volumes(workload) or host_paths(state, pod)):
         return Objection(ObjectionCode.SHARED_VOLUME, volumes[0])

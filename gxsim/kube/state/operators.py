@@ -41,21 +41,21 @@ def managed_pods(state: ClusterState) -> ManagedPods:
     (templates, owners, pods), index.seen = index.seen, counts
     for owner in state.owners[owners:]:
         if owner.template.operator_of:  # even if it is scaled to 0
-            index.operator_pods.setdefault(owner.template.operator_of, ())
+            index.operator_pods.setdefault(owner.template.operator_of.name, ())
     index.is_used = index.is_used or any(map(is_marked, state.templates[templates:]))
     for pod in range(pods, len(state.pod_names)) if index.is_used else ():
         template = template_of(state, pod)
         if group := template.managed:
             index.groups[group.key] = group
             index.members[group.key] = (*index.members.get(group.key, ()), pod)
-        elif name := template.operator_of:
-            index.operator_pods[name] = (*index.operator_pods.get(name, ()), pod)
+        elif profile := template.operator_of:
+            index.operator_pods[profile.name] = (*index.operator_pods.get(profile.name, ()), pod)
     return index
 
 
 def is_marked(template: PodTemplate) -> bool:
     """Return True if a profile describes the pods of *template*, as managed pods or as the operator."""
-    return template.managed is not None or bool(template.operator_of)
+    return template.managed is not None or template.operator_of is not None
 
 
 def template_of(state: ClusterState, pod: int) -> PodTemplate:
@@ -92,6 +92,13 @@ def failure_domain(state: ClusterState, pod: int, label: str) -> str:
 def returns_with_node(template: PodTemplate) -> bool:
     """Return True if an operator recreates the pod on the same node once that is available again."""
     return template.recreation is not None and template.recreation.like == ON_SAME_NODE
+
+
+def find_recreated_pod(state: ClusterState, pod: int) -> int | None:
+    """Return the row of the next pod with the name of the bare *pod* that its operator has created, or None."""
+    group = template_of(state, pod).managed
+    later = (other for other in (group_pods(state, group) if group else ()) if other > pod)
+    return next((other for other in later if state.pod_names[other] == state.pod_names[pod]), None)
 
 
 def internal_pods(state: ClusterState) -> NDArray[np.bool_]:

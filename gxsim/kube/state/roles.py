@@ -6,7 +6,7 @@ them.
 
 import math
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 import numpy as np
@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.operators import group_pods, managed_groups, managed_pods, template_of
-from gxsim.model.k8s.cluster import Service
+from gxsim.model.k8s.cluster import Cluster, Service
 from gxsim.model.k8s.operator_profile import GroupKey, ManagedGroup, Role
 from gxsim.model.k8s.selectors import LabelSelector
 
@@ -78,6 +78,24 @@ def pod_labels(state: ClusterState, pod: int) -> Mapping[str, str]:
     if not terms:
         return template.labels
     return labels_in_role(state, pod, is_leader=state.pod_names[pod] == terms[-1].leader)
+
+
+def with_current_roles(state: ClusterState, cluster: Cluster) -> Cluster:
+    """Return *cluster*, whose pods are exported from *state*, with the roles that these have now."""
+    labels, endpoints = dict[str, Mapping[str, str]](), dict[str, tuple[str, ...]]()
+    for key, terms in state.records.get_or_create(RoleHistory).terms.items():
+        group = managed_pods(state).groups[key]
+        labels |= {state.pod_key(pod): pod_labels(state, pod) for pod in group_pods(state, group)}
+        written = (s for s in cluster.services if s.selector is None and follows_role(state, s, group))
+        endpoints |= {service.key: (f"{group.namespace}/{terms[-1].leader}",) for service in written}
+    if not labels:
+        return cluster
+    pods = (
+        replace(pod, template=replace(pod.template, labels=labels[pod.key])) if pod.key in labels else pod
+        for pod in cluster.pods
+    )
+    services = (replace(s, endpoints=endpoints[s.key]) if s.key in endpoints else s for s in cluster.services)
+    return replace(cluster, pods=tuple(pods), services=tuple(services))
 
 
 def labels_in_role(state: ClusterState, pod: int, *, is_leader: bool) -> Mapping[str, str]:

@@ -107,7 +107,7 @@ class _Detector:
         images = [container.image_name for container in template.containers]
         for profile in self.profiles:
             if any(match.matches(template.labels, images, kinds) for match in profile.operator):
-                return replace(template, operator_of=profile.name)
+                return replace(template, operator_of=profile)
             for component in profile.components:
                 if component.match.matches(template.labels, images, kinds):
                     group = self._group(profile, component, template)

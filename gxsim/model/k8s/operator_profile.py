@@ -247,6 +247,7 @@ class OperatorProfile:
     operator: tuple[PodMatch, ...] = spec(
         (), doc="The operator's own pods. If the input has none, the operator is assumed to be running"
     )
+    single_operator: bool = spec(False, doc="Whether the operator must run as one replica, as it elects no leader")
     components: tuple[Component, ...] = spec(doc="The kinds of pods that it manages")
 
     @property

@@ -7,7 +7,7 @@ from typing import Any
 from gxsim.model.k8s import never_ready
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.node import Taint
-from gxsim.model.k8s.operator_profile import ManagedGroup, Recreation
+from gxsim.model.k8s.operator_profile import ManagedGroup, OperatorProfile, Recreation
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorTerm
 
 # Annotation of pods whose requests a VerticalPodAutoscaler set (kubernetes/autoscaler, its admission controller).
@@ -235,7 +235,7 @@ class PodTemplate:
     managed, recreation
         The group that an operator profile puts its pods in, and how the operator replaces them if no workload does.
     operator_of
-        The name of the profile whose operator runs in its pods, or "".
+        The profile of the operator that runs in its pods.
     """
 
     namespace: str
@@ -276,7 +276,7 @@ class PodTemplate:
     saved_needs: str = field(default="", repr=False)  # the SAVED_DEPENDENCIES annotation of its workload
     managed: ManagedGroup | None = field(default=None, repr=False)
     recreation: Recreation | None = field(default=None, repr=False)
-    operator_of: str = field(default="", repr=False)
+    operator_of: OperatorProfile | None = field(default=None, repr=False)
 
     @property
     def managed_by(self) -> "OwnerReference | None":

@@ -18,13 +18,16 @@ class StorageSystem(NamedTuple):
     """A storage system. ``copies`` are the parameters that set a volume's replica count.
 
     ``pods`` is the name prefix of the pods that run next to its disks. ``elsewhere`` means that the system may run
-    outside the cluster, which is assumed if there are no such pods.
+    outside the cluster, which is assumed if there are no such pods. ``local`` is a parameter and value that keep the
+    only copy on the node of the pod, and ``colocated`` one that lets all copies share a node.
     """
 
     name: str
     copies: tuple[str, ...] = ()
     pods: str = ""
     elsewhere: bool = False
+    local: tuple[str, str] | None = None
+    colocated: tuple[str, str] | None = None
 
 
 OSD = "rook-ceph-osd-"  # rook pkg/operator/ceph/cluster/osd/osd.go: osdAppNameFmt
@@ -33,7 +36,13 @@ LINSTOR = tuple(
 )
 # Keyed by the suffix of the driver name, because Rook prefixes its namespace.
 SYSTEMS: Mapping[str, StorageSystem] = {
-    "driver.longhorn.io": StorageSystem("Longhorn", ("numberOfReplicas",), "instance-manager-"),
+    "driver.longhorn.io": StorageSystem(  # longhorn.io/docs, "Storage Class Parameters"
+        "Longhorn",
+        ("numberOfReplicas",),
+        "instance-manager-",
+        local=("dataLocality", "strict-local"),
+        colocated=("replicaSoftAntiAffinity", "enabled"),
+    ),
     "io.openebs.csi-mayastor": StorageSystem("OpenEBS", ("repl",)),
     "cstor.csi.openebs.io": StorageSystem("OpenEBS", ("replicaCount",)),
     "jiva.csi.openebs.io": StorageSystem("OpenEBS"),
@@ -42,6 +51,8 @@ SYSTEMS: Mapping[str, StorageSystem] = {
     "rbd.csi.ceph.com": StorageSystem("Ceph", pods=OSD, elsewhere=True),
     "cephfs.csi.ceph.com": StorageSystem("Ceph", pods=OSD, elsewhere=True),
 }
+SYSTEM_IMAGES = ("cephcsi", "rook/ceph", "ceph/ceph", "longhornio/*")  # endings of their image repositories
+UNZONED_DRIVER = "driver.longhorn.io"  # a driver whose volumes attach to one node at a time, in any zone
 
 
 def find_storage_system(volume: Volume) -> StorageSystem | None:

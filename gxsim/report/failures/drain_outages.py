@@ -30,7 +30,7 @@ from gxsim.report.common.answer import verdict_tone
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
 from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, service_vertex
+from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, PROVIDER_NAMES, service_vertex
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.causes import format_cause
@@ -211,6 +211,8 @@ def _service_impacts(plan: Plan, outages: Sequence[Row]) -> Iterator[DrainImpact
     for outage in outages:
         name, dependency = outage["service"], outage["needs"]
         cause = "" if dependency else _endpoint_cause(plan.affected_pods.endpoints.get(name, ()), obstacles)
+        if not dependency and name in plan.affected_pods.role_changes:
+            cause = str(plan.affected_pods.role_changes[name])
         effect, until = "down" if outage["state"] == STATES[FAILS] else "at risk", outage_end(plan, name)
         yield _outage(outage, ImpactKind.SERVICE, name, effect=effect, cause=cause, until=until, dependency=dependency)
         if outage["may_fail_s"] is None and outage["fastest_away_s"] is not None:
@@ -242,6 +244,8 @@ def obstacle_cause(obstacle: Row) -> str:
         return "local volume is deleted with the node"
     if isinstance(why, Reason) and why.code is ReasonCode.SELECTOR_MATCHES_NO_NODE:
         return "pinned to this node"
+    if isinstance(why, Reason) and why.code is ReasonCode.HOLDS_LAST_COPY:
+        return "holds the last copy of a volume"
     if obstacle["cause"] == NO_CAPACITY and filter_error(why):
         return short_refusal(why, all_nodes=False)
     return CAUSE_LABELS.get(obstacle["cause"]) or format_cause(obstacle["cause"])
@@ -317,6 +321,9 @@ def _join_whole_names(names: Sequence[str], width: int, namespace: str) -> str:
 
 def _last_name(dependency: str) -> str:
     """Return the name of *dependency* without its prefix, or "cluster DNS"."""
+    _, kind, name = ["", "", *dependency.split("/")][-3:]
+    if kind in PROVIDER_NAMES:
+        return PROVIDER_NAMES[kind].format(name=name)
     return "cluster DNS" if dependency == DNS.qualified_name else dependency.rpartition("/")[2]
 
 

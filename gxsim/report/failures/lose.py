@@ -17,7 +17,7 @@ from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies.entry_nodes import active_populations
-from gxsim.simulation.dependencies.graph import DNS, ENTRY, GROUP, SERVICE, Vertex
+from gxsim.simulation.dependencies.graph import DNS, ENTRY, GROUP, PROVIDER_NAMES, SERVICE, Vertex
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.propagation import MAY_FAIL, STATES
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder, immediate_reason
@@ -217,6 +217,8 @@ def _short_text(reason: Reason, here: str) -> str:
         return short_cause(reason.details["reason"], here)
     if reason.code is ReasonCode.PENDING_FOR_A_TIME:
         return f"Pending for {approximate_duration(reason.details['pending_s'])}"
+    if reason.code is ReasonCode.WAITS_FOR_NEW_NODE:
+        return f"waits {approximate_duration(reason.details['pending_s'])} for a new node"
     if reason.code in SHORT_CAUSES:
         return SHORT_CAUSES[reason.code].format(here=here, name=name_in(reason.object), **reason.details)
     return brief_text(reason)
@@ -291,6 +293,8 @@ class _OutageImpacts:
         label = ""
         if outage.name in self.result.on_new_nodes:
             label = "until new node"
+        elif outage.name in self.result.on_unknown_pools:
+            label = "unknown"
         elif outage.is_permanent and self.result.duration_s is not None:
             label = "permanent"
         defaults: dict[str, Any] = {
@@ -314,7 +318,7 @@ class _OutageImpacts:
     def _root_cause(self, outage: Outage, time_s: float | None = None) -> str:
         """Name the Service or quorum at the end of the dependency chain, by default when the outage begins."""
         chain = self.chains[outage.vertex] if time_s is None else self.causes.chain(outage.vertex, time_s)
-        needed = [step.vertex for step in chain[1:] if step.vertex.kind in (SERVICE, GROUP)]
+        needed = [step.vertex for step in chain[1:] if step.vertex.kind in (SERVICE, GROUP, *PROVIDER_NAMES)]
         return _dependency_name(needed[-1]) if needed else ""
 
     def _dependant(self, outage: Outage, **fields: Any) -> Impact:
@@ -427,6 +431,8 @@ class _OutageImpacts:
 
 
 def _dependency_name(vertex: Vertex) -> str:
+    if vertex.kind in PROVIDER_NAMES:
+        return PROVIDER_NAMES[vertex.kind].format(name=vertex.name)
     return f"{name_in(vertex.key)} quorum" if vertex.kind == GROUP else vertex.name
 
 
@@ -460,7 +466,9 @@ def _degraded(result: LossAnswer) -> Iterator[Impact]:
     def degraded(key: str, cause: str, detail: str = "", label: str = "degraded") -> Impact:
         return _named(key, severity=Severity.DEGRADED, label=label, cause=cause, detail=detail)
 
-    for workload in result.hanging:
+    down = {pod for outage in result.outages for pod in result.health.intrinsic.pods(outage.vertex)}
+    reported = {result.health.intrinsic.pod_workloads[pod].key for pod in down} if result.hanging else set()
+    for workload in (workload for workload in result.hanging if workload not in reported):
         yield degraded(workload, "its storage has lost quorum", label="hangs")
     for pods in (pods for pods in result.missing_pods.typed_rows() if not pods["is_outage"]):
         missing = f"{counted(pods['pods'], 'pod')} missing"

@@ -53,7 +53,7 @@ from gxsim.simulation.dependencies.graph import (
 )
 from gxsim.simulation.dependencies.inferred import inferred_dependencies, is_self_contained
 from gxsim.simulation.dependencies.nfs_servers import nfs_dependencies
-from gxsim.simulation.dependencies.operators import lock_dependencies, volume_dependencies
+from gxsim.simulation.dependencies.operators import find_internal_vertices, lock_dependencies, volume_dependencies
 from gxsim.simulation.dependencies.paths import path_dependencies
 from gxsim.simulation.dependencies.quorum_stores import (
     find_backed_pvcs,
@@ -213,6 +213,7 @@ def _build(
         notes=[*declared.notes, *_unresolved_name_notes(dependencies)],
     )
     graph.unreplicated = find_unreplicated_pods(databases, graph)
+    graph.internal = find_internal_vertices(workloads)
     return graph
 
 

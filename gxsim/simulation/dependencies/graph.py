@@ -27,6 +27,11 @@ SLOW_DISK = "SlowDisk"  # the disks that one fault slows down, named after the f
 VOLUME_SERVER, VOLUME_REPLICAS, STORAGE_POOL = "VolumeServer", "VolumeReplicas", "StoragePool"
 STORAGE_DOMAIN, LEADER_LOCK = "StorageDomain", "LeaderLock"
 OPERATOR_KINDS = (VOLUME_SERVER, VOLUME_REPLICAS, STORAGE_POOL, STORAGE_DOMAIN, LEADER_LOCK)
+PROVIDER_NAMES = {  # as in "depends on ..."
+    VOLUME_SERVER: "its volume's server",
+    VOLUME_REPLICAS: "its volume's copies",
+    STORAGE_POOL: "pool {name}",
+}
 HOST_KINDS = (EXTERNAL, UNRESOLVED)
 
 DEPENDENCY_LOST = "DependencyLost"  # Event reason (gxsim's own) for a container that exits because a dependency is down
@@ -220,6 +225,8 @@ class Graph:
         The dependencies that NetworkPolicies deny.
     unreplicated
         For each Service, the names of the pods that hold the only copy of their data.
+    internal
+        The workloads and Services of an operator whose failure is no outage in itself.
     """
 
     def __init__(
@@ -239,6 +246,7 @@ class Graph:
         self.workloads, self.backends, self.known = workloads or {}, backends or {}, known or {}
         self.notes, self.restrictions = tuple(notes), restrictions or PolicyRestrictions({}, (), frozenset())
         self.unreplicated: Mapping[Vertex, tuple[str, ...]] = {}
+        self.internal: frozenset[Vertex] = frozenset()
         self._outgoing = defaultdict[Vertex, list[Dependency]](list)
         self._dependents = defaultdict[Vertex, list[Vertex]](list)
         for dependency in self.dependencies:

@@ -31,6 +31,14 @@ from gxsim.simulation.dependencies.workloads import BATCH_KINDS, WorkloadIndex, 
 PROVIDER_KINDS = {SERVER: VOLUME_SERVER, REPLICAS: VOLUME_REPLICAS, STRIPES: STORAGE_POOL}  # by layout
 
 
+def find_internal_vertices(workloads: WorkloadIndex) -> frozenset[Vertex]:
+    """Return the workloads that a profile calls internal, and the Services that select only such workloads."""
+    groups = ((workload, templates[0].managed) for workload, templates in workloads.templates.items())
+    internal = {workload for workload, group in groups if group and group.component.internal}
+    backends = workloads.backends.items() if internal else ()
+    return frozenset(internal).union(service for service, behind in backends if behind and internal.issuperset(behind))
+
+
 # ---- volumes --------------------------------------------------------------------------------------------------------
 
 

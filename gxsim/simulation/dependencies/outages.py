@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 from functools import cache, partial
+from itertools import filterfalse
 
 import numpy as np
 
@@ -147,7 +148,7 @@ def called_or_dependent(health: Health) -> Iterator[Vertex]:
     These are the objects that clients call, such as Services, and the workloads without a Service that lose a
     dependency.
     """
-    for vertex in health.graph.vertices:
+    for vertex in filterfalse(health.graph.internal.__contains__, health.graph.vertices):
         is_unselected = vertex in health.graph.workloads and not health.graph.services_selecting(vertex)
         if vertex.kind in CALLED_KINDS or (
             is_unselected and health.states.from_dependencies(vertex).states.max() >= MAY_FAIL

@@ -47,6 +47,8 @@ class ReasonCode(Enum):
     # No replacement pod is created
     BARE_POD = "bare pod, not recreated", Cause.BARE_POD
     STATIC_POD = "static pod is tied to its node", Cause.BARE_POD
+    OPERATOR_POD_ON_NODE = "{object} recreates it when its node is back", Cause.DAEMON_SET
+    PINNED_BY_OPERATOR = "{object} ties it to its node", Cause.DAEMON_SET
     DAEMON_SET_POD = "DaemonSet pod is tied to its node", Cause.DAEMON_SET
     NODE_NAME = "pinned to {object} by nodeName", Cause.NODE_NAME
     JOB_FAILED = "its Job has failed", Cause.FAILED_JOB
@@ -141,6 +143,21 @@ class ReasonCode(Enum):
     NODES_VIOLATE_RULE = "{nodes:nodes} {nodes:is|are} ruled out ({object})"
     FARGATE_STARTS_NODE = "Fargate starts a node for the replacement pod"
     AUTOSCALER_MAY_ADD_NODE = "recovers sooner if {object} adds a node"
+    WAITS_FOR_NEW_NODE = "waits {pending_s:duration} for a new node"
+
+    # Node pools; the object is the pool
+    POOL_MISMATCH = "a new node of pool {object} would not fit ({violations})"
+    POOL_FIXED_SIZE = "pool {object} has no autoscaler"
+    POOL_AT_LIMIT = "pool {object} is at its limit of {limit}"
+    POOL_ZONE_DOWN = "pool {object} has no suitable zone that is up"
+    POOL_AUTOSCALER_DOWN = "the autoscaler of pool {object} is down"
+    POOL_HALTED = "too many nodes are NotReady for cluster-autoscaler to grow pool {object}"
+    POOL_NOT_READY = "NodePool {object} is not Ready"
+    POOL_IGNORES_PRIORITY = "the pod's priority is too low to grow pool {object}"
+    POOL_FAILING = "pool {object} fails to add nodes in the snapshot"
+    POOL_LIMIT_UNKNOWN = "the limit of pool {object} is unknown"
+    POOL_SHAPE_UNKNOWN = "the instance types of pool {object} are not all known"
+    POOL_ZONE_UNKNOWN = "pool {object} spans zones and cannot choose one"
 
     # Admission, in short; the object is the quota, webhook or Pod Security level
     QUOTA_EXCEEDED = "ResourceQuota {object} rejects new {kind}"
@@ -165,6 +182,9 @@ class ReasonCode(Enum):
     HOST_PATH_DATA_LEFT = "restarts elsewhere without its hostPath data in {paths:list}"
     HOST_PATH_REQUIRED = "needs hostPath {paths:list} on the new node; its data stays behind"
     EMPTY_DIR_DELETED = "emptyDir data in {paths:list} is deleted"
+    HOLDS_LAST_COPY = "never evicted: it holds the last copy of PVC {pvcs:list=2}"
+    SWITCHES_OVER = "switchover to another pod"
+    NO_STANDBY_LEFT = "no standby is left"
     NEVER_EVICTED = "never evicted: {message}"
     DRAIN_NODE_DOWN = "stuck Terminating because its node is unreachable"
     DRAIN_CONTROL_PLANE_DOWN = "cannot be evicted while the control plane is down"
@@ -184,9 +204,9 @@ class ReasonCode(Enum):
     AFTER_REPAIR = "after repair, {reason}"
     PREEMPTED_BY = "preempted by {object}"
     ONLY_POD_AFFECTED = "its only {noun} runs {place}"
-    LEADER_AFFECTED = "its leader runs {place}"
-    FAILS_OVER = "fails over to {object}"
-    FAILOVER_WAITS_FOR_OPERATOR = "failover waits for {object}, which is down too"
+    LAST_STANDBY_PROMOTED = "its last standby is promoted"
+    FAILS_OVER = "leader fails over to {object}"
+    FAILOVER_WAITS_FOR_OPERATOR = "failover waits for {object}"
     FAILOVER_WAITS_FOR_API = "failover waits for the API server"
     BOTH_PODS_AFFECTED = "both {noun}s run {place}"
     ALL_PODS_AFFECTED = "all {count} {noun}s run {place}"

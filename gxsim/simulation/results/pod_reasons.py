@@ -26,6 +26,7 @@ from gxsim.kube.state import (
 )
 from gxsim.kube.state.columns import NOT_CREATED
 from gxsim.kube.state.lost_disks import LostDisks
+from gxsim.kube.state.operators import returns_with_node
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes, volume_nodes
 from gxsim.kube.state.workloads import Jobs
@@ -94,6 +95,9 @@ def owner_blocker(state: ClusterState, pod: int) -> Reason | None:
     """Return a reason if no controller would recreate the pod on another node."""
     if state.details.pod_static[pod]:
         return Reason(ReasonCode.STATIC_POD)
+    template = state.templates[state.pod_template[pod]]
+    if template.managed and returns_with_node(template):
+        return Reason(ReasonCode.OPERATOR_POD_ON_NODE, template.managed.profile.title)
     if (owner := int(state.pod_owner[pod])) == NO_OWNER:
         return Reason(ReasonCode.BARE_POD)
     return Reason(ReasonCode.DAEMON_SET_POD) if state.owners[owner].kind == "DaemonSet" else None
@@ -137,6 +141,8 @@ class PodReasons:
         """Explain why *pod* does not serve or, if it is gone, why it has no replacement. None if it serves."""
         state, node = self.state, int(self.state.pod_node[pod])
         if not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
+            if returns_with_node(state.templates[state.pod_template[pod]]):
+                return owner_blocker(state, pod)
             return self.explain_missing_pod(int(state.pod_owner[pod]))
         if volume := self._volume_reason(pod):
             return volume

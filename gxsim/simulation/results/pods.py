@@ -16,6 +16,7 @@ from gxsim.kube.state import (
     pod_workload_key,
     pod_workload_kind,
 )
+from gxsim.kube.state.operators import find_recreated_pod
 from gxsim.kube.state.timeline import Changes, Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
@@ -263,7 +264,9 @@ class ReplacementMatcher:
 
         A rollout may have created it earlier. A pod that ended without ever running counts only if there is no other.
         """
-        if self.root[pod] == NO_OWNER or pod in self._scaled_away:
+        if self.root[pod] == NO_OWNER:
+            return find_recreated_pod(self.state, pod) or PENDING
+        if pod in self._scaled_away:
             return PENDING
         state, free = self.state, self._unmatched_after(pod)
         created_s = state.pod_created_s[free]

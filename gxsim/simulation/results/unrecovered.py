@@ -17,6 +17,7 @@ from gxsim.kube.state import (
     pod_workload_key,
     pod_workload_kind,
 )
+from gxsim.kube.state.operators import find_recreated_pod
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resized
@@ -133,7 +134,7 @@ def _find_down_replicas(timeline: Timeline, reasons: PodReasons) -> Iterator[Dow
             yield _uncreated_replicas(state, index, owner.replicas - active, reasons)
     at_start = timeline.at("pod_serving", 0.0) > 0
     for pod in np.flatnonzero(at_start & (root == NO_OWNER) & ~is_one_off & ~state.pod_active).tolist():
-        if state.pod_phase[pod] != PHASE_SUCCEEDED:
+        if state.pod_phase[pod] != PHASE_SUCCEEDED and find_recreated_pod(state, pod) is None:
             yield _down_pod(timeline, pod, reasons)
 
 

@@ -15,6 +15,7 @@ from gxsim.loader.files.typed_values import convert_typed
 from gxsim.loader.objects import objects as load
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
+from gxsim.model.k8s.volume_drivers import UNZONED_DRIVER
 from gxsim.model.spec.placement import PlacedPods, Placement
 from gxsim.util.units import duration_s
 
@@ -22,7 +23,7 @@ Object = dict[str, Any]
 
 CLUSTER_WIDE = ("Node", "StorageClass", "PriorityClass")
 LOCAL, NETWORK = "local-path", "fake-csi"  # the StorageClasses of the recordings
-PROVISIONERS = {LOCAL: "rancher.io/local-path", NETWORK: "driver.longhorn.io"}
+PROVISIONERS = {LOCAL: "rancher.io/local-path", NETWORK: UNZONED_DRIVER}
 READYZ_LAG_S = 0.75  # an API server answers this long before its /readyz is ok
 LEASE_BEHIND_S = 0.6  # about three renewals at 2% mean jitter; runs begin 30 s after their kubelets
 MARKING_S = 0.3  # recorded median of how much a pass that marks nodes delays later passes

@@ -14,6 +14,7 @@ from gxsim.kube.controllers.disruption.pdb import (
     pdbs_for_labels,
     uses_controller_scale,
 )
+from gxsim.kube.controllers.operators.pdb_release import is_released_on_cordon
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, PodDisruptionBudget
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
@@ -49,6 +50,8 @@ class PdbCoverage(NamedTuple):
         names = listed([pdb.name for pdb in self.pdbs])
         if self.is_ambiguous:
             return f"Change PDBs {names} so that each pod matches only one"
+        if owner := next((pdb.owner for pdb in self.pdbs if pdb.owner), None):
+            return f"Add redundancy for what PDB {names} protects; its operator ({owner.kind}) maintains it"
         if self.failure or not self.pods:
             return f"Limit the selector of PDB {names} to the pods of one Deployment or StatefulSet"
         return f"Relax PDB {names}, or run more ready replicas than it requires"
@@ -87,7 +90,15 @@ def workload_pdb_coverage(side: ClusterView, key: Key) -> PdbCoverage:
 
 
 def pod_pdb_coverage(side: ClusterView, pods: list[int]) -> PdbCoverage:
-    """Return the PDB coverage of *pods* (row indices)."""
+    """Return the PDB coverage of *pods* (row indices). A pod that its operator releases for a drain can be evicted."""
+    coverage = _template_coverage(side, pods)
+    held = pods if coverage.allowed else [pod for pod in pods if not is_released_on_cordon(side.state, pod)]
+    if len(held) < len(pods) and (not held or _template_coverage(side, held).allowed):
+        return coverage._replace(allowed=1)
+    return coverage
+
+
+def _template_coverage(side: ClusterView, pods: list[int]) -> PdbCoverage:
     templates = (side.state.templates[row] for row in dict.fromkeys(side.state.pod_template[pods].tolist()))
     return _coverage(
         side, [pdbs_for_labels(side.state, template.namespace, template.labels) for template in templates], len(pods)

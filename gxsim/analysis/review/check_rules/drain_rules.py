@@ -46,7 +46,7 @@ def drain_findings(inspection: Inspection) -> Iterator[Finding]:
                 message=f"{text} ({why})",
                 summary=f"a PDB blocks the eviction of {qualified_name(key)}",
                 problem="PDB blocks every drain" if severity == ERROR else "PDB blocks drains at times",
-                fix=_fix(side, key, coverage),
+                fix=_fix(side, key, coverage, pods),
                 cause=coverage.keys[0],
                 root_cause=coverage.keys[0],
                 workloads=(key,),
@@ -56,8 +56,10 @@ def drain_findings(inspection: Inspection) -> Iterator[Finding]:
             yield inspection.with_location(finding, [ObjectField(coverage.keys[0], ("spec", field))])
 
 
-def _fix(side: ClusterView, key: Key, coverage: PdbCoverage) -> str:
+def _fix(side: ClusterView, key: Key, coverage: PdbCoverage, pods: Sequence[int]) -> str:
     """Suggest a fix, but never advise relaxing a PDB that an operator may own: operators use them to protect data."""
+    if pods and side.state.templates[side.state.pod_template[pods[0]]].managed and coverage.pdbs[0].owner:
+        return coverage.fix
     owner = side.workloads.get(key)
     if owner is None or owner.workload.operator_owner or coverage.pdbs[0].owner:
         return f"Find out what PDB {coverage.pdbs[0].name} protects; an operator may own it"

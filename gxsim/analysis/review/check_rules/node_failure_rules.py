@@ -1,6 +1,6 @@
 """Report what a single node failure takes down, and whether its pods fit elsewhere (N-1 capacity)."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 
@@ -10,11 +10,13 @@ from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check_rules.single_point_rules import describe_impact, reported_nodes
 from gxsim.analysis.review.findings import CLUSTER, WARNING, Finding
+from gxsim.kube.controllers.operators.failover import can_fail_over
 from gxsim.kube.scheduler import Decision
 from gxsim.kube.state import READY, ClusterState, pod_workload_key
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
+from gxsim.kube.state.operators import template_of
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, Constraint
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, PROVIDER_NAMES, SERVICE, Vertex
 from gxsim.util.units import counted, listed
 
 NODE_LOSS, CAPACITY = "node-loss", "capacity"
@@ -24,13 +26,14 @@ MAX_NAMED = 3
 def node_failure_findings(inspection: Inspection) -> Iterator[Finding]:
     """Warn of nodes that take Services down and have no ``single-point`` finding, as with single replicas.
 
-    Services count only on nodes whose pods the input places.
+    Services count only on nodes whose pods the input places, and not if they fail over.
     """
     state, reported = inspection.state, reported_nodes(inspection)
     occupied = set(np.unique(state.pod_node[state.pod_active & (state.pod_origin != ORIGIN_SCHEDULER)]).tolist())
     for name, outages in inspection.node_outages.items():
         is_occupied = state.node_index[name] in occupied
         down = [vertex for vertex in outages if vertex == CONTROL_PLANE or (is_occupied and vertex.kind == SERVICE)]
+        down = [vertex for vertex in down if not _fails_over(inspection, vertex, state.node_index[name])]
         if down and name not in reported:
             key, affected = ("Node", "", name), describe_impact(inspection.single_points, down)
             impact = "the control plane" if CONTROL_PLANE in down else counted(len(down), "Service")
@@ -41,13 +44,34 @@ def node_failure_findings(inspection: Inspection) -> Iterator[Finding]:
                 f"losing this node takes down {affected}",
                 summary=f"losing {name} takes down {impact}",
                 problem=f"failure takes down {impact}",
-                fix="Run three control-plane nodes"
-                if CONTROL_PLANE in down
-                else f"Run the pods behind {listed(sorted(vertex.name for vertex in down), 2)} on more than one node",
+                fix=_fix(inspection, down),
                 failed_node=name,
                 weight=len(down),
             )
             yield inspection.with_location(finding, [ObjectField(key)])
+
+
+def _fails_over(inspection: Inspection, service: Vertex, node: int) -> bool:
+    """Return True if *service* routes to a leader that a standby replaces soon after *node* fails."""
+    group = inspection.single_points.leader_services.get(service.key)
+    return group is not None and can_fail_over(inspection.state, group, node)
+
+
+def _fix(inspection: Inspection, down: Sequence[Vertex]) -> str:
+    """Suggest how to keep the objects *down* up. Only an operator can add or move the pods that it manages."""
+    if CONTROL_PLANE in down:
+        return "Run three control-plane nodes"
+    points, titles = inspection.single_points, dict[str, str]()
+    for vertex in (vertex for vertex in down if vertex in points.members):
+        groups = (template_of(inspection.state, pod).managed for pod in points.members[vertex].pods)
+        titles |= {vertex.name: group.profile.title for group in groups if group}
+        is_spread = len(set(inspection.state.pod_node[list(points.members[vertex].pods)].tolist())) > 1
+        if is_spread and any(needed.kind in PROVIDER_NAMES for needed in points.graph.serving_closure(vertex)):
+            titles.setdefault(vertex.name, "the operator of its volumes")
+    if names := sorted(vertex.name for vertex in down if vertex.name not in titles):
+        return f"Run the pods behind {listed(names, 2)} on more than one node"
+    operators = listed(sorted(set(titles.values())))
+    return f"Add redundancy for {listed(sorted(titles), 2)} through {operators}" if titles else ""
 
 
 def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:

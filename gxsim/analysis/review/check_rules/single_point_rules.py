@@ -6,10 +6,11 @@ The effects come from the ready pods and the dependency graph. ``gxsim lose`` an
 from collections.abc import Iterable, Iterator, Sequence
 
 from gxsim.analysis.rbac.pod_groups import ObjectField
-from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED, has_assumed_nodes
+from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
+from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.selection import ONLY_WITH_SERVICE
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -103,7 +104,7 @@ def find_single_replicas(inspection: Inspection) -> list[str]:
         if _is_isolated_pod(points, point) and not points.state.pod_static[point.pods[0]]
     )
     workloads = (vertex for point in lone for vertex in point.hit if vertex in points.graph.workloads)
-    needed = _already_unreachable(points.graph)
+    needed = _already_unreachable(points.graph) | points.graph.internal
     return sorted(vertex.key for vertex in workloads if vertex.kind not in ONLY_WITH_SERVICE and vertex not in needed)
 
 
@@ -131,9 +132,7 @@ def describe_impact(points: SinglePoints, vertices: Iterable[Vertex]) -> str:
 
 def describe_node_gaps(inspection: Inspection) -> Iterator[str]:
     """Yield a sentence on the checks that are skipped because the input lacks some or all nodes."""
-    if has_assumed_nodes(inspection.cluster):
-        yield from [CAPACITY_NOT_JUDGED] if inspection.state.pod_active.any() else []
-    elif not inspection.cluster.nodes and inspection.state.pod_active.any():
+    if not inspection.cluster.nodes and inspection.state.pod_active.any():
         yield "Node failures and DaemonSets are unchecked (no nodes in the input)"
     elif inspection.cluster.nodes and inspection.cluster.pods_of_absent_nodes:
         yield "Node and zone failures are unchecked (the input lacks some nodes)"
@@ -159,7 +158,7 @@ def _reportable(points: SinglePoints, vertices: Iterable[Vertex]) -> list[Vertex
         for vertex in vertices
         if vertex.kind in kinds or (vertex in graph.workloads and not graph.services_selecting(vertex))
     ]
-    reportable = [vertex for vertex in reportable if vertex.kind not in BATCH_KINDS]
+    reportable = [vertex for vertex in reportable if vertex.kind not in BATCH_KINDS and vertex not in graph.internal]
     return sorted(
         reportable, key=lambda vertex: (kinds.index(vertex.kind) if vertex.kind in kinds else len(kinds), vertex.key)
     )
@@ -250,6 +249,9 @@ def _fix(inspection: Inspection, point: SinglePoint, cause: Key, fails: Sequence
         return f"Run three control-plane nodes{' in separate zones' if point.lost.kind == ZONE else ''}"
     if point.lost.kind == VOLUME:
         return f"Back up PVC {name}, or move it to replicated storage"
+    groups = [template_of(state, pod).managed for pod in point.pods]
+    if groups and all(groups) and (group := groups[0]):
+        return f"Enable high availability for {name} through {group.profile.title}, if it offers that"
     if point.lost.kind == GROUP:
         return f"Run {name} with at least 3 healthy members"
     if point.lost.kind == POD:

@@ -152,7 +152,8 @@ def _selecting_nothing(side: ClusterView, namespaces: set[str]) -> set[Key]:
     """Return the Services and PDBs in *namespaces* whose selector matches no pod or pod template."""
     state, pods = side.state, side.selectable
     selectors = {("Service", service.namespace, service.name): service.selector for service in state.cluster.services}
-    selectors |= {(PDB_KIND, pdb.namespace, pdb.name): pdb.selector for pdb in state.cluster.disruption_budgets}
+    pdbs = (pdb for pdb in state.cluster.disruption_budgets if not pdb.owner)  # an operator deletes its own
+    selectors |= {(PDB_KIND, pdb.namespace, pdb.name): pdb.selector for pdb in pdbs}
     return {
         key
         for key, selector in selectors.items()

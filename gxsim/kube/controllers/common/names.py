@@ -32,7 +32,7 @@ def template_hash(template: PodTemplate) -> str:
     labels = {name: value for name, value in template.labels.items() if name != HASH_LABEL}
     spec = _JSON.encode(template.manifest.get("spec") or {})
     parts = _non_default_fields(
-        template, labels=labels, manifest={}, written={}, managed=None, recreation=None, operator_of=""
+        template, labels=labels, manifest={}, written={}, managed=None, recreation=None, operator_of=None
     )
     digest = hashlib.sha256(f"{spec}{parts!r}".encode()).digest()
     return "".join(ALPHABET[ord(digit) % len(ALPHABET)] for digit in str(int.from_bytes(digest[:4], "big")))

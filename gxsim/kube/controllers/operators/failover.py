@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.state import PENDING, ClusterState, Event
-from gxsim.kube.state.operators import group_pods, is_available, is_operator_running
+from gxsim.kube.state.operators import group_pods, is_available, is_operator_running, managed_pods
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.kube.state.roles import Term, begin_term, current_leader, group_terms
 from gxsim.model.k8s.operator_profile import DELETE, LOCK, Failover, GroupKey, ManagedGroup, Switchover
@@ -114,6 +114,16 @@ def find_standby(
         if pod != leader and _can_lead(state, pod) and state.pod_node[pod] not in avoid
     ]
     return min(standbys, key=lambda pod: (state.unschedulable[state.pod_node[pod]], state.pod_names[pod]), default=None)
+
+
+def can_fail_over(state: ClusterState, group: ManagedGroup, node: int) -> bool:
+    """Return True if *group* has a standby outside *node*, and so has the operator if failover needs it."""
+    role, operator_pods = group.component.role, managed_pods(state).operator_pods.get(group.profile.name)
+    if role is None or find_standby(state, group, current_leader(state, group), avoid=(node,)) is None:
+        return False
+    if operator_pods is None or not role.failover.needs_operator:
+        return True
+    return any(_is_serving(state, pod) and state.pod_node[pod] != node for pod in operator_pods)
 
 
 def is_deleted_on_cordon(state: ClusterState, group: ManagedGroup) -> bool:

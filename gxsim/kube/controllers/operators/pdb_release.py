@@ -80,7 +80,8 @@ def find_last_copies(
     A single copy whose node is unknown is assumed to be where the volume is used.
     """
     group = template_of(state, pod).managed
-    if group is None or group.component.pdbs is None or group.component.pdbs.last_copy == ALLOW:
+    pdbs = group and group.component.pdbs
+    if not (group and pdbs) or pdbs.release != AFTER_DETACH or pdbs.last_copy == ALLOW or state.pod_node[pod] < 0:
         return
     if leaving is None:
         leaving = state.records.get_or_create(ReleasedPDBs).pods
@@ -126,8 +127,10 @@ def is_released_on_cordon(state: ClusterState, pod: int) -> bool:
         return False
     role, pdbs = group.component.role, group.component.pdbs
     if role and role.switchover and pod == current_leader(state, group):
+        if not state.nodes:  # manifests alone
+            return len(group_pods(state, group)) > 1 or is_deleted_on_cordon(state, group)
         avoid = {int(state.pod_node[pod]), *np.flatnonzero(state.unschedulable).tolist()}
         return find_standby(state, group, pod, avoid=avoid) is not None or is_deleted_on_cordon(state, group)
     if pdbs and pdbs.release == AFTER_DETACH:
-        return state.pod_node[pod] >= 0 and not any(find_last_copies(state, pod))
+        return not any(find_last_copies(state, pod))
     return pdbs is not None and pdbs.release == BY_FAILURE_DOMAIN and pod in _find_open_domain(state, group)

@@ -6,6 +6,7 @@ spec:
   title: Rook
   operator:
     - labels: {app: rook-ceph-operator}
+  singleOperator: true  # deploy/examples/operator.yaml: one replica, with the Recreate strategy
   components:
     - name: monitor
       source: >-

@@ -7,6 +7,7 @@ spec:
   operator:
     - images: [postgres-operator]
       withoutLabels: {postgres-operator.crunchydata.com/control-plane: "*"}
+  singleOperator: true  # manifests/postgres-operator.yaml: one replica, with the Recreate strategy
   components:
     - name: Patroni member
       source: >-
