@@ -77,6 +77,7 @@ class Simulation:
         self._fast_forward = FastForward(self.components)
         self._rejections = RejectionLoopGuard(state, faults, start_s, self.kubelet)
         self._wake = self.env.event()
+        self._loops: list[Generator[Any, Any, None]] = []
         self._nodes = NodeLogCursor()
 
     # ---- actions of an operator or a test -----------------------------------------------------------------------
@@ -130,7 +131,8 @@ class Simulation:
         """
         self.settle()
         self.components.storage.look_ahead(until_s)
-        self.env.process(self._main_loop(until_s))
+        self._loops.append(self._main_loop(until_s))
+        self.env.process(self._loops[-1])
         self.faults.start()
         if progress:
             self.env.process(self._report_progress(until_s, progress))
@@ -139,6 +141,12 @@ class Simulation:
         self._checker.check()
         self.timeline.close(float(self.env.now))
         return self.timeline
+
+    def close(self) -> None:
+        """Break the reference cycles of a finished run, so that its state is freed without the garbage collector."""
+        for loop in self._loops:
+            loop.close()
+        del self.faults
 
     def _wait_for_end(self, until_s: float, is_over: Callable[[float], bool]) -> Generator[Any, Any, None]:
         """Wait until *until_s*, or until *is_over* returns True (SimPy process)."""

@@ -113,6 +113,7 @@ class OutageAdvisor:
             """Reject *fixes* if they make any failure worse, or only move the outage to another node or zone."""
             start, workloads = search.start(fixes), fixed_workloads(advice.target)
             after = self.before.after_change(start, _hosts(start, workloads)[:MAX_NEW_HOSTS])
+            after.add_run(failure, search.simulate(fixes).health)
             if harm := self.before.find_regression(after, workloads):
                 return Objection(ObjectionCode.HARMFUL, harm)
             gains_s[fixes] = self._compare(after)

@@ -20,6 +20,7 @@ from gxsim.analysis.size.feasibility import Shortage
 from gxsim.kube.state import READY, pod_workload_key
 from gxsim.loader.scenario.targets import node_location
 from gxsim.simulation.dependencies import graph
+from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.events import memory_events
 from gxsim.util.units import human_duration, listed
@@ -60,8 +61,12 @@ class Resilience:
         """Return the outages in *failure*, simulating it on first use."""
         if failure not in self._outages:
             health = self.sweep.baseline if failure == BASELINE else self.sweep.simulate(self._failures_by_key[failure])
-            self._outages[failure] = RunOutages(health, BEGIN_S, self.sweep.baseline)
+            self.add_run(failure, health)
         return self._outages[failure]
+
+    def add_run(self, failure: FailureKey, health: Health) -> None:
+        """Use *health* as the run of *failure*, so that it is not simulated again."""
+        self._outages[failure] = RunOutages(health, BEGIN_S, self.sweep.baseline)
 
     @cached_property
     def sole_nodes(self) -> dict[OutageSubject, str]:

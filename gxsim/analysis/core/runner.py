@@ -228,6 +228,7 @@ def simulate_failures(
             start, state, streams, (*changes, *spec.faults, *_etcd_quota_faults(start, spec.horizon_s))
         )
         timeline = run.run(spec.horizon_s, progress)
+        run.close()
         _simulate_elections(start, timeline)
         tables = RunTables(start.case, timeline)
         yield CompletedRun(

@@ -8,11 +8,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.core.failures import Failure, FailureKind
+from gxsim.analysis.core.failures import Failure
 from gxsim.analysis.core.missing_kinds import has_preempted
 from gxsim.analysis.core.tables import RunTables
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.roles import failover_remarks
+from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.endpoints import series_since
@@ -22,12 +23,15 @@ from gxsim.simulation.dependencies.outages import CALLED_KINDS, Outage, OutageKi
 from gxsim.simulation.dependencies.propagation import FAILS, STATES, find_down_by_policy, propagate_failure
 from gxsim.simulation.reasons.causes import CauseCounts
 from gxsim.simulation.results.health import dependent_counts, outage_table
+from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.nodes import KINDS_OF_LOAD, allocatable_resources
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.simulation.results.services import service_table
 from gxsim.simulation.results.workloads import count_serving_by_owner
 
-ONE_NODE, TWO_NODES, ZONES, REGIONS = "1 node", "2 nodes", "zone", "region"  # values of the column ``loss``
+# Values of the column ``loss``.
+ONE_NODE, TWO_NODES, ZONES, REGIONS, SPOT_POOLS = "1 node", "2 nodes", "zone", "region", "spot"
+AREAS = (ZONES, REGIONS, SPOT_POOLS)
 QUORUM_KINDS = (GROUP, CONTROL_PLANE.kind)
 CRITICAL_KINDS = (CONTROL_PLANE.kind, PATH, GROUP, DNS.kind)  # worst first, as in the report of ``lose``
 MAX_ELECTION_S = 60.0
@@ -70,6 +74,7 @@ class Damage:
     has_preemption: bool = False
     metrics: Mapping[str, Any] = field(default_factory=dict)  # cells of the table ``survival``, if simulated
     causes: tuple[Mapping[str, Any], ...] = ()  # rows of the table ``failing``, if simulated
+    pool_tables: tuple[Table, ...] = ()  # ``new_nodes`` and ``pool_refusals``, if simulated with node pools
 
     @property
     def kind(self) -> str:
@@ -83,8 +88,8 @@ class Damage:
 
     @property
     def _is_domain(self) -> bool:
-        """True if a zone or region fails, rather than a set of nodes."""
-        return self.failure.kind in (FailureKind.ZONE, FailureKind.REGION)
+        """True if a zone, a region or a pool's Spot capacity fails, rather than a set of nodes."""
+        return self.failure.kind in AREAS
 
     @property
     def services(self) -> list[AnyOutage]:
@@ -180,6 +185,7 @@ def simulate_damage(sweep: FailureSweep, failure: Failure, namespace: str = "") 
             **_node_metrics(tables, failure),
         },
         causes=tuple(causes.rows()),
+        pool_tables=pool_tables(health.timeline.state),
     )
 
 

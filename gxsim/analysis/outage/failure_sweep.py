@@ -108,7 +108,7 @@ class FailureSweep:
         is_enumerated = size == 1 or count <= MAX_ENUMERATED
         node_sets = {tuple(sorted(nodes)) for nodes in choose_node_sets(state, size, count if is_enumerated else limit)}
         if size == 2 and not is_enumerated:
-            node_sets |= self.screen.candidate_pairs()
+            node_sets |= {pair for pair in self.screen.candidate_pairs() if max(pair) < len(state.nodes)}
         return [fail_nodes(state, nodes) for nodes in sorted(node_sets)]
 
     def select(self, failures: Sequence[Failure], limit: int, *, skip_harmless: bool = False) -> list[Failure]:
@@ -144,7 +144,7 @@ class FailureSweep:
 
     def run(self, faults: Sequence[Fault], horizon_s: float) -> Health:
         """Simulate arbitrary *faults* from the same initial state."""
-        gc.collect(1)  # the previous run is full of reference cycles, and the collector may be paused
+        gc.collect(1)  # the previous run may have left reference cycles, and the collector may be paused
         run = next(simulate_failures(self.start, (), [RunSpec(faults=tuple(faults), horizon_s=horizon_s)]))
         return Health(run.timeline, self.start.case.model)
 
@@ -154,7 +154,7 @@ class FailureSweep:
 
     def outages(self, failure: Failure) -> list[Outage]:
         """Return the outages that *failure* causes, simulating it once."""
-        if (key := _run_key(failure)) not in self._outages:
+        if (key := self._run_key(failure)) not in self._outages:
             self._outages[key] = self.find_outages(self.simulate(failure))
         return self._outages[key]
 
@@ -162,14 +162,18 @@ class FailureSweep:
         self, measure: Callable[["FailureSweep", Failure], Result], failures: Sequence[Failure]
     ) -> Iterator[Result]:
         """Yield ``measure(self, failure)`` for each failure in order. Failures of the same nodes share one call."""
-        distinct = {_run_key(failure): failure for failure in failures}
+        distinct = {self._run_key(failure): failure for failure in failures}
         pending = parallel_map(partial(measure, self), list(distinct.values()), self.jobs)
         results: dict[Hashable, Result] = {}
         for failure in failures:
-            if (key := _run_key(failure)) not in results:
+            if (key := self._run_key(failure)) not in results:
                 results[key] = next(pending)
             yield results[key]
         next(pending, None)  # joblib warns about a generator that is not exhausted
+
+    def _run_key(self, failure: Failure) -> Hashable:
+        """Return a key that is equal for failures of the same nodes. To node pools, it also matters why they fail."""
+        return failure if self.start.state.cluster.node_pools or not failure.nodes else failure.nodes
 
     def _end_s(self, begin_s: float) -> float:
         """Return the horizon of a run whose failure begins at *begin_s*."""
@@ -190,10 +194,8 @@ def build_faults(state: ClusterState, failure: Failure, at_s: float, duration_s:
     if failure.kind == FailureKind.CRASH_LOOP:
         namespace, name = split_key(state.pod_key(failure.pods[0]))
         return (fault(kind="PodChaos", action="crash-loop", selector=FaultSelector(pods={namespace: (name,)})),)
+    if failure.kind == FailureKind.SPOT:
+        selector = FaultSelector(nodes=tuple(state.nodes[node].name for node in failure.nodes))
+        return (fault(kind="NodeChaos", action="spot-interruption", selector=selector, duration_s=None),)
     target = ObjectTarget(kind=failure.kind, name=failure.name, nodes=failure.nodes, pods=failure.pods)
     return simulated_failure.build_target_faults(state, [target], at_s, duration_s)
-
-
-def _run_key(failure: Failure) -> Hashable:
-    """Return a key that is equal for failures of the same nodes."""
-    return failure.nodes or failure

@@ -1,8 +1,8 @@
 """Find the Services that each standard failure takes down, with as few runs as give the same answer.
 
-Node failures of large clusters are screened where the graph is exact. Failing pods stay where they are and harm only
-their dependents, so pod failures that reach no common Service share one run of a few seconds. Everything else gets a
-full run, including a pod failure with delayed effects, such as a failing probe.
+Node and zone failures of large clusters are screened where the graph is exact. Failing pods stay where they are and
+harm only their dependents, so pod failures that reach no common Service share one run of a few seconds. Everything else
+gets a full run, including a pod failure with delayed effects, such as a failing probe.
 """
 
 from __future__ import annotations
@@ -136,11 +136,11 @@ class FailureRuns:
         return [results[failure] for failure in self.failures]
 
     def _screen_nodes(self) -> dict[Failure, ServiceImpact]:
-        """Predict node failures from the graph where that is exact. Small clusters are always simulated."""
-        failures = [failure for failure in self.failures if failure.kind == FailureKind.NODE]
+        """Predict node and zone failures from the graph where that is exact. Small clusters are always simulated."""
+        is_large = sum(failure.kind == FailureKind.NODE for failure in self.failures) > MAX_EXHAUSTIVE
         results = {}
-        for failure in failures if len(failures) > MAX_EXHAUSTIVE else ():
-            if self.sweep.screen.is_exact(failure.nodes):
+        for failure in self.failures if is_large else ():
+            if failure.kind in (FailureKind.NODE, FailureKind.ZONE) and self.sweep.screen.is_exact(failure.nodes):
                 down = self.sweep.screen.impact(failure.nodes).down
                 results[failure] = ServiceImpact(
                     self.working & {vertex.key for vertex in down if vertex.kind == SERVICE}

@@ -22,6 +22,7 @@ from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.kubelet.image_pulls import ImagePulls, Images
 from gxsim.kube.kubelet.pod_timing import PodLifecycle, PodLifecycles, StopSignals, natural_exit_code, stop_exit_code
 from gxsim.kube.kubelet.probes import (
+    NO_FAILURE,
     ContainerRun,
     ProbeFailure,
     liveness_failure,
@@ -405,14 +406,12 @@ class Kubelet:
 
     def _probe_failure(self, state: ClusterState, pod: int, timing: PodLifecycle) -> ProbeFailure:
         """Return when a startup or liveness probe fails and kills the pod's containers."""
+        if state.details.pod_stuck[pod] or not (timing.startup or timing.liveness):
+            return NO_FAILURE
         run = self._container_run(state, pod, timing)
-        if state.details.pod_stuck[pod]:
-            return ProbeFailure()
         if state.pod_stalled[pod]:
             return liveness_failure(timing.liveness, run, float(state.details.pod_silent_s[pod]))
-        failure = (
-            ProbeFailure() if state.pod_answering[pod] else slow_start_failure(timing.startup, timing.liveness, run)
-        )
+        failure = NO_FAILURE if state.pod_answering[pod] else slow_start_failure(timing.startup, timing.liveness, run)
         if (unmet_s := float(state.details.pod_unalive_s[pod])) < math.inf:
             unalive = liveness_failure(timing.liveness, run, max(unmet_s, startup_passed_s(timing.startup, run)))
             return min(failure, unalive, key=attrgetter("time_s"))
@@ -420,10 +419,7 @@ class Kubelet:
 
     def _readiness_plans(self, state: ClusterState, pod: int, timing: PodLifecycle, now: float) -> list[PodPlan]:
         """Return the plan for the next change of the pod's Ready condition, as a list of at most one."""
-        run, resumed_s = (
-            self._container_run(state, pod, timing),
-            self._recovered_s(state, pod) + self.parameters.resync_s,
-        )
+        resumed_s = self._recovered_s(state, pod) + self.parameters.resync_s
         # The node lifecycle controller marked it not Ready.
         if state.details.pod_seen_ready[pod] and not state.pod_ready[pod]:
             return [
@@ -431,6 +427,7 @@ class Kubelet:
             ]
         if state.details.pod_stuck[pod]:
             return []
+        run = self._container_run(state, pod, timing)
         if state.pod_stalled[pod]:
             failed_s = readiness_failed_s(timing.readiness, timing.startup, run, float(state.details.pod_silent_s[pod]))
             return [(failed_s, "unready")] if state.pod_ready[pod] else []
@@ -440,7 +437,8 @@ class Kubelet:
             return [(readiness_failed_s(timing.readiness, timing.startup, run, unmet_s), "unready")]
         if state.pod_ready[pod] and state.details.pod_seen_ready[pod]:
             return []
-        run = replace(run, answers_s=max(run.answers_s, float(state.details.pod_answers_s[pod])))
+        if (answers_s := float(state.details.pod_answers_s[pod])) > run.answers_s:
+            run = replace(run, answers_s=answers_s)
         ready_s = readiness_passed_s(timing.readiness, timing.startup, run)
         ready_s = max(ready_s, run.started_s + timing.min_ready_s)
         if state.pod_ready[pod] and ready_s > now:  # It restarted while its status could not be reported.

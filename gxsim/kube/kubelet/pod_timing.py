@@ -153,6 +153,7 @@ class PodLifecycles:
             for namespace in timing.namespaces or ("",):
                 self._in_namespace[namespace].append(index)
         self._known: dict[int, PodLifecycle] = {}
+        self._with_spread: dict[int, PodTiming] = {}  # Keyed by the id of an entry without a start time.
         self.draw, self.start_spread_s = draw, min(start_spread_s, parameters.start_s)
         self._drawn = dict[tuple[int, int], PodLifecycle]()  # Keyed by (pod, restart count).
 
@@ -193,10 +194,16 @@ class PodLifecycles:
             run_s = self._run_s(state, pod)
             pod_timing = self._pod_timing(template)
             if pod_timing.start_s is None and self.start_spread_s:
-                usual_s, half_s = self.parameters.start_s, self.start_spread_s / 2
-                pod_timing = replace(pod_timing, start_s=(usual_s - half_s, usual_s + half_s))
+                pod_timing = self._add_start_spread(pod_timing)
             self._known[index] = _build_timing(template, self.parameters, pod_timing, observed, run_s=run_s)
         return self._known[index]
+
+    def _add_start_spread(self, pod_timing: PodTiming) -> PodTiming:
+        """Return *pod_timing* with a range around the kubelet's default start time."""
+        if id(pod_timing) not in self._with_spread:
+            usual_s, half_s = self.parameters.start_s, self.start_spread_s / 2
+            self._with_spread[id(pod_timing)] = replace(pod_timing, start_s=(usual_s - half_s, usual_s + half_s))
+        return self._with_spread[id(pod_timing)]
 
     def _run_s(self, state: ClusterState, pod: int) -> float:
         """Return how long *pod* runs before it finishes. Only Job pods finish, whatever the restart policy."""

@@ -33,6 +33,9 @@ class ProbeFailure:
     grace_s: float | None = None
 
 
+NO_FAILURE = ProbeFailure()
+
+
 def startup_passed_s(startup: Sequence[Probe], run: ContainerRun) -> float:
     """Return when all *startup* probes have passed, or the container's start time if there are none."""
     return max((_tick_s(probe, run, _base_s(probe, run), run.answers_s) for probe in startup), default=run.started_s)
@@ -82,7 +85,7 @@ def readiness_failed_s(
 
 
 def _first(failures: Iterable[ProbeFailure]) -> ProbeFailure:
-    return min(failures, key=lambda failure: failure.time_s, default=ProbeFailure())
+    return min(failures, key=lambda failure: failure.time_s, default=NO_FAILURE)
 
 
 def _passes_s(probe: Probe, run: ContainerRun, first_s: float, started_up_s: float) -> float:

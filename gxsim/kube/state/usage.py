@@ -143,6 +143,8 @@ def find_worst_overuse(
 def _host_entries(state: ClusterState, configured: Sequence[HostUsage]) -> list[HostUsage | None]:
     """Return each node's usage outside pods: the *configured* entry, else the measured one, else None."""
     measured = state.cluster.measured.hosts
+    if not (configured or measured):
+        return [None] * len(state.nodes)
     return [find_host_usage(configured, node.labels) or measured.get(node.name) for node in state.nodes]
 
 

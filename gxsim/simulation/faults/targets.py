@@ -153,6 +153,8 @@ def check_selector(state: ClusterState, selector: FaultSelector, path: str) -> N
     for i, name in enumerate(selector.nodes):
         _require(name, names, f"{path}.nodes[{i}]", "node")
     check_node_labels(selector.node_selectors, state.nodes, f"{path}.nodeSelectors")
+    if not selects_pods(selector):
+        return
     namespaces = sorted({*state.cluster.namespaces, *(t.namespace for t in state.templates)})
     for i, name in enumerate(selector.namespaces):
         _require(name, namespaces, f"{path}.namespaces[{i}]", "namespace")
@@ -180,7 +182,8 @@ def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespa
             _require(name, owners, f"{path}.workloads[{i}]", "workload")
     for namespace, pods in selector.pods.items():
         _require(namespace, namespaces, f"{path}.pods", "namespace")
-        is_inside = np.array([template.namespace == namespace for template in state.templates], bool)
+        is_inside = np.zeros(len(state.templates), bool)
+        is_inside[list(state.templates_in(namespace))] = True
         names = [state.pod_names[pod] for pod in np.flatnonzero(is_inside[state.pod_template]).tolist()]
         for i, name in enumerate(pods):
             _require(name, names, f"{path}.pods.{namespace}[{i}]", "pod")

@@ -103,9 +103,13 @@ def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
         exists = timeline.at("pod_exists", time_s).astype(bool)
         bound = exists & (node != PENDING) & (timeline.at("pod_phase", time_s) <= PHASE_RUNNING)
         serving = timeline.at("pod_serving", time_s).astype(bool)
-        np.add.at(loads["requests"][moment, :, :2], node[bound], requests[bound])
-        np.add.at(loads["limits"][moment, :, :2], node[bound], limits[bound])
-        np.add.at(loads["usage"][moment, :, :2], node[bound & serving], usage[bound & serving])
+        for kind, amounts, counted in (
+            ("requests", requests, bound),
+            ("limits", limits, bound),
+            ("usage", usage, bound & serving),
+        ):
+            for resource in range(2):  # one column at a time is ten times faster
+                np.add.at(loads[kind][moment, :, resource], node[counted], amounts[:, resource][counted])
         loads["usage"][moment, :, :2] += host * (timeline.at("node_down", time_s) == 0)[:, None]
         np.add.at(pods[moment], node[bound], 1)
         np.add.at(running[moment], node[bound & serving], 1)

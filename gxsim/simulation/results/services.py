@@ -62,18 +62,27 @@ SERVICE_INTERVALS = TableSchema(
 
 def service_table(series: list[ServiceSeries], horizon_s: float, health: Health | None = None) -> Table:
     """Build the table ``services`` for a run that ends at *horizon_s*. Without *health*, ignore dependencies."""
-    return SERVICES.table(_service_row(service, horizon_s, health) for service in series)
+    rows, known = [], dict[tuple, dict[str, Any]]()
+    for service in series:
+        from_s = float(service.times_s[0])
+        dependency_downtime_s = health.dependency_downtime_s(service_vertex(service.name), from_s) if health else 0.0
+        if len(service.times_s) > 1 or service.autoscaled is not None:
+            rows.append(_service_row(service, horizon_s, dependency_downtime_s))
+            continue
+        # Most Services never change, and those with equal counts differ only in name.
+        counts = service.answering_at_start, service.believed.item(), service.answering.item()
+        if (key := (from_s, counts, service.added, dependency_downtime_s)) not in known:
+            known[key] = _service_row(service, horizon_s, dependency_downtime_s)
+        rows.append(known[key] | {"service": service.name})
+    return SERVICES.table(rows)
 
 
-def _service_row(service: ServiceSeries, horizon_s: float, health: Health | None) -> dict[str, Any]:
+def _service_row(service: ServiceSeries, horizon_s: float, dependency_downtime_s: float) -> dict[str, Any]:
     """Build the table row that sums up how long *service* was degraded or down until *horizon_s*.
 
-    The ``believed_`` columns follow the endpoints that Kubernetes reports, not those that really answer. If *health* is
-    given, downtime caused by dependencies also counts towards ``failing_s`` and the availability.
+    The ``believed_`` columns follow the endpoints that Kubernetes reports, not those that really answer. Downtime
+    caused by dependencies also counts towards ``failing_s`` and the availability.
     """
-    dependency_downtime_s = (
-        health.dependency_downtime_s(service_vertex(service.name), float(service.times_s[0])) if health else 0.0
-    )
     durations_s = durations(service.times_s, horizon_s)
     actual = classify_endpoints(service, service.answering)
     is_down = actual == NONE

@@ -124,7 +124,7 @@ def test_failures_wait_only_for_pods_that_are_starting(tmp_path, is_starting, be
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(8))
 def test_screening_does_not_change_the_score(tmp_path, monkeypatch, seed):
     runs = FailureRuns(SimulationStart(resolve_case(random_cluster(seed).write(tmp_path))))
     simulated = runs.evaluate()

@@ -13,8 +13,10 @@ from gxsim.kube.state import PHASE_SUCCEEDED, ClusterState, pod_top_owner, pod_t
 from gxsim.kube.state.selection import service_member_periods, service_pod_mask
 from gxsim.kube.state.timeline import QUANTITIES, Timeline
 from gxsim.model.k8s.control_plane import ControlPlane
+from gxsim.model.k8s.node import Taint
 from gxsim.model.spec.model import Model
 from gxsim.simulation.bootstrap.initial_state import initialize_state
+from gxsim.simulation.dependencies.endpoints import ServiceSeries
 from gxsim.simulation.dependencies.graph import DNS, SERVICE, Dependency, Graph, Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import find_outages
@@ -25,6 +27,7 @@ from gxsim.simulation.engine.wakeups import Wakeups
 from gxsim.simulation.results import unrecovered
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import pod_table
+from gxsim.simulation.results.services import service_table
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support.cases.engine import history, pods, small_cluster
@@ -33,6 +36,7 @@ from tests.support.sampling import examples
 
 SIZE = Size(faults_s=1800.0)
 END_S = 2400.0
+EFFECTS = ("NoSchedule", "NoExecute", "PreferNoSchedule")
 SEEDS = [pytest.param(seed, marks=[pytest.mark.slow] if seed else []) for seed in range(examples(18))]
 
 
@@ -115,6 +119,40 @@ def test_results_for_the_affected_objects_equal_those_for_all(monkeypatch, seed)
         service.key: [(0.0, np.flatnonzero(service_pod_mask(state, service)).tolist())]
         for service in state.cluster.services
     }
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_unchanged_services_share_rows_only_if_their_counts_are_equal(seed):
+    rng = np.random.default_rng(seed)
+    series = [
+        ServiceSeries(
+            name=str(i),
+            answering_at_start=start,
+            times_s=np.zeros(1),
+            believed=np.array([up + down]),
+            answering=np.array([up]),
+            added=bool(added),
+        )
+        for i, (start, up, down, added) in enumerate(rng.integers(0, 2, (40, 4)).tolist())
+    ]
+    alone = [row for service in series for row in service_table([service], END_S).rows()]
+    np.testing.assert_equal(list(service_table(series, END_S).rows()), alone)
+
+
+@pytest.mark.parametrize("seed", range(examples(9)))
+def test_a_scheduler_that_follows_taint_changes_agrees_with_a_new_one(seed):
+    rng = np.random.default_rng(seed)
+    state = random_state(rng)
+    pod, framework = state.create("new", state.owners[0].template), Framework(state)
+    for _ in range(12):
+        node, taint = int(rng.integers(len(state.nodes))), Taint(str(rng.integers(2)), "", str(rng.choice(EFFECTS)))
+        if taint in state.taints[node]:
+            state.untaint(node, taint.key, taint.effect)
+        else:
+            state.taint(node, taint)
+        followed, fresh = framework.explain(pod), Framework(state).explain(pod)
+        assert followed.diagnosis.codes.tolist() == fresh.diagnosis.codes.tolist()
+        np.testing.assert_equal(followed.scores, fresh.scores)
 
 
 @pytest.mark.parametrize("seed", range(examples(30)))

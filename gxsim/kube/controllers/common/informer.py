@@ -19,7 +19,7 @@ __all__ = ["TOLERANCE_S", "Informer", "LogCursor", "WorkQueue", "next_tick_s"]
 
 def next_tick_s(phase_s: NDArray | float, period_s: float, now: NDArray | float) -> NDArray[np.float64]:
     """Return the first time *phase_s* + n × *period_s* that is at or after *now*, or inf if *now* is inf."""
-    return phase_s + np.ceil((np.asarray(now, float) - TOLERANCE_S - phase_s) / period_s) * period_s
+    return phase_s + np.ceil((now - TOLERANCE_S - phase_s) / period_s) * period_s
 
 
 @dataclass(slots=True)

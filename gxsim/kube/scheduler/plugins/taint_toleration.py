@@ -1,7 +1,8 @@
 """TaintToleration: filter by NoSchedule and NoExecute taints, and score by PreferNoSchedule taints."""
 
 from collections.abc import Hashable, Iterable, Sequence
-from itertools import compress
+from itertools import compress, count
+from operator import is_not
 
 import numpy as np
 from numpy.typing import NDArray
@@ -24,6 +25,9 @@ class TaintToleration(TemplateFilter, NormalisedTemplateScore):
 
     def __init__(self, handle: Handle):
         self._state = handle.nodes.state
+        self._seen: list[tuple[Taint, ...]] = [()] * len(self._state.taints)  # The taints of each node when last read.
+        self._numbers: dict[tuple[Taint, ...], int] = {(): 0}  # Numbers the distinct sets of taints.
+        self._node_numbers = np.zeros(len(self._seen), np.intp)
 
     def key(self, template: PodTemplate) -> Hashable:
         return template.tolerations
@@ -31,29 +35,32 @@ class TaintToleration(TemplateFilter, NormalisedTemplateScore):
     def filter(self, template: PodTemplate) -> FilterVerdict | None:
         """Report the first untolerated taint of each node."""
         rejections: dict[Rejection, int] = {}
-        codes = np.zeros(len(self._state.taints), np.int32)
-        seen: dict[tuple[Taint, ...], int] = {}
-        for i, taints in self._tainted():
-            if taints not in seen:
-                seen[taints] = self._code(taints, template.tolerations, rejections)
-            codes[i] = seen[taints]
-        return FilterVerdict(codes, tuple(rejections)) if rejections else None
+        distinct = self._distinct_taints()
+        codes = np.zeros(len(self._numbers), np.int32)
+        for number, taints in distinct:
+            codes[number] = self._code(taints, template.tolerations, rejections)
+        return FilterVerdict(codes[self._node_numbers], tuple(rejections)) if rejections else None
 
     def score(self, template: PodTemplate) -> NDArray[np.int64]:
         """Count each node's untolerated PreferNoSchedule taints."""
         tolerations = [t for t in template.tolerations if t.effect in ("", _DISCOURAGING)]
-        counts = np.zeros(len(self._state.taints), np.int64)
-        for i, taints in self._tainted():
-            counts[i] = sum(t.effect == _DISCOURAGING and not is_tolerated(t, tolerations) for t in taints)
-        return counts
+        distinct = self._distinct_taints()
+        counts = np.zeros(len(self._numbers), np.int64)
+        for number, taints in distinct:
+            counts[number] = sum(t.effect == _DISCOURAGING and not is_tolerated(t, tolerations) for t in taints)
+        return counts[self._node_numbers]
 
     def normalise(self, scores: NDArray[np.int64], feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
         return by_maximum(scores, feasible, reverse=True)
 
-    def _tainted(self) -> Iterable[tuple[int, tuple[Taint, ...]]]:
-        """Return (row, taints) for each node that has taints."""
-        taints = self._state.taints
-        return [(row, taints[row]) for row in compress(range(len(taints)), taints)]
+    def _distinct_taints(self) -> list[tuple[int, tuple[Taint, ...]]]:
+        """Return each distinct set of taints that some node has now, with its number, in the order of the nodes."""
+        current = self._state.taints
+        for row in list(compress(count(), map(is_not, current, self._seen))):
+            self._seen[row] = current[row]
+            self._node_numbers[row] = self._numbers.setdefault(current[row], len(self._numbers))
+        by_number = list(self._numbers)
+        return [(number, by_number[number]) for number in dict.fromkeys(self._node_numbers.tolist()) if number]
 
     def _code(
         self, taints: Iterable[Taint], tolerations: Sequence[Toleration], rejections: dict[Rejection, int]
