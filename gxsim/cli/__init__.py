@@ -20,6 +20,7 @@ from typer.core import TyperGroup
 from gxsim.cli.common.live import with_live_cluster
 from gxsim.cli.common.output import close_output, echo, stopped_code
 from gxsim.cli.common.progress import shown_progress
+from gxsim.cli.common.rendering import with_rendering
 from gxsim.cli.common.view import Command
 from gxsim.cli.common.warnings import printed_warnings
 from gxsim.cli.help import ENTRIES, CommandWithHelp, write_overview
@@ -133,7 +134,7 @@ def build_app(names: Iterable[str]) -> typer.Typer:
         command = load_command(name)
         _reject_empty_paths(command)
         if "filename" in command.__annotations__ and name not in WITHOUT_LIVE_OPTIONS:
-            command = with_live_cluster(command)
+            command = with_rendering(with_live_cluster(command))
         application.command(name, cls=CommandWithHelp, short_help=ENTRIES[name].summary)(command)
     return application
 

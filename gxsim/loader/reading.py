@@ -6,8 +6,10 @@ The second half, ``case.build_case``, needs no files, so the workers of a study 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.render.options import current_render_options
 from gxsim.loader.scenario.bases import load_layers
 from gxsim.loader.scenario.inputs import SCHEDULER, Input, InputDocuments
 from gxsim.loader.scenario.scenario_files import ScenarioFiles
@@ -44,6 +46,10 @@ def with_referenced_files(reading: ParsedInput) -> ParsedInput:
     overlays = files.add_objects()
     model, placement, scheduler = map(files.choose, ("Model", "Placement", SCHEDULER))
     inputs.digest_rule_files()
+    if (values := current_render_options().values) and not inputs.has_charts:
+        raise ScenarioError(
+            Argument("values", str(values[0])), "applies to Helm charts, but no folder has a Chart.yaml"
+        )
     return replace(
         reading, inputs=inputs, files=files, overlays=overlays, model=model, placement=placement, scheduler=scheduler
     )

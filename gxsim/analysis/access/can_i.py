@@ -158,7 +158,7 @@ def can_i(
     """
     groups = [str(name) for name in as_list(as_groups)]
     _check_arguments(verb, resource, has_subject=bool(as_user or groups), has_both=bool(namespace and all_namespaces))
-    case = resolve_case(paths, node_shapes, variables, strict=strict, rolls_out=False)
+    case = resolve_case(paths, node_shapes, variables, strict=strict, allow_unrendered=True, rolls_out=False)
     permissions, workloads = load_permissions(case.cluster), workloads_by_account(case.cluster)
     arguments = ArgumentResolver(case.cluster, permissions, workloads)
     members = [arguments.subject(as_user, namespace)] if as_user else []

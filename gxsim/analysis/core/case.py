@@ -8,7 +8,10 @@ from gxsim.errors import ScenarioError
 from gxsim.loader import case as reading
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import STDIN
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
+from gxsim.loader.render.options import use_render_options
+from gxsim.loader.render.unrendered import no_workload_error
 from gxsim.loader.scenario.kinds import find_scenario
 from gxsim.loader.scenario_apply import with_scenario_manifests
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
@@ -27,13 +30,15 @@ def resolve_case(
     former_nodes: Collection[str] = (),
     missing_nodes: MissingNodes = MissingNodes.REJECT,
     allow_all_rejected: bool = False,
+    allow_unrendered: bool = False,
     rolls_out: bool = True,
     autoscaling: bool = True,
 ) -> Case:
     """Load *inputs* with ``gxsim.loader.case``, then roll out the manifests that change a snapshot.
 
     A Case, or the Case of a ``gxsim.cluster``, is returned unchanged. With ``rolls_out=False`` the rollout is left to
-    the caller. With ``autoscaling=False`` the Case has no node pools.
+    the caller. With ``autoscaling=False`` the Case has no node pools. If no workload could be rendered, raise
+    ScenarioError unless *allow_unrendered* is set.
     """
     inputs = getattr(inputs, "case", inputs)
     if isinstance(inputs, Case):
@@ -41,6 +46,7 @@ def resolve_case(
             raise ScenarioError(
                 "case", "is already loaded; pass node shapes, variables and the scheduler to gxsim.load"
             )
+        inputs = inputs if allow_unrendered else _require_workloads(inputs)
         return inputs if autoscaling else without_autoscaling(inputs)
     with step(LOAD):
         case = reading.load_case(
@@ -53,8 +59,15 @@ def resolve_case(
             missing_nodes=missing_nodes,
             allow_all_rejected=allow_all_rejected,
         )
+        case = case if allow_unrendered else _require_workloads(case)
         case = case if autoscaling else without_autoscaling(case)
         return complete_case(case, variables or {}, strict=strict, rolls_out=rolls_out)
+
+
+def _require_workloads(case: Case) -> Case:
+    if case.unrendered and not (case.cluster.workloads or case.cluster.pods):
+        raise no_workload_error(case.unrendered)
+    return case
 
 
 def without_autoscaling(case: Case) -> Case:
@@ -80,6 +93,10 @@ def load(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,
+    values: str | Path | Sequence[str | Path] = (),
+    release: str | Sequence[str] = (),
+    fetch_charts: bool = False,
+    destination: str = "",
 ) -> Case:
     """Load the input once, so that several functions can use it.
 
@@ -87,7 +104,8 @@ def load(
     ----------
     path : str, Path or sequence of these
         Files, folders, archives or the name of a bundled scenario such as ``gx/node-loss``. They may hold any mix of
-        a snapshot, manifests, a Scenario and a Model.
+        a snapshot, manifests, a Scenario and a Model. Charts, kustomizations and the objects of Flux and Argo CD are
+        rendered.
     node_shapes : str or sequence of str, optional
         Nodes to add, such as ``count=4,cpu=16,memory=64Gi``.
     scheduler : str or Path, optional
@@ -98,6 +116,14 @@ def load(
         Raise an error for an object that would otherwise be left out with a note.
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size in every function.
+    values : str, Path or sequence of these, optional
+        Helm values files for the charts in `path`.
+    release : str or sequence of str, optional
+        What each chart in `path` is installed as: ``[CHART=]NAMESPACE[/NAME]``.
+    fetch_charts : bool, default False
+        Download the remote charts that the chart cache lacks.
+    destination : str, optional
+        The cluster to use if Argo CD deploys to several.
 
     Returns
     -------
@@ -117,7 +143,12 @@ def load(
     """
     if isinstance(path, str | Path) and str(path) != STDIN and not Path(path).exists():
         find_scenario(path)  # raises an error that suggests the closest name
-    return resolve_case(path, node_shapes, variables, scheduler, strict=strict, autoscaling=autoscaling)
+    with use_render_options(
+        values=as_list(values), releases=as_list(release), fetch_charts=fetch_charts, destination=destination
+    ):
+        return resolve_case(
+            path, node_shapes, variables, scheduler, strict=strict, allow_unrendered=True, autoscaling=autoscaling
+        )
 
 
 def _add_rbac_notes(case: Case) -> Case:

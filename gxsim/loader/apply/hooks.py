@@ -5,8 +5,9 @@ from typing import Any
 
 # helm.sh/docs/topics/charts_hooks ("before-hook-creation" is the default deletion policy),
 # argo-cd.readthedocs.io/en/stable/user-guide/resource_hooks.
+from gxsim.loader.render.tools import RENAMED_PER_RELEASE
+
 HOOKS = {"helm.sh/hook": "Helm", "argocd.argoproj.io/hook": "Argo CD"}
-RENAMED_PER_RELEASE = "gxsim/named-anew"  # gxsim's annotation for a chart's Job whose name changes with every release
 _SYNC_OPTIONS = "argocd.argoproj.io/sync-options"  # argo-cd.readthedocs.io/en/stable/user-guide/sync-options
 _FORCE = "kustomize.toolkit.fluxcd.io/force"  # label or annotation; fluxcd.io/flux/components/kustomize/kustomizations
 _PRUNE = "kustomize.toolkit.fluxcd.io/prune"  # likewise

@@ -517,7 +517,8 @@ def _is_object(document: Document, documents: Sequence[Document], flaws: Problem
         flaws.leave_out(document, (), f"expected a Kubernetes object, got {type(value).__name__}")
         return False
     version, kind = value.get("apiVersion"), value.get("kind")
-    if document.file.endswith(KUSTOMIZATIONS) or str(version).startswith("kustomize.config.k8s.io/"):
+    is_headless = document.file.endswith(KUSTOMIZATIONS) and not version  # a generated object has a version
+    if is_headless or str(version).startswith("kustomize.config.k8s.io/"):
         _check_kustomization(document, documents)
         return False
     if is_rule_test(value):

@@ -89,7 +89,8 @@ class InputText:
     stored: StoredFile | None = None
 
 
-class FolderOverride(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class FolderOverride:
     """Texts, by folder, that replace the resolved files and folders in ``paths``, such as rendered charts."""
 
     paths: frozenset[Path]
@@ -115,6 +116,11 @@ def override_folders(substitute: FolderOverride) -> Iterator[None]:
         yield
     finally:
         _SUBSTITUTE.reset(token)
+
+
+def current_override() -> FolderOverride | None:
+    """Return the override of the enclosing ``override_folders``, if any."""
+    return _SUBSTITUTE.get(None)
 
 
 def read_texts(path: str | Path, notes: list[Note]) -> Iterator[InputText]:

@@ -10,13 +10,16 @@ from typing import NamedTuple
 class RenderOptions(NamedTuple):
     """How to render the input.
 
-    ``values`` are files for the charts among the inputs. ``fetch_charts`` allows downloads into the chart cache.
-    ``destination`` selects one of the clusters to which Argo CD deploys.
+    ``values`` and ``releases`` (``[CHART=]NAMESPACE[/NAME]``) apply to the charts among the inputs. ``fetch_charts``
+    allows downloads into the chart cache. ``destination`` selects one of the clusters to which Argo CD deploys.
+    ``skip`` are the keys of releases to leave unrendered.
     """
 
     values: tuple[Path, ...] = ()
+    releases: tuple[str, ...] = ()
     fetch_charts: bool = False
     destination: str = ""
+    skip: frozenset[tuple[str, str, str]] = frozenset()
 
 
 _OPTIONS: ContextVar[RenderOptions] = ContextVar("render options")
@@ -24,15 +27,22 @@ _OPTIONS: ContextVar[RenderOptions] = ContextVar("render options")
 
 @contextmanager
 def use_render_options(
-    *, values: Sequence[str | Path] = (), fetch_charts: bool = False, destination: str = ""
+    *,
+    values: Sequence[str | Path] = (),
+    releases: Sequence[str] = (),
+    fetch_charts: bool = False,
+    destination: str = "",
+    skip: frozenset[tuple[str, str, str]] = frozenset(),
 ) -> Iterator[None]:
     """Set rendering options within this context. Those that are not given keep their current value."""
     outer = current_render_options()
     token = _OPTIONS.set(
         RenderOptions(
             tuple(map(Path, values)) or outer.values,
+            tuple(releases) or outer.releases,
             fetch_charts or outer.fetch_charts,
             destination or outer.destination,
+            skip | outer.skip,
         )
     )
     try:

@@ -5,18 +5,17 @@ import os
 import re
 import shlex
 import shutil
-import subprocess
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.apply.hooks import RENAMED_PER_RELEASE
 from gxsim.loader.files.default_namespace import in_namespace
-from gxsim.loader.files.files import KUSTOMIZATIONS, SUFFIXES, FolderOverride, InputText
+from gxsim.loader.files.files import KUSTOMIZATIONS, FolderOverride, InputText, nearest_file
+from gxsim.loader.render.checkout import find_checkout
+from gxsim.loader.render.folders import find_roots, is_component, several_clusters_error
 from gxsim.loader.render.helm_capabilities import (
     UNKNOWN_CLUSTER,
     HelmCapabilities,
@@ -24,12 +23,15 @@ from gxsim.loader.render.helm_capabilities import (
     versions_near,
     violated_kube_version,
 )
+from gxsim.loader.render.kustomization import (
+    KustomizationTree,
+    build_kustomization,
+    kustomization_in,
+    resolve_charts,
+    scan_kustomization,
+)
 from gxsim.loader.render.placeholders import (
-    DECRYPTION_PLUGINS,
     ValuePath,
-    copy_below,
-    missing_secrets,
-    path_below,
     placeholder_for,
     placeholder_note,
     placeholder_values_json,
@@ -39,22 +41,29 @@ from gxsim.loader.render.placeholders import (
 )
 from gxsim.loader.render.subcharts import (
     CHART,
-    SUBCHARTS,
     VALUES,
     chart_files,
-    read_entries,
+    copy_chart,
+    find_remote_charts,
     read_mapping,
     template_file,
-    vendor_dependencies,
 )
+from gxsim.loader.render.tools import (
+    MISSING_TOOL,
+    digest_file,
+    digest_files,
+    digest_of,
+    kustomize_command,
+    parse_objects,
+    run_once,
+    run_tool,
+    to_json,
+)
+from gxsim.loader.render.unrendered import Gap
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.model.k8s.release import LATEST_PATCH
 
-MISSING_TOOL = "which is not on the PATH"
-_OUTSIDE = "is not in or below"  # kustomize api/internal/loader/loadrestrictions.go
-_PLUGINS = ("generators", "transformers", "validators")  # kustomization fields whose files reference further files
-_ORIGIN = "config.kubernetes.io/origin"  # kustomize api/internal/utils/annotations.go
-_DATED_NAME = re.compile(r"^ {1,4}name:(.*\{\{.*(?:\.Release\.Revision|\bnow\b).*)", re.MULTILINE)
+_ONCE_PER_CLUSTER = ("Deployment", "StatefulSet", "DaemonSet", "HelmRelease", "Kustomization", "Application")
 _LOOKUP = re.compile(r'\blookup\s+"')
 _RELEASE_STATE = re.compile(r"\bIs(?:Upgrade|Install)\b")
 _SOURCE = re.compile(r"^---\n# Source: [^/\n]+/(.+)\n", re.MULTILINE)  # helm pkg/action/action.go
@@ -95,18 +104,23 @@ class Rendering:
     ``files`` are all of its source files. ``number`` distinguishes the renderings of one input, which may share
     sources. ``chart``, ``release`` and ``namespace`` are empty for a kustomization. ``named`` is the user's release
     setting, if any. ``missing_values`` got placeholders, which ``notes`` list. Charts are rendered for ``capabilities``
-    and ``kube_version``, or Helm's default if that is empty.
+    and ``kube_version``, or Helm's default if that is empty. ``inline_values`` and then the options in ``settings``
+    override the ``values`` files. ``gaps`` are the parts that could not be rendered.
     """
 
     given: Path
     folder: Path
     files: list[Path]
-    number: int
+    number: int = 1
+    is_deployable: bool = True  # False for a library chart or an unused Component
     chart: str = ""
     release: str = ""
     namespace: str = ""
     named: ChartRelease | None = None
     values: Sequence[Path] = ()
+    inline_values: Sequence[Mapping[str, Any]] = ()
+    settings: Sequence[str] = ()
+    tree: KustomizationTree | None = None
     kube_version: str = ""
     capabilities: HelmCapabilities = UNKNOWN_CLUSTER
     is_upgrade: bool = False
@@ -115,6 +129,8 @@ class Rendering:
     objects: list[RenderedObject] = field(default_factory=list)
     missing_values: list[ValuePath] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
+    gaps: list[Gap] = field(default_factory=list)
+    attempt: int = 0  # renderings of equal input share their output if this is equal too
 
     @property
     def match_key(self) -> tuple[Path, str]:
@@ -124,7 +140,16 @@ class Rendering:
     @property
     def runs_helm(self) -> bool:
         """True for a chart, or for a kustomization with ``helmCharts``."""
-        return bool(self.release) or any(_charts_in(file) for file in self.files if file.name in KUSTOMIZATIONS)
+        return bool(self.release or (self.tree and self.tree.charts))
+
+    @property
+    def digest(self) -> str:
+        """A hash of the files and settings, which does not depend on their location."""
+        if self.tree:
+            return self.tree.digest
+        files = digest_files((file for file in self.files if file not in self.values), self.folder)
+        values = [*map(digest_file, self.values), *self.inline_values, *self.settings]
+        return digest_of(files, values, self.release, self.namespace)
 
     def display_name(self, source: Path) -> str:
         """Return the name for the rendered output of *source*.
@@ -133,6 +158,14 @@ class Rendering:
         """
         suffix = f" {self.number}" if self.number > 1 else ""
         return f"{source} (rendered{suffix})"
+
+    def render_again(self) -> list[RenderedObject]:
+        """Run the tool a second time, which shows the random parts of its output. Raises ScenarioError."""
+        self.attempt = 1
+        try:
+            return self.render()
+        finally:
+            self.attempt = 0
 
     def render(self) -> list[RenderedObject]:
         """Run the tool and return the objects. Raises ScenarioError.
@@ -166,6 +199,13 @@ class Rendering:
         raise first_error
 
 
+@dataclass(frozen=True, slots=True)
+class RenderedFolders(FolderOverride):
+    """An override of folders by the output of ``renderings``."""
+
+    renderings: Sequence[Rendering] = ()
+
+
 def render_all(
     paths: Sequence[str | Path],
     values: Sequence[Path] = (),
@@ -179,37 +219,57 @@ def render_all(
     """
     renderings = list[Rendering]()
     for given in (Path(path) for path in paths if Path(path).is_dir()):
-        producers = dict[tuple[str, str, str], Path]()
-        for folder, files in _roots(given).items():
-            if any(folder.resolve() == other.folder.resolve() for other in renderings):
-                continue
-            rendering = Rendering(
-                given=given, folder=folder, files=files, number=len(renderings) + 1, capabilities=capabilities
-            )
-            rendering.kube_version = capabilities.kube_version
-            if not _kustomization_in(folder):
-                rendering.chart, rendering.values = str(read_mapping(folder / CHART).get("name") or folder.name), values
-                rendering.named = _find_release(releases, rendering)
-                _, rendering.namespace, name = rendering.named or ChartRelease()
-                rendering.release = name or _default_release_name(folder)
-                rendering.files += values
-                rendering.is_upgrade = is_installed(rendering)
-                if read_mapping(folder / CHART).get("type") == "library":
-                    renderings.append(rendering)
-                    continue
-            elif _is_component(folder) and folder != given:
-                file, reason = str(files[0]), "a Component that no kustomization uses"
-                rendering.notes.append(Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,)))
+        for folder in find_roots(given):
+            if not any(folder.resolve() == other.folder.resolve() for other in renderings):
+                rendering = prepare_rendering(given, folder, values, releases, capabilities)
+                rendering.number, rendering.is_upgrade = len(renderings) + 1, is_installed(rendering)
+                rendering.objects = rendering.render() if rendering.is_deployable else []
                 renderings.append(rendering)
-                continue
-            rendering.objects = rendering.render()
-            for rendered in rendering.objects:
-                other = producers.setdefault(rendered.identity, folder)
-                if other != folder and rendered.identity[0] in ("Deployment", "StatefulSet", "DaemonSet"):
-                    what = f"{other} and {folder} both produce {rendered.identity[0]} {rendered.identity[2]}"
-                    raise ScenarioError(str(given), f"{what}; pass only the one for this cluster")
-            renderings.append(rendering)
+    check_one_cluster(renderings)
     return renderings
+
+
+def prepare_rendering(
+    given: Path, folder: Path, values: Sequence[Path], releases: Sequence[ChartRelease], capabilities: HelmCapabilities
+) -> Rendering:
+    """Describe the chart or kustomization in *folder* of the input *given*, without rendering it."""
+    rendering = Rendering(
+        given=given, folder=folder, files=[], capabilities=capabilities, kube_version=capabilities.kube_version
+    )
+    if kustomization_in(folder):
+        rendering.tree = scan_kustomization(folder, find_checkout(given))
+        rendering.files = [*rendering.tree.files]
+        if is_component(folder) and folder != given:
+            file, reason = str(rendering.files[0]), "a Component that no kustomization uses"
+            rendering.notes.append(Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,)))
+            rendering.is_deployable = False
+        return rendering
+    for file in (file for file in values if not file.is_file()):
+        raise ScenarioError(Argument("values", str(file)), "no such file" + nearest_file(file))
+    rendering.files, rendering.values = [*chart_files(folder), *values], values
+    metadata = read_mapping(folder / CHART)
+    rendering.chart, rendering.is_deployable = (
+        str(metadata.get("name") or folder.name),
+        metadata.get("type") != "library",
+    )
+    rendering.named = _find_release(releases, rendering)
+    _, rendering.namespace, name = rendering.named or ChartRelease()
+    rendering.release = name or _default_release_name(folder)
+    return rendering
+
+
+def check_one_cluster(renderings: Sequence[Rendering]) -> None:
+    """Raise ScenarioError if several folders of one input produce the same workload or release."""
+    producers = dict[tuple[Path, tuple[str, str, str]], dict[Path, None]]()
+    for rendering in renderings:
+        for identity in (rendered.identity for rendered in rendering.objects):
+            if identity[0] in _ONCE_PER_CLUSTER:
+                producers.setdefault((rendering.given, identity), {})[rendering.folder] = None
+    for (given, (kind, _, name)), folders in producers.items():
+        if len(folders) > 1:
+            first, second, *_ = folders
+            evidence = f"{first} and {second} both produce {kind} {name}"
+            raise several_clusters_error(given, [("-f", folder) for folder in folders], evidence)
 
 
 def to_render_folder(path: str | Path) -> str | Path:
@@ -219,7 +279,7 @@ def to_render_folder(path: str | Path) -> str | Path:
 
 def files_to_render(paths: Sequence[str | Path]) -> dict[Path, list[Path]]:
     """Return the source files of each kustomization and chart in *paths*, by folder."""
-    return {folder: files for path in paths if Path(path).is_dir() for folder, files in _roots(Path(path)).items()}
+    return {folder: files for path in paths if Path(path).is_dir() for folder, files in find_roots(Path(path)).items()}
 
 
 def check_tools(paths: Sequence[str | Path], values: Sequence[Path]) -> None:
@@ -236,9 +296,8 @@ def folder_override(renderings: Sequence[Rendering]) -> FolderOverride:
             InputText(rendering.display_name(rendered.source), _serialize(rendered.value), named=False)
             for rendered in rendering.objects
         )
-    return FolderOverride(
-        frozenset(path.resolve() for rendering in renderings for path in (rendering.folder, *rendering.files)), texts
-    )
+    paths = frozenset(path.resolve() for rendering in renderings for path in (rendering.folder, *rendering.files))
+    return RenderedFolders(paths, texts, renderings)
 
 
 def _serialize(value: dict[str, Any]) -> bytes:
@@ -249,89 +308,6 @@ def _serialize(value: dict[str, Any]) -> bytes:
     import yaml  # start-up time
 
     return yaml.safe_dump(json.loads(text), sort_keys=False).encode()
-
-
-def _roots(given: Path) -> dict[Path, list[Path]]:
-    """Return the files of each chart and kustomization in *given* that needs rendering and that no other includes."""
-    files_by_folder = dict[Path, list[Path]]()
-    for name, subfolders, _ in os.walk(given):
-        folder = Path(name)
-        subfolders[:] = sorted(subfolder for subfolder in subfolders if not subfolder.startswith("."))
-        if file := _kustomization_in(folder):
-            files_by_folder[folder] = _collect_files(file, [])
-            subfolders.clear()
-        elif (folder / CHART).is_file():
-            files_by_folder[folder] = chart_files(folder)
-            subfolders.clear()
-    included = {path.resolve() for files in files_by_folder.values() for path in files[1:]}
-    roots = {folder: files for folder, files in files_by_folder.items() if files[0].resolve() not in included}
-    return {folder: files for folder, files in roots.items() if _is_component(folder) or not _is_plain(folder)}
-
-
-def _is_component(folder: Path) -> bool:
-    file = _kustomization_in(folder)
-    return file is not None and read_mapping(file).get("kind") == "Component"
-
-
-def _kustomization_in(folder: Path) -> Path | None:
-    return next((folder / name for name in KUSTOMIZATIONS if os.path.isfile(folder / name)), None)
-
-
-def _collect_files(kustomization: Path, files: list[Path]) -> list[Path]:
-    """Append *kustomization* and every file that it references, recursively, to *files*, and return that list."""
-    files.append(kustomization)
-    content = read_mapping(kustomization)
-    for key, value in content.items():
-        for word in _strings_in(value):
-            path = Path(os.path.normpath(kustomization.parent / word.rpartition("=")[2]))
-            inner = _kustomization_in(path) if key in ("resources", "bases", "components", *_PLUGINS) else None
-            if inner and inner.resolve() not in map(Path.resolve, files):
-                _collect_files(inner, files)
-            elif os.path.isfile(path) and path not in files:
-                files.append(path)
-                plugin_words = _strings_in(read_mapping(path)) if key in _PLUGINS else ()
-                referenced = (kustomization.parent / text.rpartition("=")[2] for text in plugin_words)
-                files += [Path(os.path.normpath(file)) for file in referenced if os.path.isfile(file)]
-    for chart in _charts_in(kustomization):
-        files += [file for file in chart_files(chart) if file not in files]
-    return files
-
-
-def _charts_in(kustomization: Path) -> list[Path]:
-    """Return the folders in which kustomize looks for each of the ``helmCharts``, or into which it pulls them.
-
-    Source: absChartHome in kustomize api/internal/builtins/HelmChartInflationGenerator.go.
-    """
-    settings = read_mapping(kustomization).get("helmGlobals")
-    home = kustomization.parent / str((isinstance(settings, dict) and settings.get("chartHome")) or SUBCHARTS)
-    folders = []
-    for chart in read_entries(kustomization, "helmCharts"):
-        pulled = f"{chart.get('name')}-{chart['version']}" if chart.get("repo") and chart.get("version") else ""
-        folders.append(Path(os.path.normpath(home / pulled / str(chart.get("name")))))
-    return folders
-
-
-def _strings_in(value: Any) -> Iterator[str]:
-    if isinstance(value, str):
-        yield value
-    elif isinstance(value, dict | list):
-        for item in value.values() if isinstance(value, dict) else value:
-            yield from _strings_in(item)
-
-
-def _is_plain(folder: Path) -> bool:
-    """Return True if the kustomization in *folder* only lists the manifests there, so it needs no tool."""
-    file = _kustomization_in(folder)
-    if file is None or (content := read_mapping(file)).keys() - {"apiVersion", "kind", "metadata", "resources"}:
-        return False
-    present = {path for path in folder.rglob("*") if path.suffix in SUFFIXES} - {file}
-    listed = {folder / name for name in _strings_in(content.get("resources"))}
-    return listed == present or (listed <= present and not _kustomize_command())
-
-
-def _kustomize_command() -> list[str]:
-    """Return the installed command that builds a kustomization, or []."""
-    return next((words for words in (["kustomize", "build"], ["kubectl", "kustomize"]) if shutil.which(words[0])), [])
 
 
 def _default_release_name(folder: Path) -> str:
@@ -350,8 +326,8 @@ def _find_release(releases: Sequence[ChartRelease], chart: Rendering) -> ChartRe
 
 def _render_command(folder: Path, values: Sequence[Path] = (), release: str = "", namespace: str = "") -> list[str]:
     """Return the command that renders *folder*, without the path. Raises ScenarioError if the tool is missing."""
-    if _kustomization_in(folder):
-        tool, command = "kustomize or kubectl", _kustomize_command() or ["kubectl", "kustomize"]
+    if not release and kustomization_in(folder):
+        tool, command = "kustomize or kubectl", kustomize_command() or ["kubectl", "kustomize"]
     else:
         options = [word for file in values for word in ("--values", str(file))]
         if namespace:
@@ -365,92 +341,32 @@ def _render_command(folder: Path, values: Sequence[Path] = (), release: str = ""
 
 def _render_kustomization(rendering: Rendering) -> Iterator[RenderedObject]:
     """Build a kustomization and yield its objects with their source files. Raises ScenarioError."""
-    folder, command = rendering.folder, _render_command(rendering.folder)
-    if rendering.runs_helm:
-        command.append("--enable-helm")
-    if rendering.runs_helm and not shutil.which("helm"):
-        raise ScenarioError(str(folder), f"helmCharts requires helm, {MISSING_TOOL}; install it")
-    with TemporaryDirectory(prefix="gxsim-") as temporary:
-        # A wrapper kustomization requests the origin annotations, so the user's files stay untouched.
-        wrapper = Path(temporary).resolve() / "around"
-        wrapper.mkdir()
-        built = _prepare_build_folder(rendering, wrapper.parent / "copy")
-        content = {"resources": [os.path.relpath(built, wrapper)], "buildMetadata": ["originAnnotations"]}
-        (wrapper / KUSTOMIZATIONS[0]).write_text(json.dumps(content))
-        printed = _run_kustomize(rendering, command, wrapper, built)
-    for value in _parse_objects(printed, folder):
-        metadata = value.get("metadata", {})
-        origin = (metadata.get("annotations") or {}).pop(_ORIGIN, "")
-        if not metadata.get("annotations"):
-            metadata.pop("annotations", None)
-        origin_fields = next(_parse_objects(origin, folder), {})
-        path = origin_fields.get("path") or origin_fields.get("configuredIn")
-        source = _kustomization_in(folder) or folder
-        if path and "repo" not in origin_fields:
-            source = Path(os.path.normpath(folder / os.path.relpath(wrapper / path, built)))
-        yield RenderedObject(value=value, source=source)
-
-
-def _run_kustomize(rendering: Rendering, command: Sequence[str], wrapper: Path, folder: Path) -> str:
-    """Return the output of building the *wrapper* kustomization. If that fails, build *folder* directly.
-
-    A build that fails because it reads files outside its folder is first retried with ``--load-restrictor
-    LoadRestrictionsNone``, and a note is added to *rendering*.
-    """
+    tree = rendering.tree
+    assert tree
+    command = kustomize_command() or _render_command(rendering.folder)
+    charts, missing_charts = resolve_charts(tree)
+    rendering.gaps = [*tree.gaps, *missing_charts]
+    rendering.notes += [note for note in tree.notes if note not in rendering.notes]
+    defaults = dict[str, Any]()
+    if charts:
+        if not shutil.which("helm"):
+            raise ScenarioError(str(rendering.folder), f"helmCharts requires helm, {MISSING_TOOL}; install it")
+        files = [file for chart in charts.values() for file in chart_files(chart)]
+        settings = {"kubeVersion": rendering.kube_version, "apiVersions": _resolve_api_versions(rendering, files)}
+        defaults = {name: value for name, value in settings.items() if value}
     try:
-        return _run([*command, str(wrapper)], rendering.folder)
+        built = build_kustomization(tree, command, charts, defaults, rendering.attempt)
     except ScenarioError as error:
-        if _OUTSIDE in str(error) and "--load-restrictor" not in command:
-            reason = "reads files outside its folder, so it was built with --load-restrictor LoadRestrictionsNone"
-            rendering.notes.append(Note(category=ASSUMED, subject="a kustomization", reason=reason))
-            return _run_kustomize(rendering, [*command, "--load-restrictor", "LoadRestrictionsNone"], wrapper, folder)
-    # This gives errors with the user's paths, and works with versions that lack origin annotations.
-    return _run([*command, str(folder)], rendering.folder)
+        if not rendering.gaps or "kubeVersion" in error.problem:
+            raise
+        built = []  # a patch may need an object of the missing part
+    yield from (RenderedObject(value=value, source=source) for value, source in built)
 
 
-def _prepare_build_folder(rendering: Rendering, top: Path) -> Path:
-    """Return the folder to build: the original, or a copy in *top* that needs no missing secrets or keys.
-
-    A kustomization with charts is always copied, because kustomize pulls them into its folder.
-    """
-    contents = {file: read_mapping(file) for file in rendering.files if file.name in KUSTOMIZATIONS}
-    missing = [path for file, content in contents.items() for path in missing_secrets(file, content)]
-    plugins = {
-        file: names
-        for file, content in contents.items()
-        if (
-            names := [
-                name for name in _strings_in(content.get("generators")) if _is_decryption_plugin(file.parent / name)
-            ]
-        )
-    }
-    if not missing and not plugins and not rendering.runs_helm:
-        return rendering.folder.resolve()
-    copy_below(top, rendering.files, missing)
-    rendering.notes += [placeholder_note(f"file {path.name}", "empty") for path in missing]
-    for file in (file for file in contents if _charts_in(file)):
-        for chart in (chart for chart in _charts_in(file) if (chart / CHART).is_file()):
-            vendor_dependencies(chart, path_below(top, chart))
-        settings = {"kubeVersion": rendering.kube_version, "apiVersions": _resolve_api_versions(rendering)}
-        if defaults := {name: value for name, value in settings.items() if value}:
-            charts = [defaults | chart for chart in read_entries(file, "helmCharts")]
-            contents[file] = contents[file] | {"helmCharts": charts}
-            path_below(top, file).write_text(json.dumps(contents[file], default=str))
-    for file, names in plugins.items():
-        others = [name for name in _strings_in(contents[file]["generators"]) if name not in names]
-        path_below(top, file).write_text(json.dumps(contents[file] | {"generators": others}, default=str))
-        rendering.notes += [placeholder_note(f"key for the Secrets of {name}", "unnecessary") for name in names]
-    return path_below(top, rendering.folder)
-
-
-def _is_decryption_plugin(generator: Path) -> bool:
-    return os.path.isfile(generator) and read_mapping(generator).get("kind") in DECRYPTION_PLUGINS
-
-
-def _resolve_api_versions(rendering: Rendering) -> list[str]:
+def _resolve_api_versions(rendering: Rendering, files: Sequence[Path]) -> list[str]:
     """Return the APIs to declare to Helm, and note those that are only assumed to be served or absent."""
     capabilities = rendering.capabilities
-    templates = (text for _, text in read_templates(rendering.files, rendering.folder))
+    templates = (text for _, text in read_templates(files, rendering.folder))
     tested = {api: capabilities.availability(api) for api in find_tested_apis(templates)}
     assumptions = []
     for is_served, state in ((True, "served"), (False, "absent")):
@@ -465,42 +381,57 @@ def _resolve_api_versions(rendering: Rendering) -> list[str]:
 
 def _run_helm(chart: Rendering) -> str:
     """Return the output of ``helm template``, retrying with a placeholder for each missing required value."""
+    remote = find_remote_charts(chart.folder)
+    chart.gaps = remote.gaps
+    if remote.gaps:
+        return ""
+    files = [*chart.files, *(file for folder in remote.folders for file in chart_files(folder))]
+    options = ["--kube-version", chart.kube_version] if chart.kube_version else []
+    options += [word for api in _resolve_api_versions(chart, files) for word in ("--api-versions", api)]
+    options += ["--is-upgrade"] if chart.is_upgrade else []
+    digest = chart.digest
+    while True:
+        try:
+            key = digest_of(digest, options, chart.missing_values, chart.attempt)
+            return run_once(key, chart.folder, lambda: _template_copy(chart, options))
+        except ScenarioError as error:
+            problem = str(error)
+            if violated_kube_version(problem) or "helm dependency" in problem or "missing in charts/" in problem:
+                raise
+            asked = required_values(problem, files, chart.folder, chart.chart)
+            path = next(
+                (path for path in asked if path not in chart.missing_values and _is_value_unset(chart, path)), None
+            )
+            if path is None:
+                remedy = "; if a value is missing, provide it with ", Argument("values", "FILE")
+                raise ScenarioError(*error.args, *remedy) from None
+            chart.missing_values.append(path)
+            subject = f"value {'.'.join(path)} of chart {chart.chart}"
+            chart.notes.append(placeholder_note(subject, placeholder_for(path[-1]), "--values"))
+
+
+def _template_copy(chart: Rendering, options: Sequence[str]) -> str:
+    """Run ``helm template`` on a copy of *chart* that includes its dependencies."""
     with TemporaryDirectory(prefix="gxsim-") as temporary:
-        file = Path(temporary) / "values.json"
-        folder = os.path.abspath(vendor_dependencies(chart.folder, Path(temporary) / "chart"))
-        cluster = ["--kube-version", chart.kube_version] if chart.kube_version else []
-        cluster += [word for api in _resolve_api_versions(chart) for word in ("--api-versions", api)]
-        if chart.is_upgrade:
-            cluster.append("--is-upgrade")
-        while True:
-            file.write_text(placeholder_values_json(chart.missing_values))
-            values = [*chart.values, file] if chart.missing_values else [*chart.values]
-            *command, release = _render_command(chart.folder, values, chart.release, chart.namespace)
-            try:
-                return _run([*command, *cluster, release, folder], chart.folder)
-            except ScenarioError as error:
-                if (
-                    violated_kube_version(str(error))
-                    or "helm dependency" in str(error)
-                    or "missing in charts/" in str(error)
-                ):
-                    raise
-                asked = required_values(str(error), chart.files, chart.folder, chart.chart)
-                path = next(
-                    (path for path in asked if path not in chart.missing_values and _is_value_unset(chart, path)), None
-                )
-                if path is None:
-                    remedy = "; if a value is missing, provide it with ", Argument("values", "FILE")
-                    raise ScenarioError(*error.args, *remedy) from None
-                chart.missing_values.append(path)
-                subject = f"value {'.'.join(path)} of chart {chart.chart}"
-                chart.notes.append(placeholder_note(subject, placeholder_for(path[-1]), "--values"))
+        copy, values = Path(temporary) / "chart", [*chart.values]
+        copy_chart(chart.folder, copy)
+        placeholders = [placeholder_values_json(chart.missing_values).encode()] if chart.missing_values else []
+        for number, text in enumerate([*map(to_json, chart.inline_values), *placeholders]):
+            values.append(Path(temporary) / f"values-{number}.json")
+            values[-1].write_bytes(text)
+        *command, release = _render_command(chart.folder, values, chart.release, chart.namespace)
+        try:
+            return run_tool([*command, *options, *chart.settings, "--", release, str(copy)], chart.folder)
+        except ScenarioError as error:
+            problem = error.problem.replace(str(copy), os.path.abspath(chart.folder)).replace(f"{temporary}/", "")
+            raise ScenarioError(error.path, problem) from None
 
 
 def _is_value_unset(chart: Rendering, path: ValuePath) -> bool:
     """Return True if the value at *path* is absent, null or "" after applying the chart's values files."""
-    for file in (*reversed(chart.values), chart.folder / VALUES):
-        parent: Any = read_mapping(file) if file.is_file() and file.read_bytes().strip() else None
+    files = (read_mapping(file) for file in (chart.folder / VALUES, *chart.values) if file.is_file())
+    for values in reversed([*files, *chart.inline_values]):
+        parent: Any = values
         for step in path[:-1]:
             parent = parent.get(step) if isinstance(parent, dict) else None
         if isinstance(parent, dict) and path[-1] in parent:
@@ -523,98 +454,9 @@ def _render_chart(chart: Rendering) -> Iterator[RenderedObject]:
         output = _run_helm(chart)
         reason = "rendered as an install because its lookup calls fail in helm template --is-upgrade"
         chart.notes.append(prominent_assumption(f"upgrade of chart {chart.chart}", reason))
-    parts = [CHART, *_SOURCE.split(output)]
+    parts, sources = [CHART, *_SOURCE.split(output)], dict[str, Path]()
     for name, text in zip(parts[::2], parts[1::2], strict=True):
-        source = template_file(chart.folder, name)
-        for value in _parse_objects(text, chart.folder):
-            yield RenderedObject(value=in_namespace(value, chart.namespace), source=source)
-
-
-def _run(command: Sequence[str], folder: Path) -> str:
-    """Run *command* and return its standard output. Raises ScenarioError about *folder* if it fails."""
-    try:
-        done = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace", check=False
-        )
-    except OSError as error:
-        raise ScenarioError(str(folder), f"cannot run {command[0]}: {error.strerror}") from None
-    if done.returncode:
-        raise ScenarioError(str(folder), f"{command[0]} {command[1]} failed: {' '.join(done.stderr.split())}")
-    return done.stdout
-
-
-def _parse_objects(text: str, folder: Path) -> Iterator[dict[str, Any]]:
-    from gxsim.loader.files.yaml_values import YamlError, yaml_documents  # start-up time
-
-    try:
-        yield from (value for value, *_ in yaml_documents(text.encode()) if isinstance(value, dict))
-    except YamlError as error:
-        raise ScenarioError(str(folder), f"the rendered output is invalid YAML: {error.problem}") from None
-
-
-def mask_random_values(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
-    """Hide the random parts of Helm output, such as passwords, times and checksums, from a diff of *old* and *new*.
-
-    *old* is rendered a second time. Wherever its two outputs differ, *new* gets the value from *old*, in place. Jobs
-    whose names change with every release are annotated on both sides.
-
-    Render *old* before *new*. A time that differs between them then also differs in the second rendering of *old*.
-    """
-    for before, after in (
-        (rendering, other) for rendering in old for other in new if rendering.objects and rendering.runs_helm
-    ):
-        if (before.chart, before.release) != (after.chart, after.release) or not (
-            before.chart or before.match_key == after.match_key
-        ):
-            continue
-        rerendered, by_position = _by_position(before.render(), before), _by_position(after.objects, after)
-        by_identity = {rendered.identity: rendered for rendered in after.objects}
-        for position, first in _by_position(before.objects, before).items():
-            if second := rerendered.get(position):
-                counterpart = (
-                    by_identity.get(first.identity) if first.identity == second.identity else by_position.get(position)
-                )
-                if counterpart:
-                    counterpart.value = _mask_differences(first.value, second.value, counterpart.value)
-                if (
-                    counterpart
-                    and first.identity[0] == "Job"
-                    and (first.identity != second.identity or _has_per_release_name(counterpart))
-                ):
-                    first.value, counterpart.value = _mark_renamed(first.value), _mark_renamed(counterpart.value)
-
-
-def _has_per_release_name(rendered: RenderedObject) -> bool:
-    """Return True if the object's name matches a name in its template that uses the release revision or the time."""
-    names = _DATED_NAME.findall(rendered.source.read_text("utf-8", "replace")) if rendered.source.is_file() else []
-    patterns = (".*".join(map(re.escape, re.split(r"\{\{.*?\}\}", name.strip().strip("\"'")))) for name in names)
-    return any(re.fullmatch(pattern, rendered.identity[2]) for pattern in patterns)
-
-
-def _mark_renamed(value: dict[str, Any]) -> dict[str, Any]:
-    """Return the object *value* with an annotation that says that its name changes with every release."""
-    metadata = value.get("metadata")
-    if not isinstance(metadata, dict) or not isinstance(annotations := metadata.get("annotations") or {}, dict):
-        return value
-    return {**value, "metadata": {**metadata, "annotations": {**annotations, RENAMED_PER_RELEASE: "true"}}}
-
-
-def _by_position(objects: Sequence[RenderedObject], chart: Rendering) -> dict[tuple[Path, str, int], RenderedObject]:
-    """Index *objects* by template, kind and ordinal, because their names may be random."""
-    counts, by_position = Counter[tuple[Path, str]](), {}
-    for rendered in objects:
-        key = (Path(os.path.relpath(rendered.source, chart.folder)), rendered.identity[0])
-        counts[key] += 1
-        by_position[(*key, counts[key])] = rendered
-    return by_position
-
-
-def _mask_differences(first: Any, second: Any, new: Any) -> Any:
-    """Return *new* with the value from *first* wherever *first* and *second* differ."""
-    if first == second or not type(first) is type(second) is type(new):
-        return new
-    if isinstance(new, dict):
-        return {key: _mask_differences(first.get(key), second.get(key), value) for key, value in new.items()}
-    if isinstance(new, list):
-        return [*map(_mask_differences, first, second, new), *new[min(len(first), len(second)) :]]
-    return first
+        if name not in sources:
+            sources[name] = template_file(chart.folder, name)
+        for value in parse_objects(text, chart.folder):
+            yield RenderedObject(value=in_namespace(value, chart.namespace), source=sources[name])

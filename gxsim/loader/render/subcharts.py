@@ -1,16 +1,31 @@
-"""Resolve chart dependencies. Local ones (``file://``) are taken from their folders, not from their archives."""
+"""Resolve chart dependencies.
+
+Local ones (``file://``) are taken from their folders, not from their archives. Remote ones that a chart does not
+include come from the chart cache.
+"""
 
 import os
 import re
 import shutil
+import tarfile
 from collections.abc import Iterator
+from contextlib import suppress
+from io import BytesIO
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from gxsim.loader.files.documents import read_documents
+from gxsim.loader.render.chart_cache import cached_chart, is_pinned
+from gxsim.loader.render.checkout import Checkout, UnsafeInput, find_checkout
+from gxsim.loader.render.unrendered import CannotRender, Gap, RemoteSource
 
 CHART, VALUES, SUBCHARTS = "Chart.yaml", "values.yaml", "charts"
 _LOCAL = "file://"  # helm.sh/docs/helm/helm_dependency
+_SCHEMA = "values.schema.json"
+_EXTERNAL_REFERENCE = re.compile(
+    rb'"\$(?:ref|dynamicRef|recursiveRef)"\s*:\s*"[^#]|"\$schema"\s*:\s*"(?!https?://json-schema\.org/)'
+)
+_MAX_ARCHIVE_DEPTH = 8
 
 
 class ChartDependency(NamedTuple):
@@ -23,8 +38,17 @@ class ChartDependency(NamedTuple):
     locked: str
 
 
+class RemoteCharts(NamedTuple):
+    """The cached ``folders`` of remote dependencies, and the ``gaps`` of those that are unavailable."""
+
+    folders: list[Path]
+    gaps: list[Gap]
+
+
 def read_mapping(file: Path) -> dict[str, Any]:
     """Return the first mapping in *file*, or {}. Raises ScenarioError."""
+    if os.path.isfile(file) and not file.read_bytes().strip():
+        return {}
     return next((document.value for document in read_documents([file]) if isinstance(document.value, dict)), {})
 
 
@@ -35,7 +59,7 @@ def dependencies_file(chart: Path) -> Path:
 
 def read_entries(file: Path, key: str = "dependencies") -> list[dict[str, Any]]:
     """Return the mappings that *file* lists under *key*, or [] if the file is missing or empty."""
-    entries = read_mapping(file).get(key) if file.is_file() and file.read_bytes().strip() else None
+    entries = read_mapping(file).get(key) if file.is_file() else None
     return [entry for entry in entries if isinstance(entry, dict)] if isinstance(entries, list) else []
 
 
@@ -62,18 +86,62 @@ def local_dependencies(chart: Path) -> dict[ChartDependency, Path]:
     return {dependency: folder for dependency, folder in folders.items() if (folder / CHART).is_file()}
 
 
-def chart_files(chart: Path, ancestors: tuple[Path, ...] = ()) -> list[Path]:
-    """Return the files of *chart*, then those of its local dependencies. *ancestors* guards against cycles."""
+def chart_files(chart: Path, checkout: Checkout | None = None, ancestors: tuple[Path, ...] = ()) -> list[Path]:
+    """Return the files of *chart*, then those of its local dependencies. *ancestors* guards against cycles.
+
+    Raises UnsafeInput if a link or dependency leaves *checkout*, which defaults to the repository around *chart*.
+    """
     if chart.resolve() in ancestors:
         return []
-    files = sorted(path for path in chart.rglob("*") if path.is_file() and ".git" not in path.relative_to(chart).parts)
+    checkout = checkout or find_checkout(chart)
+    if checkout:
+        checkout.confine(chart, str(dependencies_file(ancestors[-1])) if ancestors else str(chart))
+    files = sorted(_walk_files(chart, checkout, ()))
     for owner in (chart, *_subchart_folders(chart)):
         for dependency, folder in local_dependencies(owner).items():
             replaced = find_archives(owner, dependency.name)
-            files = [file for file in files if file not in replaced] + chart_files(
-                folder, (*ancestors, chart.resolve())
-            )
+            files = [file for file in files if file not in replaced]
+            files += chart_files(folder, checkout, (*ancestors, chart.resolve()))
     return [*dict.fromkeys(files)]
+
+
+def _walk_files(folder: Path, checkout: Checkout | None, ancestors: tuple[str, ...]) -> Iterator[Path]:
+    """Yield the files in *folder*, following symbolic links as Helm does."""
+    real = os.path.realpath(folder)
+    if real in ancestors:
+        raise UnsafeInput(str(folder), "cycle of symbolic links; remove the link")
+    for entry in os.scandir(folder) if os.path.isdir(folder) else ():
+        path = folder / entry.name
+        if checkout and entry.is_symlink() and os.path.exists(path):
+            checkout.confine(path, str(path))
+        if entry.name != ".git" and os.path.isdir(path):
+            yield from _walk_files(path, checkout, (*ancestors, real))
+        elif entry.name != ".git" and os.path.isfile(path):
+            yield path
+
+
+def find_remote_charts(chart: Path, ancestors: tuple[Path, ...] = ()) -> RemoteCharts:
+    """Look up the remote dependencies that *chart* and its local dependencies do not include."""
+    remote = _own_remote_charts(chart)
+    for folder in local_dependencies(chart).values():
+        if folder.resolve() not in (*ancestors, chart.resolve()):
+            inner = find_remote_charts(folder, (*ancestors, chart.resolve()))
+            remote = RemoteCharts(remote.folders + inner.folders, remote.gaps + inner.gaps)
+    return remote
+
+
+def _own_remote_charts(chart: Path) -> RemoteCharts:
+    remote = RemoteCharts([], [])
+    dependencies = [entry for entry in read_dependencies(chart) if entry.repository and _LOCAL not in entry.repository]
+    unpacked = {read_mapping(file).get("name") for file in chart.glob(f"{SUBCHARTS}/*/{CHART}") if dependencies}
+    for name, _, version, repository, locked in dependencies:
+        if name not in unpacked and not find_archives(chart, name):
+            source = RemoteSource(name, version if is_pinned(version) else locked or version, repository)
+            try:
+                remote.folders.append(cached_chart(source))
+            except CannotRender as error:
+                remote.gaps.append(error.gap)
+    return remote
 
 
 def _subchart_folders(chart: Path) -> Iterator[Path]:
@@ -83,16 +151,41 @@ def _subchart_folders(chart: Path) -> Iterator[Path]:
         yield from _subchart_folders(file.parent)
 
 
-def vendor_dependencies(chart: Path, copy: Path) -> Path:
-    """Return the folder to render: *chart*, or a new *copy* that includes its local dependencies if it has any."""
-    if not any(map(local_dependencies, (chart, *_subchart_folders(chart)))):
-        return chart
+def copy_chart(chart: Path, copy: Path) -> None:
+    """Copy *chart* with its dependencies, omitting the schemas that would make Helm read URLs or other files."""
     _copy_chart(chart, copy, ())
-    return copy
+    for file in [*copy.rglob(_SCHEMA)]:
+        if file.is_file() and _has_external_reference(file.read_bytes()):
+            file.unlink()
+    for file in (file for file in copy.rglob("*.tgz") if file.is_file()):
+        file.write_bytes(_without_external_schemas(file.read_bytes(), 0))
+
+
+def _has_external_reference(schema: bytes) -> bool:
+    """Return True if *schema* may refer to another one. Escapes could hide a reference."""
+    return bool(_EXTERNAL_REFERENCE.search(schema) or re.search(rb"\\u00(24|[4-7])", schema))
+
+
+def _without_external_schemas(archive: bytes, depth: int) -> bytes:
+    """Return the chart *archive* without schemas that refer to others. An unreadable one is left for Helm to reject."""
+    if depth > _MAX_ARCHIVE_DEPTH:
+        return b""
+    output = BytesIO()
+    with suppress(tarfile.TarError, OSError, EOFError), tarfile.open(fileobj=BytesIO(archive)) as packed:
+        with tarfile.open(fileobj=output, mode="w:gz", compresslevel=1) as repacked:
+            for member in packed:
+                content = stream.read() if member.isfile() and (stream := packed.extractfile(member)) else b""
+                if member.name.endswith(".tgz"):
+                    content = _without_external_schemas(content, depth + 1)
+                if not (member.name.endswith(_SCHEMA) and _has_external_reference(content)):
+                    member.size = len(content)
+                    repacked.addfile(member, BytesIO(content))
+        return output.getvalue()
+    return archive
 
 
 def _copy_chart(chart: Path, copy: Path, ancestors: tuple[Path, ...]) -> None:
-    """Copy *chart* to *copy*, replacing the archives of local dependencies with their folders."""
+    """Copy *chart* to *copy*, with the folders of its local and cached dependencies as subcharts."""
     if chart.resolve() in ancestors:
         return
     local = local_dependencies(chart)
@@ -106,6 +199,7 @@ def _copy_chart(chart: Path, copy: Path, ancestors: tuple[Path, ...]) -> None:
     shutil.copytree(chart, copy, ignore=left_out, copy_function=shutil.copyfile, dirs_exist_ok=True)
     names = {dependency.name for dependency in local}
     folders = [folder for folder, name in inner.items() if name not in names] + [*map(Path.resolve, local.values())]
+    folders += _own_remote_charts(chart).folders
     # Helm identifies a subchart by its Chart.yaml, not its folder
     for number, folder in enumerate(dict.fromkeys(folders)):
         _copy_chart(

@@ -8,6 +8,7 @@ from copy import copy
 from dataclasses import dataclass, field, fields, replace
 from itertools import filterfalse
 from pathlib import Path, PurePath
+from typing import TYPE_CHECKING
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import STDIN, Document, read_documents
@@ -15,6 +16,7 @@ from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.files import read_text_file
 from gxsim.loader.files.monitoring_files import detect_monitoring_format, named_rule_files, note_on_monitoring_file
 from gxsim.loader.files.skipped_files import record_skipped
+from gxsim.loader.gitops.releases import release_kind
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.scenario.kinds import (
     API_VERSION,
@@ -27,6 +29,9 @@ from gxsim.loader.scenario.kinds import (
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.operator_profile import KIND as OPERATOR_PROFILE
 from gxsim.util.units import listed
+
+if TYPE_CHECKING:
+    from gxsim.loader.gitops.repository import RenderedInput
 
 Input = str | Path
 
@@ -42,7 +47,8 @@ class InputDocuments:
 
     ``own`` holds the Scenarios, Models, Placements and scheduler configurations by kind. ``needs`` holds the Models
     that only list dependencies, and ``monitoring`` the Prometheus and Alertmanager files. ``notes`` records what was
-    skipped, and ``digests`` the SHA-256 of each file. With ``whole``, live objects keep their unused fields.
+    skipped, ``unrendered`` what could not be rendered, and ``digests`` the SHA-256 of each file. With ``whole``, live
+    objects keep their unused fields and nothing is rendered.
     """
 
     variables: Mapping[str, str]
@@ -54,8 +60,8 @@ class InputDocuments:
     notes: list[Note] = field(default_factory=list)
     named_files: set[str] = field(default_factory=set)
     unrendered: list[Unrendered] = field(default_factory=list)
+    has_charts: bool = False
     whole: bool = False
-    has_charts: bool = False  # Helm ran, so the objects may depend on the version and APIs of a snapshot
 
     def copy(self) -> "InputDocuments":
         """Return a copy with new containers that share the documents."""
@@ -69,12 +75,10 @@ class InputDocuments:
 
     def add(self, paths: Sequence[Input]) -> None:
         """Read *paths* and classify their documents, skipping files that were already read. Raises ScenarioError."""
-        non_objects = list[Document]()
+        non_objects, rendered = list[Document](), self._start_rendering(paths)
         for path in paths:
             digests: dict[str, str] = {}
-            documents = read_documents(
-                [resolve_input_path(path)], digests, self.variables, self.notes, whole=self.whole
-            )
+            documents = self._read(resolve_input_path(path), digests, rendered)
             already_read = {_normalize_path(name) for name in self.digests}
             files = {name: _normalize_path(name) for name in {document.file for document in documents}}
             for document in documents:
@@ -88,6 +92,33 @@ class InputDocuments:
                     non_objects.append(document)
             self.digests |= digests
         self._note_non_objects(non_objects)
+        self.objects = self._finish_rendering(rendered, self.objects)
+
+    def _start_rendering(self, paths: Sequence[Input]) -> "RenderedInput | None":
+        """Return a renderer if any of *paths* is a folder, which may hold charts or kustomizations."""
+        return self._new_renderer() if not self.whole and any(map(os.path.isdir, paths)) else None
+
+    def _new_renderer(self) -> "RenderedInput":
+        from gxsim.loader.gitops.repository import RenderedInput  # start-up time
+
+        return RenderedInput(self.variables, self.digests, self.notes, self.unrendered)
+
+    def _read(self, path: Input, digests: dict[str, str], rendered: "RenderedInput | None") -> list[Document]:
+        """Return the documents at *path*, except those that *rendered* will produce."""
+        if rendered and os.path.isdir(path):
+            return rendered.read_folder(Path(path), digests)
+        return read_documents([path], digests, self.variables, self.notes, whole=self.whole)
+
+    def _finish_rendering(
+        self, rendered: "RenderedInput | None", objects: list[Document], earlier: Sequence[Document] = ()
+    ) -> list[Document]:
+        """Return *objects* with the output of all charts, kustomizations and releases."""
+        if self.whole or not (rendered or any(map(release_kind, objects))):
+            return objects
+        rendered = rendered or self._new_renderer()
+        objects = rendered.finish(objects, earlier)
+        self.has_charts |= rendered.has_charts
+        return objects
 
     def _add_if_monitoring(self, document: Document) -> bool:
         """Add *document* if it is a Prometheus or Alertmanager file, and return whether it is one."""
@@ -132,11 +163,14 @@ class InputDocuments:
             if not path_documents or Path(path).exists():
                 already_read = {_normalize_path(document.file) for document in path_documents}
                 explained = {_normalize_path(str(file)) for file in (*self.digests, *own_files)}
-                documents = read_documents([path], self.digests, self.variables, self.notes)
+                rendered = self._start_rendering([path])
+                documents = self._read(path, self.digests, rendered)
                 new = self._select_manifests(
                     [document for document in documents if _normalize_path(document.file) not in already_read],
                     explained,
                 )
+                if not path_documents:
+                    new = self._finish_rendering(rendered, new, self.objects)
                 self.objects += new
                 path_documents += new
             result += path_documents
@@ -221,7 +255,8 @@ class InputDocuments:
             self.own[kind].append(document)
         elif kind not in NON_CLUSTER_KINDS and not kind.endswith("Result"):
             raise document.error(
-                ("kind",), f"unknown kind {kind!r}; {suggest_name(kind, [*KINDS, OPERATOR_PROFILE, *NON_CLUSTER_KINDS])}"
+                ("kind",),
+                f"unknown kind {kind!r}; {suggest_name(kind, [*KINDS, OPERATOR_PROFILE, *NON_CLUSTER_KINDS])}",
             )
         elif document.named:
             raise document.error(("kind",), f"a {kind} does not describe a cluster; expected one of {', '.join(KINDS)}")

@@ -1,0 +1,44 @@
+"""The options that say how charts and GitOps repositories are rendered."""
+
+from functools import wraps
+from pathlib import Path
+from typing import Annotated, Any
+
+import typer
+
+from gxsim.cli.common.view import Command, parameters_of, set_parameters
+from gxsim.loader.render.options import use_render_options
+
+
+def _declarations(
+    values: Annotated[
+        list[Path] | None, typer.Option(metavar="FILE", help="Helm values file for the charts in -f. Repeatable.")
+    ] = None,
+    release: Annotated[
+        list[str] | None,
+        typer.Option(metavar="[CHART=]NAMESPACE[/NAME]", help="What a chart in -f is installed as. Repeatable."),
+    ] = None,
+    fetch_charts: Annotated[
+        bool, typer.Option("--fetch-charts", help="Download the remote charts that the chart cache lacks.")
+    ] = False,
+    destination: Annotated[
+        str, typer.Option(metavar="NAME", help="The cluster to use if Argo CD deploys to several.", show_default=False)
+    ] = "",
+) -> None:
+    """Declare the options."""
+
+
+def with_rendering(command: Command) -> Command:
+    """Add the rendering options that *command* does not declare itself. They apply to all that it loads."""
+    parameters = parameters_of(command)
+    added = {name: option for name, option in parameters_of(_declarations).items() if name not in parameters}
+
+    @wraps(command)
+    def run(**arguments: Any) -> None:
+        given = {name: arguments.pop(name) for name in added}
+        given["releases"] = given.pop("release", None)
+        with use_render_options(**{name: value for name, value in given.items() if value}):
+            command(**arguments)
+
+    set_parameters(run, [*parameters.values(), *added.values()])
+    return run

@@ -1,0 +1,5 @@
+"""Render what Flux and Argo CD would deploy from a repository.
+
+Start with ``repository``. ``entry_points`` finds where a cluster begins, ``reconcile`` follows the references, ``flux``
+and ``argo`` interpret the objects, and ``builder`` renders their folders and charts.
+"""

@@ -1,0 +1,227 @@
+"""Follow releases until nothing new appears, as the controllers of Flux and Argo CD would."""
+
+import os
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.files.documents import Document
+from gxsim.loader.gitops import flux
+from gxsim.loader.gitops.application_sets import MAX_APPLICATIONS, render_application_set
+from gxsim.loader.gitops.argo import render_application
+from gxsim.loader.gitops.builder import Builder, RenderContext
+from gxsim.loader.gitops.releases import IN_CLUSTER, Key, Release, ReleaseKind, key_of, release_kind
+from gxsim.loader.gitops.targets import included_files, target_folders
+from gxsim.loader.render.checkout import UnsafeInput
+from gxsim.loader.render.options import current_render_options
+from gxsim.loader.render.provenance import RenderedDocument, anchor
+from gxsim.loader.render.tools import digest_of
+from gxsim.loader.render.unrendered import CannotRender, Gap, Unrendered, UnrenderedCause
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
+
+MAX_DEPTH = 16
+MAX_THREADS = 8
+_RENDERERS: dict[ReleaseKind, Callable[[Builder], None]] = {
+    ReleaseKind.KUSTOMIZATION: flux.render_kustomization,
+    ReleaseKind.HELM_RELEASE: flux.render_helm_release,
+    ReleaseKind.RESOURCE_SET: flux.render_resource_set,
+    ReleaseKind.APPLICATION: render_application,
+    ReleaseKind.APPLICATION_SET: render_application_set,
+}
+
+
+@dataclass(slots=True)
+class Reconciler:
+    """Renders releases and those that they deploy, each once. ``builders`` hold the output in order.
+
+    ``rendered_files`` are the absolute paths of the files that they read.
+    """
+
+    context: RenderContext
+    builders: dict[tuple[str, Key], Builder] = field(default_factory=dict)
+    rendered_files: set[Path] = field(default_factory=set)
+
+    def run(self, given: Sequence[Release]) -> None:
+        """Render the *given* releases and their descendants. Raises UnsafeInput.
+
+        A given release that another one deploys waits for that one, which may patch it or substitute its variables.
+        """
+        pending, waiting = self._split_roots(given)
+        while pending or waiting:
+            if not pending:
+                pending, waiting = waiting[:1], waiting[1:]
+            ready = self._select_ready(pending)
+            pending = [release for release in pending if not any(release is other for other in ready)]
+            for builder in self._render_all(ready):
+                pending += self._add(builder)
+            waiting = [release for release in waiting if not self.has_read(release.document.file)]
+
+    def has_read(self, file: str) -> bool:
+        """Return True if a release has read *file*."""
+        return Path(os.path.abspath(file)) in self.rendered_files
+
+    def _split_roots(self, given: Sequence[Release]) -> tuple[list[Release], list[Release]]:
+        """Return the releases that no other deploys, and the others."""
+        deployers = dict[Path, list[Release]]()
+        for release in given if len(given) > 1 else ():
+            for folder in target_folders(release, self.context):
+                for file in included_files(folder, release.checkout):
+                    deployers.setdefault(file, []).append(release)
+        roots, others = list[Release](), list[Release]()
+        for release in given:
+            owners = deployers.get(Path(os.path.abspath(release.document.file)), [])
+            is_root = not owners or any(owner is release for owner in owners)
+            (roots if is_root else others).append(release)
+        return roots, others
+
+    def _select_ready(self, pending: Sequence[Release]) -> list[Release]:
+        """Return the releases whose references exist. If there are none, HelmReleases go last."""
+        ready = [release for release in pending if all(map(self.context.find, flux.referenced_objects(release)))]
+        ready = ready or [release for release in pending if release.kind is not ReleaseKind.HELM_RELEASE] or [*pending]
+        for release in ready:
+            self._find_sources_elsewhere(release)
+        return ready
+
+    def _find_sources_elsewhere(self, release: Release) -> None:
+        """Look in the whole repository for the sources that the input lacks, and use each if it is unambiguous."""
+        for key in flux.referenced_objects(release):
+            if key[0] in flux.SOURCE_KINDS and not self.context.find(key):
+                matches = [
+                    document
+                    for document in self.context.files.flux_sources(release.checkout)
+                    if key_of(document) in (key, (key[0], "", key[2]))
+                ]
+                if matches and all(match.value.get("spec") == matches[0].value.get("spec") for match in matches):
+                    self.context.objects[key] = matches[0]
+
+    def _render_all(self, releases: Iterable[Release]) -> list[Builder]:
+        """Render those of *releases* that are new, in parallel, because each waits for a process."""
+        builders = list[Builder]()
+        for release in releases:
+            if (release.cluster, release.key) not in self.builders:
+                builders.append(Builder(release, self.context, release.cluster))
+                self.builders[release.cluster, release.key] = builders[-1]
+            if len(self.builders) > MAX_APPLICATIONS:
+                raise UnsafeInput(release.document.source, f"the input has more than {MAX_APPLICATIONS} releases")
+        with ThreadPoolExecutor(min(MAX_THREADS, os.cpu_count() or 1)) as pool:
+            try:
+                for future in [pool.submit(copy_context().run, _render, builder) for builder in builders]:
+                    future.result()
+            finally:
+                pool.shutdown(cancel_futures=True)
+        return builders
+
+    def _add(self, builder: Builder) -> list[Release]:
+        """Register the output of *builder*, and return the releases in it."""
+        release, children = builder.release, list[Release]()
+        self.rendered_files.update(Path(os.path.abspath(file)) for file in builder.files)
+        for document in builder.documents:
+            self.context.objects[key_of(document)] = document
+            if release_kind(document):
+                child = Release(at_own_line(document), release.checkout, (*release.parents, release), builder.cluster)
+                _check_nesting(child, builder)
+                children.append(child)
+        return children
+
+
+def at_own_line(document: Document) -> Document:
+    """Locate a release that a chart made at the line of the values that names it."""
+    if isinstance(document, RenderedDocument) and not document.base.kind:
+        return document.anchored_at_name()
+    return document
+
+
+def _render(builder: Builder) -> None:
+    try:
+        _RENDERERS[builder.release.kind](builder)
+    except CannotRender as error:
+        builder.gaps.append(error.gap)
+    except UnsafeInput:
+        raise
+    except ScenarioError as error:
+        where, problem = str(error.args[0]), str(error.args[1])  # the rest advises options that do not apply here
+        is_located = where.rpartition(":")[2].isdecimal() or not os.path.isdir(where)
+        builder.gaps.append(Gap(UnrenderedCause.RENDER_FAILED, f"{where}: {problem}" if is_located else problem))
+    if builder.is_skipped:
+        builder.documents = []
+
+
+def _check_nesting(child: Release, builder: Builder) -> None:
+    """Raise UnsafeInput if *child*, which *builder* made, is nested too deeply or deploys one of its own parents.
+
+    A release may deploy itself. Argo CD may also be installed together with the Application that leads to it.
+    """
+    keys = [parent.key for parent in child.parents]
+    installs_argo = child.kind is ReleaseKind.APPLICATION and not all(map(release_kind, builder.documents))
+    is_own_set = child.kind is ReleaseKind.APPLICATION_SET
+    if child.key in keys[:-1] and not installs_argo and not is_own_set:
+        chain = " → ".join(release.label for release in (*child.parents[keys.index(child.key) :], child))
+        raise UnsafeInput(child.document.source, f"cycle of releases: {chain}; remove one of the references")
+    if len(keys) >= MAX_DEPTH:
+        raise UnsafeInput(child.document.source, f"{child.label} is nested more than {MAX_DEPTH} releases deep")
+
+
+def select_cluster(builders: Sequence[Builder]) -> list[Builder]:
+    """Return the *builders* of the one cluster that gets workloads, or of the user's choice. Raises ScenarioError."""
+    wanted = current_render_options().destination
+    kinds = (*POD_REPLACING_KINDS, "CronJob", "Rollout")
+    clusters = sorted(
+        {
+            builder.cluster
+            for builder in builders
+            if any(document.kind in kinds for document in builder.documents) or _has_lost_pods(builder)
+        }
+    )
+    known = sorted({builder.cluster for builder in builders})
+    if wanted and wanted not in known:
+        raise ScenarioError(Argument("destination", wanted), f"no such cluster; expected one of {', '.join(known)}")
+    if not wanted and len(clusters) > 1:
+        problem = f"the input deploys to {len(clusters)} clusters: {', '.join(clusters)}; pick one with "
+        raise ScenarioError("", problem, Argument("destination", clusters[0]))
+    chosen = wanted or next(iter(clusters), IN_CLUSTER)
+    return [builder for builder in builders if builder.cluster == chosen or _has_lost_applications(builder)]
+
+
+def _has_lost_applications(builder: Builder) -> bool:
+    """Return True for an ApplicationSet with a gap. Its Applications could go to any cluster."""
+    return bool(builder.gaps) and builder.release.kind is ReleaseKind.APPLICATION_SET
+
+
+def _has_lost_pods(builder: Builder) -> bool:
+    return bool(builder.gaps) and not _has_lost_applications(builder)
+
+
+def describe_gaps(builder: Builder) -> list[Unrendered]:
+    """Return an entry for each gap in the output of *builder*."""
+    release = builder.release
+    kind, namespace, name = release.key
+    return [
+        Unrendered(
+            kind=kind,
+            namespace=namespace,
+            name=name,
+            file=release.document.file,
+            line=release.document.line,
+            cause=gap.cause,
+            detail=gap.detail,
+            remote=gap.remote,
+            target_namespace=builder.namespace,
+            digest=digest_of(release.spec, builder.inputs, gap.remote),
+        )
+        for gap in dict.fromkeys(builder.gaps)
+    ]
+
+
+def created_namespaces(builders: Iterable[Builder], context: RenderContext) -> list[Document]:
+    """Return the namespaces that releases create for themselves, unless the input has them."""
+    creators = {builder.namespace: builder.release for builder in builders if builder.creates_namespace}
+    return [
+        RenderedDocument(
+            {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}, anchor(release.document)
+        )
+        for name, release in creators.items()
+        if name and not context.find(("Namespace", "", name))
+    ]

@@ -1,0 +1,108 @@
+"""The objects that make Flux or Argo CD deploy others, here all called releases, and access to their fields."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum
+from typing import Any
+
+from gxsim.loader.files.documents import Document, value_at
+from gxsim.loader.render.checkout import Checkout
+
+Object = Mapping[str, Any]
+Key = tuple[str, str, str]  # kind, namespace and name
+IN_CLUSTER = "in-cluster"  # Argo CD's name for the cluster in which it runs
+
+
+class ReleaseKind(Enum):
+    """The API group and kind of a release."""
+
+    KUSTOMIZATION = "kustomize.toolkit.fluxcd.io", "Kustomization"
+    HELM_RELEASE = "helm.toolkit.fluxcd.io", "HelmRelease"
+    RESOURCE_SET = "fluxcd.controlplane.io", "ResourceSet"
+    APPLICATION = "argoproj.io", "Application"
+    APPLICATION_SET = "argoproj.io", "ApplicationSet"
+
+
+_KINDS = {kind.value: kind for kind in ReleaseKind}
+_KIND_NAMES = frozenset(name for _, name in _KINDS)
+
+
+def release_kind(document: Document) -> ReleaseKind | None:
+    """Return the kind of release that *document* declares, or None. Live ones are already reconciled."""
+    if document.kind not in _KIND_NAMES or document.is_live:
+        return None
+    return _KINDS.get((value_at(document.value, ("apiVersion",)).partition("/")[0], document.kind))
+
+
+def key_of(document: Document) -> Key:
+    return document.kind, text_at(document.value, "metadata", "namespace"), text_at(document.value, "metadata", "name")
+
+
+@dataclass(frozen=True, slots=True)
+class Release:
+    """A release in the repository ``checkout``. ``parents`` deploy it, the outermost first, to ``cluster``."""
+
+    document: Document
+    checkout: Checkout
+    parents: tuple["Release", ...] = ()
+    cluster: str = IN_CLUSTER
+
+    @property
+    def kind(self) -> ReleaseKind:
+        kind = release_kind(self.document)
+        assert kind
+        return kind
+
+    @property
+    def key(self) -> Key:
+        return key_of(self.document)
+
+    @property
+    def namespace(self) -> str:
+        return self.key[1]
+
+    @property
+    def name(self) -> str:
+        return self.key[2]
+
+    @property
+    def spec(self) -> Object:
+        return mapping_at(self.document.value, "spec")
+
+    @property
+    def label(self) -> str:
+        return f"{self.document.kind} {'/'.join(filter(None, self.key[1:]))}"
+
+
+def field_at(value: Any, *path: str) -> Any:
+    """Return the field at *path*, or None."""
+    for step in path:
+        value = value.get(step) if isinstance(value, Mapping) else None
+    return value
+
+
+def text_at(value: Any, *path: str) -> str:
+    """Return the scalar at *path* as text, or "" if it is absent."""
+    field = field_at(value, *path)
+    if isinstance(field, bool):
+        return str(field).lower()
+    return "" if field is None else str(field)
+
+
+def mapping_at(value: Any, *path: str) -> Object:
+    field = field_at(value, *path)
+    return field if isinstance(field, Mapping) else {}
+
+
+def list_at(value: Any, *path: str) -> list[Any]:
+    field = field_at(value, *path)
+    return field if isinstance(field, list) else []
+
+
+def merge_values(base: Object, override: Object) -> dict[str, Any]:
+    """Merge nested mappings as Helm merges values. Anything else in *override* replaces its counterpart."""
+    merged = dict(base)
+    for key, value in override.items():
+        is_nested = isinstance(value, Mapping) and isinstance(merged.get(key), Mapping)
+        merged[key] = merge_values(merged[key], value) if is_nested else value
+    return merged

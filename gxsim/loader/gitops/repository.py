@@ -1,0 +1,326 @@
+"""Read the user's input with all charts, kustomizations and GitOps releases rendered. Start with ``RenderedInput``."""
+
+import os
+import re
+import shutil
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext, suppress
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from gxsim.loader.files.cache import cache_for, shared_load_cache
+from gxsim.loader.files.default_namespace import current_default_namespace, in_namespace, use_default_namespace
+from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.files import SUFFIXES, FolderOverride, current_override, override_folders
+from gxsim.loader.gitops.builder import Builder, RenderContext
+from gxsim.loader.gitops.entry_points import EntryPoints, find_entry_points
+from gxsim.loader.gitops.reconcile import Reconciler, at_own_line, created_namespaces, describe_gaps, select_cluster
+from gxsim.loader.gitops.releases import Key, Release, key_of, release_kind
+from gxsim.loader.gitops.substitution import substitute_known
+from gxsim.loader.gitops.targets import find_repository
+from gxsim.loader.render.chart_releases import check_releases, parse_release, resolve_releases
+from gxsim.loader.render.checkout import Checkout
+from gxsim.loader.render.folders import (
+    APP_OF_APPS_CHART,
+    YAML_SUFFIXES,
+    find_roots,
+    is_export,
+    is_gitops_folder,
+    several_clusters_error,
+    unlisted_manifests,
+    walk_folders,
+)
+from gxsim.loader.render.helm_capabilities import detect_capabilities
+from gxsim.loader.render.kustomization import kustomization_in
+from gxsim.loader.render.options import current_render_options
+from gxsim.loader.render.random_values import make_deterministic
+from gxsim.loader.render.rendering import (
+    RenderedFolders,
+    RenderedObject,
+    Rendering,
+    check_one_cluster,
+    prepare_rendering,
+)
+from gxsim.loader.render.subcharts import CHART
+from gxsim.loader.render.tools import digest_file, digest_files, digest_of, kustomize_command
+from gxsim.loader.render.unrendered import Unrendered
+from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.util.units import listed
+
+_WORKLOAD = re.compile(rb"^kind: *(Deployment|StatefulSet|DaemonSet|CronJob|Rollout|HelmRelease)\b", re.MULTILINE)
+_OVERLAYS = "overlays"
+_HEAD_BYTES = 1 << 16
+
+
+@dataclass(slots=True)
+class RenderedInput:
+    """Renders one input in two steps: `read_folder` for each folder, then `finish` with all objects.
+
+    Rendering waits for the second step, because a snapshot among the inputs gives the cluster's version and APIs.
+    ``digests``, ``notes`` and ``unrendered`` are added to. ``has_charts`` says whether Helm was needed.
+    """
+
+    variables: Mapping[str, str]
+    digests: dict[str, str]
+    notes: list[Note]
+    unrendered: list[Unrendered]
+    has_charts: bool = False
+    _context: RenderContext = field(default_factory=RenderContext)
+    _folders: list[tuple[Path, Path]] = field(default_factory=list)  # each input, and a folder in it to render
+    _entry_points: dict[Path, EntryPoints] = field(default_factory=dict)
+    _given: list[Path] = field(default_factory=list)
+
+    def read_folder(self, given: Path, digests: dict[str, str]) -> list[Document]:
+        """Return the documents in *given* that need no rendering. *digests* receives their files."""
+        self._given.append(given)
+        if is_gitops_folder(given):
+            with use_default_namespace(""):
+                entries = self._entry_points[given] = find_entry_points(given, self._context)
+            self._folders += [(given, folder) for folder in entries.folders]
+            loose = {*entries.files, *filter(_describes_cluster, _visible_files(given))}
+            for file in (file for file in loose if file.is_symlink() and file.suffix in SUFFIXES):
+                entries.checkout.confine(file, str(file))
+            hidden = [path for path in given.rglob("*") if path not in loose and not path.is_dir()]
+        elif current_override() is None and (roots := _renderable_roots(given)):
+            self._folders += [(given, folder) for folder in roots]
+            hidden = [path for folder, files in roots.items() for path in (folder, *files)]
+            hidden += current_render_options().values
+        else:
+            return read_documents([given], digests, self.variables, self.notes)
+        with override_folders(FolderOverride(frozenset(map(Path.resolve, hidden)), {given: ()})):
+            return read_documents([given], digests, self.variables, self.notes)
+
+    def finish(self, objects: Sequence[Document], earlier: Sequence[Document] = ()) -> list[Document]:
+        """Return *objects* and all that is rendered, with each release replaced by what it deploys.
+
+        *earlier* objects may describe the cluster. Raises ScenarioError.
+        """
+        override, namespace = current_override(), current_default_namespace()
+        context = self._context
+        context.variables = self.variables
+        with use_default_namespace(""), _own_cache():
+            context.capabilities = detect_capabilities([*earlier, *objects])
+            documents = [*objects, *self._render_folders(objects)]
+            if isinstance(override, RenderedFolders):
+                documents = self._trace_releases(documents, override.renderings)
+            documents = self._follow_releases(self._without_skipped(documents, override))
+        if not namespace:
+            return documents
+        return [doc if doc.is_live else doc.with_value(in_namespace(doc.value, namespace)) for doc in documents]
+
+    def _render_folders(self, objects: Sequence[Document]) -> list[Document]:
+        """Render the charts and kustomizations that `read_folder` found."""
+        options, context = current_render_options(), self._context
+        releases, renderings = [*map(parse_release, options.releases)], list[Rendering]()
+        for given, folder in self._folders:
+            if any(folder.resolve() == other.folder.resolve() for other in renderings):
+                continue
+            rendering = prepare_rendering(given, folder, options.values, releases, context.capabilities)
+            if rendering.tree and rendering.tree.only_lists_files and given in self._entry_points:  # needs no tool
+                rendering.gaps = rendering.tree.gaps
+                rendering.objects = [
+                    RenderedObject(value=document.value, source=file)
+                    for file in rendering.tree.manifests
+                    for document in context.files.read(file)
+                    if document.kind
+                ]
+            elif rendering.is_deployable:
+                rendering.objects = rendering.render()
+            renderings.append(rendering)
+        check_one_cluster(renderings)
+        self.has_charts |= any(rendering.runs_helm for rendering in renderings)
+        if current_override() is None:
+            check_releases(releases, [renderings])
+        live = [document for document in objects if document.is_live and document.kind != "Node"]
+        self.notes += resolve_releases([renderings], live, "")
+        make_deterministic(renderings)
+        documents = list[Document]()
+        for rendering in renderings:
+            self._record(rendering)
+            self.notes += rendering.notes
+            documents += context.files.trace(rendering, rendering.objects)
+        return [doc.with_value(substitute_known(doc.value, self.variables)) for doc in documents]
+
+    def _record(self, rendering: Rendering) -> None:
+        self._add_digests(rendering.files)
+        kind, _, name = _key_of(rendering)
+        file = next((file for file in rendering.files if file.parent == rendering.folder), rendering.folder)
+        gaps = [
+            Unrendered(
+                kind=kind,
+                name=name,
+                file=str(file),
+                cause=gap.cause,
+                detail=gap.detail,
+                remote=gap.remote,
+                target_namespace=rendering.namespace,
+                digest=rendering.tree.settings_digest if rendering.tree and rendering.objects else rendering.digest,
+            )
+            for gap in dict.fromkeys(rendering.gaps)
+        ]
+        if any(gap.remote and gap.remote.chart == APP_OF_APPS_CHART for gap in gaps):
+            gaps = self._with_unread(gaps, find_repository(rendering.given, ()))
+        self.unrendered += gaps
+
+    def _with_unread(self, gaps: Sequence[Unrendered], checkout: Checkout) -> list[Unrendered]:
+        """Count all YAML that was not read as an input of *gaps*, which may hide the releases that deploy it."""
+        read, files = {os.path.abspath(file) for file in self.digests}, list[Path]()
+        for folder, names in walk_folders(checkout.root):
+            files += sorted(folder.rglob("*")) if CHART in names else [folder / name for name in names]
+        unread = (
+            file for file in files if file.suffix in (*YAML_SUFFIXES, ".tpl") and os.path.abspath(file) not in read
+        )
+        digest = digest_files(filter(checkout.contains, unread), checkout.root)
+        return [replace(gap, digest=digest_of(gap.digest, digest)) for gap in gaps]
+
+    def _add_digests(self, files: Iterable[Path]) -> None:
+        self.digests |= {str(file): digest_file(file) for file in files if str(file) not in self.digests}
+
+    def _trace_releases(self, documents: Sequence[Document], renderings: Sequence[Rendering]) -> list[Document]:
+        """Give their true source to the releases among *documents* that the caller's *renderings* made."""
+        traced = dict[tuple[str, str, str], Document]()
+        for rendering in renderings:
+            objects = [rendered for rendered in rendering.objects if release_kind(Document(rendered.value, ""))]
+            if objects or rendering.gaps:
+                self._record(rendering)
+            for rendered, document in zip(objects, self._context.files.trace(rendering, objects), strict=True):
+                traced[rendering.display_name(rendered.source), *rendered.identity[::2]] = document
+        return [
+            original.with_value(document.value)
+            if release_kind(document) and (original := traced.get((document.file, *key_of(document)[::2])))
+            else document
+            for document in documents
+        ]
+
+    def _without_skipped(self, documents: Sequence[Document], override: FolderOverride | None) -> list[Document]:
+        """Drop the output of the caller's renderings that the other side of a diff could not render."""
+        skip = current_render_options().skip
+        renderings = override.renderings if isinstance(override, RenderedFolders) else ()
+        names = {
+            rendering.display_name(rendered.source)
+            for rendering in renderings
+            if _key_of(rendering) in skip and not rendering.gaps
+            for rendered in rendering.objects
+        }
+        return [document for document in documents if document.file not in names]
+
+    def _follow_releases(self, documents: Sequence[Document]) -> list[Document]:
+        declared = [at_own_line(document) for document in documents if release_kind(document)]
+        if not declared:
+            return [*documents]
+        context, checkouts = self._context, dict[Path, Checkout]()
+        context.objects |= {key_of(document): document for document in documents if document.kind != "Pod"}
+        for folder in map(self._input_folder, declared):
+            if folder not in checkouts:
+                checkouts[folder] = find_repository(folder, declared)
+        reconciler = Reconciler(context)
+        reconciler.run([Release(document, checkouts[self._input_folder(document)]) for document in declared])
+        builders = select_cluster([*reconciler.builders.values()])
+        for builder in reconciler.builders.values():
+            self._add_digests(builder.files)
+            self.has_charts |= builder.has_charts
+        for builder in builders:
+            gaps = describe_gaps(builder)
+            self.unrendered += self._with_unread(gaps, builder.release.checkout) if builder.may_hide_releases else gaps
+            self.notes += [note for note in dict.fromkeys(builder.notes) if note not in self.notes]
+        self.unrendered[:] = [
+            entry
+            for entry in self.unrendered
+            if entry.kind not in ("chart", "kustomization") or not reconciler.has_read(entry.file)
+        ]
+        self._note_undeployed_files()
+        return _merge(documents, builders, reconciler)
+
+    def _input_folder(self, document: Document) -> Path:
+        """Return the input folder that holds *document*, or else its own folder."""
+        file = Path(document.file)
+        return next((given for given in self._given if file.is_relative_to(given)), file.parent)
+
+    def _note_undeployed_files(self) -> None:
+        """Name the workload manifests in GitOps folders that nothing deploys, since the user may expect them."""
+        read = {os.path.abspath(file) for file in self.digests}
+        for given, entries in self._entry_points.items():
+            names = [
+                str(file.relative_to(given))
+                for file in _visible_files(given)
+                if os.path.abspath(file) not in read
+                and entries.checkout.contains(file)
+                and _WORKLOAD.search(_head(file))
+            ]
+            if names:
+                reason = "no Flux or Argo CD object deploys it; pass it with -f to include it"
+                self.notes.append(Note(category=NO_EFFECT, subject=listed(names, 2), reason=reason, first=True))
+
+
+def _key_of(rendering: Rendering) -> Key:
+    return ("kustomization", "", rendering.folder.resolve().name) if rendering.tree else ("chart", "", rendering.chart)
+
+
+def _own_cache() -> AbstractContextManager[None]:
+    """Return a context in which equal charts are downloaded and rendered once, unless one is already active."""
+    return shared_load_cache() if cache_for("render") is None else nullcontext()
+
+
+def _merge(documents: Sequence[Document], builders: Sequence[Builder], reconciler: Reconciler) -> list[Document]:
+    """Replace the releases in *documents*, and the files that they read, by the output of *builders*.
+
+    The output takes the place of the last release, so that later inputs still override it.
+    """
+    output = [*created_namespaces(builders, reconciler.context)]
+    for builder in builders:
+        output += [document for document in builder.documents if not release_kind(document)]
+        output += [builder.release.document] if builder.gaps or builder.is_skipped else []
+    end = max(number for number, document in enumerate(documents) if release_kind(document))
+    before, after = (
+        [document for document in part if not _is_replaced(document, reconciler)]
+        for part in (documents[:end], documents[end:])
+    )
+    sources = {key_of(source) for builder in builders for source in builder.used}
+    return [document for document in (*before, *output, *after) if document.is_live or key_of(document) not in sources]
+
+
+def _is_replaced(document: Document, reconciler: Reconciler) -> bool:
+    if document.is_live:
+        return False
+    source = re.sub(r" \(rendered( \d+)?\)$", "", document.file)  # see Rendering.display_name
+    return bool(release_kind(document)) or reconciler.has_read(source)
+
+
+def _visible_files(folder: Path) -> list[Path]:
+    return [inner / name for inner, names in walk_folders(folder) for name in names if name.endswith(SUFFIXES)]
+
+
+def _head(file: Path) -> bytes:
+    with suppress(OSError), file.open("rb") as stream:
+        return stream.read(_HEAD_BYTES)
+    return b""
+
+
+def _describes_cluster(file: Path) -> bool:
+    """Return True for a snapshot, a list of nodes or one of gxsim's own documents, which no release deploys."""
+    head = _head(file) if file.is_file() else b""
+    return is_export(head) or bool(re.search(rb'apiVersion"?: *"?gxsim/|kind"?: *"?Node(List)?\b"?\s*[,\n]', head))
+
+
+def _can_render(folder: Path) -> bool:
+    if kustomization_in(folder):
+        return bool(kustomize_command()) and unlisted_manifests(folder) is None
+    return bool(shutil.which("helm"))
+
+
+def _renderable_roots(given: Path) -> dict[Path, list[Path]]:
+    """Return the charts and kustomizations in a plain folder that need rendering and whose tool is installed.
+
+    A kustomization that only lists manifests beside it needs none. Alternative overlays of a plain base are skipped.
+    """
+    roots = {folder: files for folder, files in find_roots(given).items() if _can_render(folder)}
+    parts = {folder: folder.relative_to(given).parts for folder in roots}
+    overlays = {
+        folder: names[names.index(_OVERLAYS) + 1 :][:1] for folder, names in parts.items() if _OVERLAYS in names
+    }
+    if len(set(overlays.values())) < 2:
+        return roots
+    bases = (file.parent for folder in overlays for file in roots[folder] if _OVERLAYS not in file.parts)
+    if any(kustomization_in(base) and unlisted_manifests(base) is None for base in bases):
+        raise several_clusters_error(given, [("-f", folder) for folder in overlays])
+    return {folder: files for folder, files in roots.items() if folder not in overlays}

@@ -1,0 +1,93 @@
+"""Locate the files of a Git source: in the working tree, in the clone's history or in the cache."""
+
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from gxsim.loader.gitops.releases import Release
+from gxsim.loader.render.chart_cache import cached_git_tree, exported_revision
+from gxsim.loader.render.checkout import Checkout
+from gxsim.loader.render.folders import YAML_SUFFIXES, walk_folders
+from gxsim.loader.render.kustomization import kustomization_in
+from gxsim.loader.render.unrendered import CannotRender, RemoteSource, UnrenderedCause
+
+_FIXED_REVISION = re.compile(r"refs/tags/.*|(.*[-/])?v?\d+\.\d+.*|v\d+|[0-9a-f]{7,64}")
+
+
+class GitSource(NamedTuple):
+    """A ``path`` in the repository at ``url``. Without a URL, it is the repository of the release."""
+
+    url: str
+    revision: str
+    path: str
+    is_tag: bool = False
+
+    @property
+    def remote(self) -> RemoteSource:
+        return RemoteSource(self.path, self.revision, self.url)
+
+
+def is_own_repository(source: GitSource, checkout: Checkout) -> bool:
+    """Return True if *source* is the repository in *checkout*. Without remotes to compare, its path must exist."""
+    if not source.url or checkout.remotes:
+        return not source.url or checkout.is_origin(source.url)
+    fixed_part = re.split(r"[*?\[{$]", source.path)[0]
+    folder = os.path.normpath(fixed_part if fixed_part == source.path else os.path.dirname(fixed_part)).lstrip("/")
+    return folder not in ("", ".") and os.path.exists(checkout.root / folder)
+
+
+def is_working_tree(source: GitSource, checkout: Checkout) -> bool:
+    """Return True if *source* is a branch of the repository in *checkout*, for which its files stand."""
+    return is_own_repository(source, checkout) and not (source.is_tag or _FIXED_REVISION.fullmatch(source.revision))
+
+
+def open_source(source: GitSource, checkout: Checkout) -> Checkout:
+    """Return the files of *source*, given the user's *checkout*. Raises CannotRender if they are unavailable."""
+    if is_working_tree(source, checkout):
+        return checkout
+    clone = checkout.clone if is_own_repository(source, checkout) else None
+    if clone and (folder := exported_revision(clone, source.revision)):
+        return Checkout(folder)
+    return Checkout(cached_git_tree(source.remote))
+
+
+def resolve_path(files: Checkout, path: str, release: Release) -> Path:
+    """Return the existing *path* of *files*. Raises UnsafeInput if it leaves them, and CannotRender if missing."""
+    resolved = files.confine(files.root / path.lstrip("/"), f"{release.document.source}: {release.label}")
+    if not os.path.exists(resolved):
+        raise CannotRender(UnrenderedCause.MISSING_SOURCE, f"the repository has no {path}")
+    return resolved
+
+
+def list_resources(folder: Path) -> Iterator[Path]:
+    """Yield what Flux deploys from a *folder* without a kustomization: all YAML files and nested kustomizations.
+
+    Source: scanManifests in fluxcd/pkg kustomize/kustomize_generator.go.
+    """
+    built = list[Path]()
+    for inner, names in walk_folders(folder):
+        if any(inner.is_relative_to(other) for other in built):
+            continue
+        if kustomization_in(inner):
+            built.append(inner)
+            yield inner
+        else:
+            yield from (inner / name for name in names if name.endswith(YAML_SUFFIXES))
+
+
+def glob_pattern(glob: str, *, star: str = "[^/]*") -> re.Pattern[str]:
+    """Compile a path *glob* with ``*``, ``**``, ``?``, ``[a-z]`` and ``{a,b}``. *star* is what ``*`` matches."""
+    tokens = {"**/": "(?:.*/)?", "**": ".*", "*": star, "?": "[^/]"}
+
+    def translate(match: re.Match[str]) -> str:
+        token = match[0]
+        if token.startswith("{") and len(token) > 1:
+            return f"(?:{'|'.join(glob_pattern(choice, star=star).pattern for choice in token[1:-1].split(','))})"
+        return token if token.startswith("[") and len(token) > 1 else tokens.get(token) or re.escape(token)
+
+    try:
+        return re.compile(re.sub(r"\*\*/|\*\*|\*|\{[^{}]*\}|\[\^?[\w-]+\]|.", translate, glob))
+    except re.error as error:
+        raise CannotRender(UnrenderedCause.RENDER_FAILED, f"invalid pattern {glob}: {error.msg}") from None

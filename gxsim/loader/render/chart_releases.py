@@ -1,0 +1,189 @@
+"""Determine the release name and namespace of charts, and the namespace of manifests that name none.
+
+The user's options come first, then what a snapshot shows.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from gxsim.errors import Argument, ScenarioError
+from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
+from gxsim.loader.files.documents import Document, value_at
+from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS, prominent_assumption
+from gxsim.loader.render.rendering import ChartRelease, Rendering
+from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
+
+_RELEASE_PATTERN = re.compile(r"(?:([^=]+)=)?([a-z0-9](?:[a-z0-9-]*[a-z0-9])?)(?:/([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?))?")
+WORKLOAD_KINDS = (*POD_REPLACING_KINDS, "CronJob")
+# Annotations that Helm sets (helm pkg/action/validate.go), and labels that charts set
+# (helm.sh/docs/chart_best_practices/labels).
+_NAME, _NAMESPACE = "meta.helm.sh/release-name", "meta.helm.sh/release-namespace"
+_CHART, _INSTANCE = "helm.sh/chart", "app.kubernetes.io/instance"
+
+
+class ReleaseOptions(NamedTuple):
+    """The releases that the user has *given*, the default *namespace* of others, and the cluster's *api_versions*."""
+
+    given: Sequence[ChartRelease] = ()
+    namespace: str = ""
+    api_versions: frozenset[str] = frozenset()
+
+
+def parse_release(text: str) -> ChartRelease:
+    """Parse ``[CHART=]NAMESPACE[/NAME]``. Raises ScenarioError if *text* is malformed."""
+    if match := _RELEASE_PATTERN.fullmatch(text):
+        return ChartRelease(*match.groups(""))
+    raise ScenarioError(Argument("release", text), "expected [CHART=]NAMESPACE[/NAME], such as shop/api or api=shop")
+
+
+def check_releases(given: Sequence[ChartRelease], sources: Sequence[Sequence[Rendering]]) -> None:
+    """Raise ScenarioError if a *given* release matches no chart, or has a name and matches several."""
+    charts = [[rendering for rendering in side if rendering.chart] for side in sources]
+    for release in given:
+        counts, where = (
+            [sum(rendering.named == release for rendering in side) for side in charts],
+            Argument("release", str(release)),
+        )
+        if not any(counts):
+            names = ", ".join(sorted({rendering.chart for side in charts for rendering in side}))
+            problem = f"expected one release for each of the charts {names}"
+            raise ScenarioError(where, problem if names else "applies to Helm charts, but no folder has a Chart.yaml")
+        if release.name and max(counts) > 1:
+            raise ScenarioError(where, f"matches {max(counts)} charts; name the folder of one: FOLDER=NAMESPACE/NAME")
+
+
+def resolve_releases(sources: Sequence[Sequence[Rendering]], live: Sequence[Document], namespace: str) -> list[Note]:
+    """Choose the release of each chart in *sources*, re-render it if needed, and return notes on the choices.
+
+    The release is the one that the *live* objects show, or else one in *namespace*.
+    """
+    sides, notes = defaultdict[object, list[Rendering]](list), list[Note]()
+    for rendering in (rendering for side in sources for rendering in side if rendering.chart and rendering.objects):
+        sides[rendering.match_key].append(rendering)
+    for charts in sides.values():
+        chart, named = charts[0], charts[0].named or ChartRelease()
+        if named.name:
+            continue
+        shown, wanted = _live_releases(chart, live), named.namespace or namespace
+        fitting = {release for release in shown if release[0] == wanted}
+        shown = fitting if fitting or named.namespace else shown
+        release_namespace, name = min(shown) if len(shown) == 1 else (wanted, "")
+        for rendering in charts:
+            if (release_namespace or DEFAULT_NAMESPACE, name or rendering.release) != (
+                rendering.namespace or DEFAULT_NAMESPACE,
+                rendering.release,
+            ):
+                rendering.namespace, rendering.release = release_namespace, name or rendering.release
+                rendering.objects = rendering.render()
+        reason = f"rendered as release {chart.namespace or DEFAULT_NAMESPACE}/{chart.release}"
+        if len(shown) == 1:
+            reason += ", as the snapshot suggests"
+        elif shown:
+            names = sorted("/".join(filter(None, release)) for release in shown)
+            reason += f", though the snapshot has {' and '.join(names)}"
+        is_doubtful = len(shown) > 1 or bool(live and not shown and not named.namespace and _release_workloads(chart))
+        notes.append(_note(f"chart {chart.chart}", f"{reason}; override with --release", first=is_doubtful))
+    return notes
+
+
+def _live_releases(chart: Rendering, live: Sequence[Document]) -> set[tuple[str, str]]:
+    """Return (namespace, name) of each *live* release that may belong to *chart*. The name is empty if unknown."""
+    workloads = [
+        workload
+        for workload in live
+        if workload.kind in WORKLOAD_KINDS and not metadata_value(workload, "ownerReferences")
+    ]
+    label = re.compile(rf"{re.escape(chart.chart)}-v?\d+\.\d.*")
+    if labelled := [workload for workload in workloads if label.fullmatch(metadata_value(workload, "labels", _CHART))]:
+        return {_helm_release(workload, metadata_value(workload, "labels", _INSTANCE)) for workload in labelled}
+    releases_by_workload = [
+        {
+            _helm_release(workload)
+            for workload in workloads
+            if workload.kind == kind
+            and metadata_value(workload, "name") in (name, f"{metadata_value(workload, 'annotations', _NAME)}-{name}")
+        }
+        for kind, name in _release_workloads(chart)
+    ]
+    return set.intersection(*releases_by_workload) if releases_by_workload else set()
+
+
+def _release_workloads(chart: Rendering) -> list[tuple[str, str]]:
+    """List (kind, name) of the workloads of *chart* that are in its release namespace."""
+    release_namespaces = ("", chart.namespace or DEFAULT_NAMESPACE)
+    identities = (rendered.identity for rendered in chart.objects)
+    return [
+        (kind, name)
+        for kind, namespace, name in identities
+        if kind in WORKLOAD_KINDS and namespace in release_namespaces
+    ]
+
+
+def _helm_release(live: Document, name: str = "") -> tuple[str, str]:
+    """Return the (namespace, name) in the Helm annotations of *live*, defaulting to its namespace and *name*."""
+    namespace = metadata_value(live, "annotations", _NAMESPACE) or metadata_value(live, "namespace")
+    return namespace, metadata_value(live, "annotations", _NAME) or name
+
+
+def metadata_value(document: Document, *path: str) -> str:
+    """Return the value at *path* below the metadata of *document*, or an empty string."""
+    return value_at(document.value, ("metadata", *path))
+
+
+def _note(subject: str, reason: str, *, first: bool) -> Note:
+    about = ABOUT_PLACEHOLDERS if first else ""
+    return Note(category=ASSUMED, subject=subject, reason=reason, about=about, first=first)
+
+
+_SUBJECT = "manifests without a namespace"
+
+
+def infer_namespace(documents: Sequence[Document], asked: str) -> tuple[str, Note] | None:
+    """Choose the namespace for manifests that name none, with a note on why; None means ``default``.
+
+    It is the namespace in which the snapshot runs their workloads, and *asked* chooses among several. If the snapshot
+    has none of them it is *asked*, unless a manifest names that namespace explicitly.
+    """
+    unnamed = [*_without_namespace(documents)]
+    if asked == DEFAULT_NAMESPACE:
+        return None
+    if shown := [namespaces for _, namespaces in unnamed if namespaces]:
+        common = set.intersection(*shown)
+        if asked in common or (len(common) == 1 and DEFAULT_NAMESPACE not in common):
+            namespace = asked if asked in common else min(common)
+            reason = f"applied in {namespace}, where the snapshot has their workloads"
+            return namespace, Note(category=ASSUMED, subject=_SUBJECT, reason=reason)
+    elif (
+        unnamed
+        and asked
+        and not any(metadata_value(document, "namespace") == asked for document in documents if not document.is_live)
+    ):
+        return asked, Note(category=ASSUMED, subject=_SUBJECT, reason=f"applied in {asked}, as requested")
+    return None
+
+
+def notes_on_namespaces(documents: Sequence[Document]) -> Iterator[Note]:
+    """Note each workload manifest without a namespace that the snapshot runs outside ``default``."""
+    for workload, others in _without_namespace(documents):
+        if others and DEFAULT_NAMESPACE not in others:
+            reason = f"no namespace, so counted in default and again in {' and '.join(sorted(others))} of the snapshot"
+            yield prominent_assumption(
+                f"{workload.kind} {metadata_value(workload, 'name')}", f"{reason}; set metadata.namespace"
+            )
+
+
+def _without_namespace(documents: Sequence[Document]) -> Iterator[tuple[Document, set[str]]]:
+    """Yield each workload manifest without a namespace, with the namespaces in which the snapshot has that workload."""
+    workloads, running = (
+        [document for document in documents if document.kind in WORKLOAD_KINDS],
+        defaultdict[object, set[str]](set),
+    )
+    for document in (document for document in workloads if document.is_live):
+        running[document.kind, metadata_value(document, "name")].add(metadata_value(document, "namespace"))
+    for document in (
+        document for document in workloads if not document.is_live and not metadata_value(document, "namespace")
+    ):
+        yield document, running[document.kind, metadata_value(document, "name")]

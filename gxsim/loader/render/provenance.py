@@ -1,0 +1,158 @@
+"""Trace the fields of a rendered object to the manifest, patch or values file in which the user sets them."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from gxsim.loader.files.documents import Document, value_at
+
+FieldPath = tuple[str | int, ...]
+_EMBEDDING_KEYS = ("patch", "values", ".yaml", ".yml")  # endings of the keys whose strings hold YAML
+_SHARED_PREFIX = 5  # keys match if they start alike, as replicas and replicaCount do
+_MAX_LEAVES = 20  # of a composite field
+_ABSENT = object()
+
+
+class _Leaf(NamedTuple):
+    """A scalar at ``path`` in ``document``.
+
+    ``keys`` name the field that it sets, and ``items`` are the names of the list items that enclose it.
+    """
+
+    document: Document
+    path: FieldPath
+    keys: tuple[str, ...]
+    items: tuple[str, ...]
+
+
+class FieldIndex:
+    """The scalars of a document that the user wrote, by value. YAML in strings, such as patches, is included."""
+
+    def __init__(self, document: Document):
+        self.document = document
+
+    @cached_property
+    def leaves(self) -> dict[str, list[_Leaf]]:
+        leaves = defaultdict[str, list[_Leaf]](list)
+        for text, leaf in _index(self.document.value, _Leaf(self.document, (), (), ())):
+            leaves[text].append(leaf)
+        return dict(leaves)
+
+
+def _index(value: Any, at: _Leaf) -> Iterator[tuple[str, _Leaf]]:
+    if isinstance(value, dict):
+        for key, item in value.items():
+            is_operand = key == "value" and "op" in value  # of a JSON patch
+            keys = [step for step in str(value.get("path")).split("/") if not step.isdigit()] if is_operand else [key]
+            yield from _index(item, at._replace(path=(*at.path, key), keys=(*at.keys, *map(str, keys))))
+    elif isinstance(value, list):
+        for number, item in enumerate(value):
+            name = value_at(item, ("name",))
+            yield from _index(item, at._replace(path=(*at.path, number), items=(*at.items, *filter(None, [name]))))
+    elif isinstance(value, str) and at.keys and at.keys[-1].endswith(_EMBEDDING_KEYS) and ": " in value:
+        yield from _index_embedded(value, at)
+    else:
+        yield str(value), at
+
+
+def _index_embedded(text: str, at: _Leaf) -> Iterator[tuple[str, _Leaf]]:
+    """Index the YAML in a string. Its lines are those of the file only in a literal block."""
+    from gxsim.loader.files.yaml_values import YamlError, yaml_documents  # start-up time
+
+    first_line, is_block = int(at.document.at(at.path).rpartition(":")[2]), at.document.is_block_at(at.path)
+    with suppress(YamlError):
+        for value, line, node, *_ in yaml_documents(text.encode()):
+            inner = Document(value, at.document.file, node if is_block else None, first_line + line * is_block)
+            yield from _index(value, at._replace(document=inner, path=()))
+
+
+class RenderedDocument(Document):
+    """A rendered object whose ``file`` and ``line`` are those of the manifest or release that the user edits.
+
+    *base* is the object before kustomize changed it, or else the release. *sources* may set its fields, and later ones
+    take precedence. *names* are those of the releases that lead to it.
+    """
+
+    __slots__ = ("base", "names", "sources")
+
+    def __init__(self, value: Any, base: Document, sources: Sequence[FieldIndex] = (), names: Collection[str] = ()):
+        super().__init__(value, base.file, None, base.line, named=False)
+        self.base, self.sources, self.names = base, tuple(sources), frozenset(names)
+
+    def with_value(self, value: Any) -> Document:
+        return RenderedDocument(value, self.base, self.sources, self.names)
+
+    def written_at(self, path: Sequence[str | int]) -> tuple[Document, FieldPath]:
+        """Return the document and path that set the field at *path*, or else the nearest place in the base."""
+        path = tuple(path)
+        field = _field(self.value, path)
+        if path and field is not _ABSENT and field != _field(self.base.value, path) and (leaf := self._find(path)):
+            return leaf.document, leaf.path
+        return self.base.written_at(path)
+
+    def _find(self, path: FieldPath) -> _Leaf | None:
+        """Return the scalar in the sources with the same value and the most similar keys as a field below *path*."""
+        own_name = value_at(self.value, ("metadata", "name"))
+        best, best_rank = None, (0, 0, 0)
+        for inner, text in [*_scalars(_field(self.value, path), path)][:_MAX_LEAVES]:
+            if _field(self.value, inner) == _field(self.base.value, inner):
+                continue
+            enclosing = (value_at(self.value, (*inner[:length], "name")) for length in range(len(inner)))
+            names, keys = {own_name, *self.names, *enclosing}, [step for step in inner if isinstance(step, str)]
+            for priority, source in enumerate(self.sources):
+                owner = value_at(source.document.value, ("metadata", "name"))
+                for leaf in source.leaves.get(text, ()):
+                    mentions = len(names.intersection(filter(None, (owner, *leaf.items, *leaf.keys))))
+                    rank = _common_suffix(keys, leaf.keys), mentions, priority
+                    if rank[0] and rank > best_rank and names.issuperset(leaf.items):
+                        best, best_rank = leaf, rank
+        return best
+
+    def anchored_at_name(self) -> "RenderedDocument":
+        """Return this document located where the sources give its name, as the values of an app-of-apps chart do."""
+        leaf = self._find(("metadata", "name"))
+        if leaf is None:
+            return self
+        return RenderedDocument(self.value, anchor(leaf.document, leaf.path), self.sources, self.names)
+
+
+def anchor(document: Document, path: FieldPath = ()) -> Document:
+    """Return an empty document at the field *path* of *document*. It is the base of objects without a manifest."""
+    file, _, line = document.at(path).rpartition(":")
+    return Document({}, file, None, int(line))
+
+
+def sources_of(document: Document) -> tuple[FieldIndex, ...]:
+    """Return the documents in which the user sets the fields of *document*, the most specific last."""
+    if isinstance(document, RenderedDocument):
+        return FieldIndex(document.base), *document.sources
+    return (FieldIndex(document),)
+
+
+def _field(value: Any, path: FieldPath) -> Any:
+    for step in path:
+        exists = step in value if isinstance(value, dict) else isinstance(value, list) and step in range(len(value))
+        if not exists:
+            return _ABSENT
+        value = value[step]
+    return value
+
+
+def _scalars(value: Any, path: FieldPath) -> Iterator[tuple[FieldPath, str]]:
+    if isinstance(value, dict | list):
+        for step, item in value.items() if isinstance(value, dict) else enumerate(value):
+            yield from _scalars(item, (*path, step))
+    else:
+        yield path, str(value)
+
+
+def _common_suffix(keys: Sequence[str], others: Sequence[str]) -> int:
+    """Count the last keys that are alike in both paths."""
+    count = 0
+    for key, other in zip(map(str.lower, reversed(keys)), map(str.lower, reversed(others)), strict=False):
+        if key[:_SHARED_PREFIX] != other[:_SHARED_PREFIX] and not other.endswith(key):
+            break
+        count += 1
+    return count
