@@ -33,7 +33,7 @@ def run_trials(options):
         try:
             for _ in range(MAX_ATTEMPTS):
                 try:
-                    if plane.client is None:
+                    if not plane.is_ready():
                         plane.start_api()
                     return report(run_trial(plane, seed, options.out / f"seed-{seed}", is_live=options.live))
                 except (HarnessError, APIError, CommandError) as error:
@@ -41,7 +41,6 @@ def run_trials(options):
                         break
                     say(f"seed {seed}: INVALID: {error}")
                     invalid_seeds.append(seed)
-                    plane.client = None  # the next attempt starts with an empty etcd
             return None
         finally:
             idle_planes.put(plane)

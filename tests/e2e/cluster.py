@@ -10,7 +10,7 @@ from functools import partial
 from tests.e2e.api import APIError, Informer, has_condition, is_terminating, object_path
 from tests.e2e.control_plane import APISERVER, CONTROLLERS, ETCD, LEADER_LEASES, SCHEDULER, HarnessError
 from tests.e2e.generator import DRAIN_TIMEOUT_S, NAMESPACE, PRIORITIES, Kind
-from tests.e2e.kubelets import NODE_LEASES, Kubelets
+from tests.e2e.kubelets import NODE_LEASES, NOT_FOUND, Kubelets
 from tests.e2e.scoring import Outcome
 
 MAX_LAG_S = 1.0  # of the kubelets or the observer; a pod takes at least twice as long to become Ready
@@ -34,6 +34,16 @@ COLLECTIONS = (
 )
 
 
+def delete_objects(client):
+    """Delete what an earlier trial has left in the API server."""
+    for path in COLLECTIONS:
+        try:
+            client.delete(path)
+        except APIError as error:
+            if error.code != NOT_FOUND:
+                raise
+
+
 class Cluster:
     """A cluster with its own controller manager, scheduler and kubelets. Only etcd and the API server are reused."""
 
@@ -47,13 +57,8 @@ class Cluster:
     def close(self):
         self.kubelets.close()
         self._slices.close()
-        for name in (CONTROLLERS, SCHEDULER):
+        for name in (CONTROLLERS, SCHEDULER, "drain"):
             self.plane.stop(name)
-
-    def delete_objects(self):
-        """Leave the API server empty for the next trial."""
-        for path in COLLECTIONS:
-            self.client.delete(path)
 
     # ---- setup --------------------------------------------------------------------------------------------------
 
@@ -173,9 +178,7 @@ class Cluster:
         return elapsed_s > self._api_back_s + 2
 
     def _has_drained(self, drain):
-        log = self.plane.log_file("drain")
-        output = log.read_text()
-        log.unlink()
+        output = self.plane.log_file("drain").read_text()
         if drain.returncode and "timeout" not in output and "deadline" not in output:
             raise HarnessError(f"kubectl drain failed: {output[-300:]}")
         return drain.returncode == 0

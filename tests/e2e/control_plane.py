@@ -112,9 +112,15 @@ class ControlPlane:
         """Start *command* with this cluster's kubeconfig, log its output as *name*, and return the process."""
         with self._lock:
             self._check_open()
-            with self.log_file(name).open("ab") as log:
+            with self.log_file(name).open("wb") as log:
                 self._processes[name] = subprocess.Popen(
-                    command, cwd=self.folder, env=self.environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+                    command,
+                    cwd=self.folder,
+                    env=self.environment,
+                    stdin=subprocess.DEVNULL,
+                    stdout=log,
+                    stderr=log,
+                    start_new_session=True,  # Ctrl-C reaches only the harness, which then stops its processes
                 )
             return self._processes[name]
 
@@ -134,7 +140,7 @@ class ControlPlane:
 
     def is_ready(self):
         try:
-            return self.client.get("/readyz") == "ok"
+            return self.client is not None and self.client.get("/readyz") == "ok"
         except APIError:
             return False
 

@@ -6,7 +6,7 @@ from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import Cluster, delete_objects
 from tests.e2e.control_plane import HarnessError
 from tests.e2e.generator import SUBJECT, Action, Kind, generate_action, generate_cluster
 from tests.e2e.prediction import predict, run_gxsim, run_gxsim_in_process
@@ -36,6 +36,7 @@ def run_trial(plane, seed, folder: Path, *, is_live=False):
     for name in (SNAPSHOT, RECORD):
         (folder / name).unlink(missing_ok=True)
     version, run = plane.client.get("/version")["gitVersion"], partial(run_gxsim, environment=plane.environment)
+    delete_objects(plane.client)
     with closing(Cluster(plane)) as cluster:
         cluster.build(generate_cluster(seed, version))
         nodes = sorted(node["metadata"]["name"] for node in cluster.kubelets.nodes.list())
@@ -48,7 +49,6 @@ def run_trial(plane, seed, folder: Path, *, is_live=False):
         earlier_events = set(cluster.events())
         outcome = cluster.perform(action)
         (folder / EVENTS).write_text("".join(f"{line}\n" for line in cluster.events() if line not in earlier_events))
-    cluster.delete_objects()
     trial = Trial(
         seed=seed, kubernetes=version, cpu_load=cpu_load, action=action, prediction=prediction, outcome=outcome
     )

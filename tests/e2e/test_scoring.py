@@ -1,0 +1,45 @@
+"""The rules by which a trial is right or wrong. These tests need no control plane."""
+
+import pytest
+
+from tests.e2e.generator import Kind, generate_cluster, kind_of
+from tests.e2e.scoring import Error, Outcome, Prediction, find_errors, summarise
+
+UNAFFECTED = Outcome(downtime_s={}, still_down=[], pending={})
+BRIEF_OUTAGE = Outcome(downtime_s={"web": 3.0}, still_down=[], pending={})
+PERMANENT_OUTAGE = Outcome(downtime_s={"web": 30.0}, still_down=["web"], pending={"web": 1})
+DOWN, AT_RISK = Prediction(goes_down={"web": [True]}), Prediction(goes_down={"web": [False, True]})
+
+
+@pytest.mark.parametrize(
+    ("prediction", "outcome", "errors"),
+    [
+        (Prediction(), UNAFFECTED, []),
+        (Prediction(), BRIEF_OUTAGE, [Error.MISSED_OUTAGE]),
+        (DOWN, BRIEF_OUTAGE, []),
+        (DOWN, UNAFFECTED, [Error.FALSE_ALARM]),
+        (DOWN, PERMANENT_OUTAGE, [Error.RECOVERY, Error.PENDING]),
+        (AT_RISK, UNAFFECTED, []),
+        (AT_RISK, BRIEF_OUTAGE, []),
+        (Prediction(pending={"web": [1, 2]}), UNAFFECTED, [Error.PENDING]),
+        (
+            Prediction(drain_finishes=[True]),
+            Outcome(downtime_s={}, still_down=[], pending={}, drain_finishes=False),
+            [Error.DRAIN],
+        ),
+        (Prediction(failure="exit code 70"), UNAFFECTED, [Error.NO_ANSWER]),
+    ],
+)
+def test_errors(prediction, outcome, errors):
+    assert [error for error, _ in find_errors(prediction, outcome)] == errors
+
+
+def test_answers_with_several_outcomes_are_counted_separately():
+    lines = summarise([(AT_RISK, UNAFFECTED), (DOWN, BRIEF_OUTAGE), (DOWN, UNAFFECTED)])
+    assert lines[:2] == ["Right: 2 of 3 trials", "Answers with one outcome: 2, of which 1 right"]
+    assert "Services at risk: 1, of which 0 went down" in lines
+
+
+def test_seeds_cover_all_kinds_and_fix_the_cluster():
+    assert {kind_of(seed) for seed in range(10)} == set(Kind)
+    assert generate_cluster(3, "v1.34.0") == generate_cluster(3, "v1.34.0") != generate_cluster(4, "v1.34.0")
