@@ -40,6 +40,7 @@ from gxsim.analysis.availability.tables import (
 from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.input_summary import InputSummary, summarise_input
+from gxsim.analysis.core.pool_notes import add_notes_on_all_pools
 from gxsim.analysis.core.result import CommandResult
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
@@ -144,6 +145,7 @@ def availability(
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
+    autoscaling: bool = True,
 ) -> Availability:
     """Compute the yearly downtime of each Service, request path, consensus group and channel, and overall.
 
@@ -165,6 +167,8 @@ def availability(
         exclude all of them.
     node_shapes, scheduler, variables, strict
         See ``place``.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -184,7 +188,7 @@ def availability(
     >>> overall["subject"], overall["method"], round(overall["available_percent"], 1)
     ('product', 'exact', 99.8)
     """
-    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict)
+    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict, autoscaling=autoscaling)
     rates, seed = resolve_rates(case), case.scenario.seed if seed is None else seed
     structure = build_fault_tree(case, rates, namespace, not_in_product=not_in_product)
     options = _input_options(paths, node_shapes, scheduler, variables or {})
@@ -193,6 +197,7 @@ def availability(
     )
     state = structure.steady.start.state
     start = summarise_input(case, state).with_dependencies(get_graph(state, case.model))
+    start = replace(start, notes=tuple(add_notes_on_all_pools(start.notes, state.cluster.node_pools)))
     start = start.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
     notes = [note for note in start.notes if note.reason != FOR_AVAILABILITY]
     keys = [*structure.subjects, *(subject.key for subject in structure.failing)]

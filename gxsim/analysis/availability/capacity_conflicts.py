@@ -17,6 +17,7 @@ from gxsim.analysis.core.reschedule import (
     Disruption,
     Rescheduling,
     is_reschedulable,
+    pending_despite_pools,
     pods_on_nodes,
     simulate_rescheduling,
 )
@@ -116,7 +117,8 @@ class CapacityConflicts:
                 )
         if not self.oom_parts and self._memory.has_run_out(rescheduling.state):
             self.oom_parts = parts
-        pods = [self._rows[rescheduling.state.pod_key(unschedulable.pod)] for unschedulable in rescheduling.pending]
+        pending = pending_despite_pools(rescheduling, self._profile)
+        pods = [self._rows[rescheduling.state.pod_key(unschedulable.pod)] for unschedulable in pending]
         victims = {pod for pod in pods if self._state.pod_node[pod] not in rescheduling.nodes}
         if self.stops_control_plane(rescheduling.nodes):  # no scheduler runs, so nothing is preempted
             return [pod for pod in pods if pod not in victims]

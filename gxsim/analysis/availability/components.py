@@ -11,7 +11,7 @@ from gxsim.analysis.availability.timers import ClusterTimers
 from gxsim.analysis.core.runner import SimulationStart, node_stop_fault
 from gxsim.analysis.outage.failure_sweep import build_faults
 from gxsim.analysis.outage.lost_data import persistent_pvc_keys
-from gxsim.analysis.outage.simulated_failure import build_target_faults
+from gxsim.analysis.outage.simulated_failure import area_outage_fault, build_target_faults
 from gxsim.analysis.outage.standard_failures import COMPONENT_FAILURES
 from gxsim.kube.kubelet.node_local_data import WITHOUT_OWN_DATA, host_paths
 from gxsim.kube.state import PENDING, ClusterState, owner_name, pod_workload_kind
@@ -153,12 +153,10 @@ def _describe_zones(state: ClusterState, model: Model) -> Iterator[PartDescripti
     areas = _zones_and_regions(state)
     in_zones = {node for area in areas if area.kind == "Zone" for node in area.nodes}
     for area in (area for area in areas if area.kind == "Zone" or not in_zones.issuperset(area.nodes)):
-        yield (
-            ZONE,
-            area.name,
-            f"{area.kind.lower()} {area.name}",
-            _node_stop_fault(_running_node_names(state, area.nodes)),
-        )
+        stop = _node_stop_fault(_running_node_names(state, area.nodes))
+        if outage := area_outage_fault(state, area, 0.0, None):
+            stop = replace(stop, kind=outage.kind, action=outage.action)
+        yield ZONE, area.name, f"{area.kind.lower()} {area.name}", stop
     for name in dict.fromkeys(domain.name for domain in model.failure_domains):
         selector = FaultSelector(failure_domains=(name,))
         if any(domain.has(node) for domain in model.failure_domains if domain.name == name for node in state.nodes):

@@ -8,11 +8,12 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.availability.components import PartFailure
 from gxsim.analysis.availability.effects import BasicEvents
-from gxsim.analysis.availability.fault_tree.system import FailureEffect
+from gxsim.analysis.availability.fault_tree.system import FALSE, FailureEffect
 from gxsim.analysis.availability.rates import DISK, LINK, NODE, ZONE
 from gxsim.analysis.availability.recoveries import ObservedRecovery
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.placement.replacement_fit import ReplacementFit
+from gxsim.kube.node_pools.scale_up import check_pools
 from gxsim.kube.state import PENDING
 from gxsim.simulation.faults.common_causes import split_by_common_cause
 from gxsim.simulation.faults.targets import select_nodes
@@ -41,6 +42,7 @@ class FailoverNodes:
             defaultdict[int, list[FailureEffect]](list),
             defaultdict[int, list[FailureEffect]](list),
         )
+        self._profile, self._gets_node = start.case.profile, dict[int, bool]()
         self._observed_nodes = defaultdict[int, set[int]](set)
         self._fitting, self._gates = dict[tuple[int, int], NDArray[np.bool_]](), dict[frozenset[int], int]()
         self.failed_nodes = dict[int, tuple[int, ...]]()
@@ -76,11 +78,21 @@ class FailoverNodes:
 
     def no_failover_gate(self, pod: int) -> int:
         """Return the gate that is true while every other node that could host a replacement of *pod* is down."""
+        if self._can_get_new_node(pod):
+            return FALSE
         feasible = np.flatnonzero(self.feasible_mask(pod)).tolist()
         nodes = frozenset({*feasible, *self._observed_nodes[pod]} - {int(self.state.pod_node[pod]), PENDING})
         if nodes not in self._gates:
             self._gates[nodes] = self._all_down_gate(nodes)
         return self._gates[nodes]
+
+    def _can_get_new_node(self, pod: int) -> bool:
+        """Return True if an autoscaler would add a node for a replacement of *pod*."""
+        pools, template = self.state.cluster.node_pools, self.state.pod_template.item(pod)
+        if template not in self._gets_node:
+            is_scaled = any(pool.autoscaler for pool in pools)
+            self._gets_node[template] = is_scaled and len(check_pools(self.state, pod, self._profile)) < len(pools)
+        return self._gets_node[template]
 
     def _all_down_gate(self, nodes: Collection[int]) -> int:
         """Build the gate that is true while all *nodes* are down."""

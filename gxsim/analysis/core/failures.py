@@ -9,6 +9,7 @@ import numpy as np
 
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.node import Node, zone_of
+from gxsim.model.k8s.node_pool import find_pool, is_spot
 
 BEGIN_S = 1.0  # when a failure begins; time 0 records the initial state
 
@@ -20,6 +21,7 @@ class FailureKind(StrEnum):
     NODES = "nodes"
     ZONE = "zone"
     REGION = "region"
+    SPOT = "spot"
     CRASH_LOOP = "crash loop"
     ALL_PODS = "all pods"
     COMPONENT = "control plane"
@@ -79,6 +81,16 @@ def zone_failures(state: ClusterState, *, include_only_zone: bool = False) -> li
     """Return one failure per zone. A zone that has every node is left out by default, as nothing would remain."""
     failures = domain_failures(state, FailureKind.ZONE, lambda node: zone_of(node) or None)
     return [failure for failure in failures if include_only_zone or len(failure.nodes) < state.node_exists.sum()]
+
+
+def spot_failures(state: ClusterState) -> list[Failure]:
+    """Return one failure per node pool with Spot nodes, in which the cloud reclaims all of them at once."""
+
+    def spot_pool(node: Node) -> str | None:
+        pool = find_pool(state.cluster.node_pools, node)
+        return pool.family if pool and is_spot(node) else None
+
+    return domain_failures(state, FailureKind.SPOT, spot_pool)
 
 
 def failures_by_key(state: ClusterState) -> dict[FailureKey, Failure]:

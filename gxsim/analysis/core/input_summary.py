@@ -15,6 +15,7 @@ from gxsim.analysis.core.external_controllers import (
     disrupted_workloads,
     name_external_controllers,
 )
+from gxsim.analysis.core.pool_notes import add_pool_notes
 from gxsim.analysis.core.reschedule import pending_reason
 from gxsim.kube.controllers.hpa.load import ConfiguredLoad, WorkloadLoad
 from gxsim.kube.kubelet.image_pulls import image_matches
@@ -49,6 +50,7 @@ from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy
 from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, find_separate_databases
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons import Reason
+from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.util.units import listed
 
 
@@ -243,6 +245,7 @@ class InputSummary:
         summary = summary.with_external_controllers(
             health.timeline.state, disrupted_workloads(health), affects_capacity=changes_capacity(health.timeline)
         )
+        summary = summary.with_pools(health.timeline.state.cluster, *pool_tables(health.timeline.state))
         split_groups = tuple(find_split_groups(health))
         states = (
             propagate_failure(graph, [group.source for group in split_groups if group.fails]) if split_groups else {}
@@ -258,6 +261,15 @@ class InputSummary:
         return replace(
             self, notes=name_external_controllers(self.notes, state, workloads, affects_capacity=affects_capacity)
         )
+
+    def with_pools(
+        self, cluster: Cluster, new_nodes: Table | None = None, refusals: Table | None = None
+    ) -> "InputSummary":
+        """Add the assumptions behind the tables *new_nodes* and *refusals*, which only clusters with pools have."""
+        if new_nodes is None or refusals is None:
+            return self
+        notes = add_pool_notes(self.notes, cluster.node_pools, new_nodes, refusals)
+        return replace(self, notes=tuple(dict.fromkeys(notes)))
 
     def with_change(self, before: ClusterState, after: ClusterState) -> "InputSummary":
         """Add notes on the operators and node autoscalers that could react to the change from *before* to *after*."""

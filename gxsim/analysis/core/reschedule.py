@@ -7,7 +7,7 @@ Admission, the retry limits of Jobs and the health of the control plane are not 
 
 import heapq
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
@@ -23,6 +23,7 @@ from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
+from gxsim.kube.node_pools.scale_up import plan_scale_up
 from gxsim.kube.scheduler import DEFAULT_PROFILE, Decision, Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugin import POD_ADDED
@@ -30,8 +31,10 @@ from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.kube.scheduler.registry import retry_on
 from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, PODS, ClusterState, pod_workload_kind
 from gxsim.kube.state.columns import LONG_AGO_S
+from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.kube.state.usage import PodUsage, host_usage
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -171,6 +174,25 @@ def simulate_rescheduling(
         moved=tuple((pod, replacement) for pod, replacement in rescheduler.placed.items() if pod in replaced),
         pending=tuple(rescheduler.pending),
     )
+
+
+def pending_despite_pools(rescheduling: Rescheduling, profile: SchedulerProfile) -> list[Decision]:
+    """Return the decisions on those Pending pods of *rescheduling* for which no autoscaler adds a node.
+
+    A zone counts as down if it had several nodes and all of them are unavailable.
+    """
+    state = rescheduling.state
+    if not (rescheduling.pending and any(pool.autoscaler for pool in state.cluster.node_pools)):
+        return list(rescheduling.pending)
+    sizes = Counter(zone_of(node) for node in state.nodes)
+    failed = Counter(zone_of(state.nodes[node]) for node in rescheduling.nodes)
+    state = state.copy(same_owners=True)
+    lost_zones = (zone for zone in failed if zone and 1 < failed[zone] == sizes[zone])
+    state.records.get_or_create(PoolActivity).lost_zones.update(lost_zones)
+    for _, replacement in rescheduling.moved:  # the autoscaler itself may have moved
+        state.start(replacement, 0.0)
+    refused = plan_scale_up(state, [decision.pod for decision in rescheduling.pending], profile).refusals
+    return [decision for decision in rescheduling.pending if decision.pod in refused]
 
 
 class _Rescheduler:

@@ -7,7 +7,7 @@ from typing import Any, Self
 
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.parallel import Nodes, map_failures
-from gxsim.analysis.core.reschedule import choose_single_nodes, simulate_rescheduling
+from gxsim.analysis.core.reschedule import choose_single_nodes, pending_despite_pools, simulate_rescheduling
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.edits.rollout_result import RolloutResult
@@ -31,6 +31,7 @@ from gxsim.loader.apply.immutable_fields import RejectedUpdate
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
+from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
 
 PENDING_LABEL = "Pending"
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
@@ -102,6 +103,8 @@ class Difference(CommandResult):
     refused_replacements, still_waiting : Table
         Running pods that could not be recreated, and pods that were already Pending or rejected. They do not count
         for ``fails``.
+    new_nodes, pool_refusals : Table or None
+        Nodes that node pools add, and why they add none for the pods that stay Pending. None without node pools.
     rolled_out : bool
         Whether any pod was replaced, created or deleted.
     """
@@ -119,6 +122,8 @@ class Difference(CommandResult):
     refused_replacements: Table = field(default_factory=lambda: REFUSED_REPLACEMENTS.table(()))
     still_waiting: Table = field(default_factory=lambda: STILL_WAITING.table(()))
     cost: Table = field(default_factory=lambda: COST.table(()))
+    new_nodes: Table | None = None
+    pool_refusals: Table | None = None
     rolled_out: bool = False
     loses_control_plane: bool = False
     beginning: InputSummary | None = None
@@ -165,6 +170,8 @@ class Difference(CommandResult):
             return table.where(lambda row: namespace_in(row[OBJECT_COLUMNS[name]]) in ("", *namespaces))
 
         tables: dict[str, Any] = {name: filter_table(name) for name in OBJECT_COLUMNS}
+        if self.pool_refusals is not None:
+            tables["pool_refusals"] = self.pool_refusals.where(lambda row: namespace_in(row["workload"]) in namespaces)
         affects_only_others = not len(tables["moves"]) and not self.namespaces <= {*namespaces}
         return replace(self, **tables, rolled_out=self.rolled_out and not affects_only_others)
 
@@ -184,7 +191,10 @@ def compare_placements(
     pods per node failure, for each side.
     """
     change = change or RolloutResult(placed=new)
+    has_pools = bool(new.state.cluster.node_pools)
     return Difference(
+        new_nodes=NEW_NODES.table(change.new_nodes) if has_pools else None,
+        pool_refusals=POOL_REFUSALS.table(change.pool_refusals) if has_pools else None,
         moves=build_moves_table(old, new),
         nodes=_build_nodes_table(old, new),
         survival=survival_table(pending_by_node(old, pending[0]), pending_by_node(new, pending[1])),
@@ -278,13 +288,16 @@ def pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int
     state, profile = placed.state, placed.framework.profile
     failures = choose_single_nodes(state)
     precheck = ReschedulePrecheck(state, profile)
+    if state.cluster.node_pools:  # the known counts are for a cluster of fixed size
+        known = {failed_nodes: count for failed_nodes, count in known.items() if not count}
     to_simulate = [
         failed_nodes
         for failed_nodes in failures
         if failed_nodes not in known and not precheck.all_pods_fit(failed_nodes)
     ]
     counts = map_failures(
-        lambda failed_nodes: len(simulate_rescheduling(state, failed_nodes, profile).pending), to_simulate
+        lambda failed_nodes: len(pending_despite_pools(simulate_rescheduling(state, failed_nodes, profile), profile)),
+        to_simulate,
     )
     pending = {**known, **dict(zip(to_simulate, counts, strict=True))}
     return {state.nodes[failed_nodes[0]].name: pending.get(failed_nodes, 0) for failed_nodes in failures}

@@ -42,7 +42,7 @@ from gxsim.analysis.review.diff_rules.capacity import (
 from gxsim.analysis.review.diff_rules.connection_table import CONNECTION_CHANGES, filter_by_namespace
 from gxsim.analysis.review.diff_rules.cost import cost_findings
 from gxsim.analysis.review.diff_rules.failures import FailureSimulations, failure_findings
-from gxsim.analysis.review.diff_rules.ignored_edits import duplicate_findings, schema_findings
+from gxsim.analysis.review.diff_rules.ignored_edits import demote_unedited_hooks, duplicate_findings, schema_findings
 from gxsim.analysis.review.diff_rules.image_availability import lost_image_findings
 from gxsim.analysis.review.diff_rules.pdbs_and_quotas import pdb_and_quota_findings
 from gxsim.analysis.review.diff_rules.placement import placement_findings
@@ -175,6 +175,7 @@ def diff(
     suite: str | Path | None = None,
     fetch_charts: bool = False,
     allow_unrendered: bool = False,
+    autoscaling: bool = True,
 ) -> DiffResult:
     """Report what a change makes worse, which pods move, and how much capacity is left.
 
@@ -208,6 +209,8 @@ def diff(
         Download the remote charts that the chart cache lacks.
     allow_unrendered : bool, default False
         Do not set ``fails`` if a changed release could not be rendered. The verdict stays unknown.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -252,6 +255,7 @@ def diff(
             fail_on=fail_on,
             suite=suite,
             allow_unrendered=allow_unrendered,
+            autoscaling=autoscaling,
         )
 
 
@@ -265,11 +269,21 @@ def diff_sides(
     fail_on: str,
     suite: str | Path | None,
     allow_unrendered: bool,
+    autoscaling: bool = True,
 ) -> DiffResult:
     """Load and compare *sides*. The other arguments are those of ``diff``."""
     check_fail_on(fail_on)
     policy = read_suite_file(suite) if suite else None
-    inputs = sides.load(partial(resolve_case, node_shapes=node_shapes, scheduler=scheduler, strict=strict))
+    inputs = sides.load(
+        partial(
+            resolve_case,
+            node_shapes=node_shapes,
+            scheduler=scheduler,
+            autoscaling=autoscaling,
+            strict=strict,
+            allow_unrendered=True,
+        )
+    )
     old, new = on_assumed_nodes(inputs.old, inputs.new)
     return _review(replace(inputs, old=old, new=new), fail_on, policy, allow_unrendered=allow_unrendered)
 
@@ -342,9 +356,9 @@ def _review(
         findings = [apply_exceptions(finding, exceptions) for finding in (*findings, *outcome.findings)]
         notes += [*outcome.notes, *exceptions.notes]
         suite_fields = {"expected": outcome.expected, "exceptions": exceptions.table()}
-    comparison = replace(
-        comparison, beginning=_summarise_input(change, [*notes, *_unused_suite_notes(sides.new, policy)], has_effect)
-    )
+    summary = _summarise_input(change, [*notes, *_unused_suite_notes(sides.new, policy)], has_effect)
+    summary = summary.with_pools(after.state.cluster, comparison.new_nodes, comparison.pool_refusals)
+    comparison = replace(comparison, beginning=summary)
     if change.has_assumed_nodes:
         comparison = without_capacity(comparison)
     located = rank_findings(change.edits.locate_findings(findings))
@@ -440,7 +454,7 @@ def _summarise_input(change: Change, notes: list[Note], has_effect: bool) -> Inp
         others = (note for note in summary.notes if (note.subject, note.reason) not in texts)
         summary = replace(summary, notes=(*others, *ignored))
     kept = demote_unrendered_notes(drop_duplicate_notes(summary.notes, sides.old))
-    summary = replace(summary, notes=kept, file_names=sides.file_names)
+    summary = replace(summary, notes=demote_unedited_hooks(change, kept), file_names=sides.file_names)
     return summary.with_portable_paths() if sides.is_in_git else summary
 
 

@@ -14,11 +14,15 @@ from msgspec.json import decode, encode
 
 from gxsim.analysis.rbac.resources import URL_VERBS, VERBS, list_resources, list_subresources
 from gxsim.analysis.snapshot.kept_fields import KINDS, structs
+from gxsim.analysis.snapshot.node_pools import anonymise_status, with_saved_settings
 from gxsim.analysis.snapshot.replacement import NameMarker, assign_pseudonyms, substitute_pseudonyms
 from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.analysis.snapshot.values import ACTIONS, NUMBER_OPERATORS, Action, Context, kind, name
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.loader.node_pools.karpenter import KINDS as KARPENTER_KINDS
+from gxsim.loader.node_pools.karpenter import is_karpenter_object
+from gxsim.loader.node_pools.node_groups import is_status
 from gxsim.loader.objects.cni_policies import minimal_spec
 from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
 from gxsim.loader.objects.objects import PASSIVE_KINDS, POLICIES, READ_ERRORS
@@ -109,6 +113,8 @@ def anonymise_snapshot(
     ]
     try:
         context, revisions = _build_context(objects), RevisionMarker()
+        statuses = anonymise_status(objects, context)
+        objects = [with_saved_settings(dict(obj)) for obj in objects if not is_status(obj)]
     except READ_ERRORS as error:
         raise ScenarioError("the input", f"contains an invalid object: {error}") from None
     kept = []
@@ -118,7 +124,7 @@ def anonymise_snapshot(
         except READ_ERRORS as error:
             raise ScenarioError(f"{obj['kind']} {obj['metadata']['name']}", f"cannot be read: {error}") from None
     header = [name(text, context) for text in (origin.context, origin.namespace)]
-    marked = encode([kept, header]).decode()
+    marked = encode([[*kept, *statuses], header]).decode()
     words = assign_pseudonyms(marked, known or {})
     kept, (kube_context, namespace) = decode(substitute_pseudonyms(marked, words))
     return AnonymisedSnapshot(kept, replace(origin, context=kube_context, namespace=namespace, api_versions=()), words)
@@ -174,6 +180,9 @@ def _anonymise_object(obj: Object, context: Context, revisions: "RevisionMarker"
 
     A CNI plugin's network policy also keeps a minimal spec. *revisions* keeps different pod templates distinct.
     """
+    if is_karpenter_object(obj):
+        kept = _apply_action(obj, "NodeClass" if obj["kind"].endswith("NodeClass") else obj["kind"], context)
+        return {"apiVersion": f"{KARPENTER_KINDS[obj['kind']]}/v1", "kind": obj["kind"], **kept}
     known = is_supported_kind(obj)
     if not known and is_network_policy(obj):
         kept = _apply_action({"metadata": obj["metadata"], "spec": minimal_spec(obj)}, "PluginPolicy", context)

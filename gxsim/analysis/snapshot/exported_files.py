@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.snapshot.anonymise import is_supported_kind
+from gxsim.analysis.snapshot.node_pools import is_pool_object, reduce_pool_object
 from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.errors import ScenarioError
 from gxsim.loader.objects.ingress_annotations import strip_ingress_annotations
@@ -35,12 +36,16 @@ def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[li
     objects = [document.value for document in inputs.objects]
     if not anonymise:
         objects = annotate_dependencies(objects, complete=False)
-        objects = [_strip_unread_content(obj) for obj in objects if obj["kind"] not in CONFIGURING_KINDS]
+        objects = [
+            _strip_unread_content(obj) for obj in objects if obj["kind"] not in CONFIGURING_KINDS or is_pool_object(obj)
+        ]
     return objects, origin
 
 
 def _strip_unread_content(obj: dict[str, Any]) -> dict[str, Any]:
     """Reduce an object of a kind that gxsim does not read to its name, labels and owners."""
+    if is_pool_object(obj):
+        return reduce_pool_object(obj)
     if is_supported_kind(obj):
         return strip_ingress_annotations(obj)
     metadata = {name: value for name, value in obj["metadata"].items() if name not in ("annotations", "managedFields")}

@@ -231,6 +231,22 @@ Behavior: scaleUp:ScalingRules scaleDown:ScalingRules
 ScalingRules: stabilizationWindowSeconds selectPolicy tolerance policies:[ScalingPolicy]
 ScalingPolicy: type value periodSeconds
 
+NodePool: metadata:ObjectMeta spec:NodePoolSpec status:Conditions
+NodePoolSpec: limits:amounts weight replicas disruption:Disruption template:NodeTemplate
+Disruption: consolidationPolicy consolidateAfter expireAfter budgets:[NodeBudget]
+NodeBudget: nodes reasons:[text] schedule:text duration
+NodeTemplate: metadata:ObjectMeta spec:NodeTemplateSpec
+NodeTemplateSpec: requirements:[requirement] taints:[Taint] startupTaints:[Taint] nodeClassRef:Reference expireAfter
+  terminationGracePeriod
+NodeClaim: metadata:ObjectMeta status:Conditions
+Conditions: conditions:[PoolCondition]
+PoolCondition: type:constant status lastTransitionTime
+NodeClass: metadata:ObjectMeta spec:NodeClassSpec status:NodeClassStatus
+NodeClassSpec: kubelet:KubeletSettings
+KubeletSettings: maxPods
+NodeClassStatus: subnets:[Subnet]
+Subnet: zone:name
+
 Namespace: metadata:ObjectMeta
 Lease: metadata:ObjectMeta spec:LeaseSpec
 LeaseSpec: renewTime

@@ -19,8 +19,16 @@ from gxsim.kube.kubelet.node_local_data import (
     STATE_DIRECTORY,
     SYSTEM_DIRECTORIES,
 )
+from gxsim.kube.node_pools.controller import TERMINATION_HANDLER
 from gxsim.loader.control_plane.flags import PROCESSES
 from gxsim.loader.control_plane.nodes import API_SERVER, CONTROL_PLANE_ROLE_LABELS, CONTROLLERS, ETCD_PROGRAMS
+from gxsim.loader.node_pools.autoscalers import FLAG_FIELDS, KARPENTER_FLAGS
+from gxsim.loader.node_pools.karpenter import EBS_ZONE
+from gxsim.loader.node_pools.karpenter import KINDS as KARPENTER_KINDS
+from gxsim.loader.node_pools.node_groups import GROUP_LABELS, LEFT_OUT_FLAGS
+from gxsim.loader.node_pools.offerings import aws_instance
+from gxsim.loader.nodes.machine_types import TYPE_LABELS, machine_types
+from gxsim.loader.operators.documents import read_profiles
 from gxsim.loader.objects.endpoints import LEADER, MANAGED_BY, MIRRORING, SERVICE_NAME, SKIP_MIRROR
 from gxsim.loader.objects.ingresses import DEFAULT_CLASS
 from gxsim.loader.objects.node_autoscalers import (
@@ -38,6 +46,7 @@ from gxsim.loader.scenario.targets import KINDS as TARGETS
 from gxsim.model.k8s.job import COMPLETION_INDEX, INDEX_FAILURES
 from gxsim.model.k8s.network_policy import CLUSTER_KINDS
 from gxsim.model.k8s.node import SPOT
+from gxsim.model.k8s.node_pool import CAPACITY_TYPE_LABEL, ON_DEMAND, SPOT_LABELS
 from gxsim.model.k8s.pod import VPA_UPDATES
 from gxsim.model.k8s.release import AKS_LABEL
 from gxsim.model.k8s.volume_drivers import DRIVERS, SYSTEMS
@@ -45,13 +54,23 @@ from gxsim.model.k8s.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.inferred import SELF_CONTAINED_IMAGES
 
+_MATCHES = [component.match for profile in read_profiles(()) for component in profile.components]
 _QUORUMS = [datastore.quorum for datastore in DATASTORES if datastore.quorum]
 
 # Kept wherever they occur in a name: names from Kubernetes, and pod names by which gxsim recognises a program.
 NAMES = (
     *("kube-system", "kube-public", "kube-node-lease", "default", "kubernetes"),
     *("system-cluster-critical", "system-node-critical", "default-scheduler", FARGATE_SCHEDULER),
-    *(KARPENTER, CLUSTER_AUTOSCALER, "operator", AUTOPILOT_NODE.rstrip("-"), "csi", "prepare", "token"),
+    *(
+        KARPENTER,
+        CLUSTER_AUTOSCALER,
+        TERMINATION_HANDLER,
+        "operator",
+        AUTOPILOT_NODE.rstrip("-"),
+        "csi",
+        "prepare",
+        "token",
+    ),
     *(system.pods.strip("-") for system in SYSTEMS.values() if system.pods),
     *(name for service in DNS_SERVICES for name in service.split("/")),
     *(quorum.deployments for quorum in _QUORUMS if quorum.deployments),
@@ -61,7 +80,9 @@ IN_NAMES = re.compile(rf"((?<![A-Za-z0-9])(?:{_ANY})(?![A-Za-z0-9])|(?<=\.)svc(?
 
 PROGRAMS = frozenset((API_SERVER, *CONTROLLERS, *ETCD_PROGRAMS, *PROCESSES))  # container names
 
-BUILTIN_KINDS = frozenset((*KINDS, *CLUSTER_KINDS, *READERS, *PASSIVE_KINDS, *WEBHOOK_KINDS, *TARGETS, *SHORT_NAMES))
+BUILTIN_KINDS = frozenset(
+    (*KINDS, *CLUSTER_KINDS, *READERS, *PASSIVE_KINDS, *WEBHOOK_KINDS, *TARGETS, *SHORT_NAMES, *KARPENTER_KINDS)
+)
 
 # ---- labels ---------------------------------------------------------------------------------------------------------
 
@@ -81,9 +102,18 @@ LABEL_VALUES = frozenset(  # (key, value) pairs that classify a pod, node, names
         *((f"{PREFIX}{mode}", level) for mode in MODES for level in LEVELS),
         *((f"{PREFIX}{mode}-version", version) for mode in MODES for version in _POLICY_VERSIONS),
         *((MANAGED_BY, name) for name in (MIRRORING, "endpointslice-controller.k8s.io")),
-        *(pair for datastore in DATASTORES for pair in (*datastore.labels, *datastore.other_labels)),
+        *(pair for match in _MATCHES for pair in (*match.labels.items(), *match.without_labels.items())),
         *(pair for quorum in _QUORUMS for pair in (*quorum.labels, *quorum.other_labels)),
         *((key, value) for key, value, _ in AUTOSCALER_LABELS if value),
+        *((key, spelling) for key, value in SPOT_LABELS.items() for spelling in (value, value.upper())),
+        *((CAPACITY_TYPE_LABEL, value) for value in (ON_DEMAND, "reserved")),
+        *((key, machine.type) for key in TYPE_LABELS for machine in machine_types().values()),
+        *(
+            pair
+            for machine in machine_types().values()
+            for domain in ("karpenter.k8s.aws", "eks.amazonaws.com")
+            for pair in (aws_instance(machine, domain).labels.items() if machine.provider == "aws" else ())
+        ),
     )
 )
 POD_INDEX = "apps.kubernetes.io/pod-index"
@@ -100,6 +130,7 @@ KEYS = frozenset(
         *(key for keys in LABELS.values() for key in keys),
         *(driver.topology for driver in DRIVERS.values() if driver.topology),
         *(*CONTROLLER_LABELS, *HASHES, *CONTROL_PLANE_ROLE_LABELS, *TAINTS, *_TAINTS, *SPOT, AKS_LABEL),
+        *(*GROUP_LABELS, EBS_ZONE, "topology.k8s.aws/zone-id", "karpenter.sh/initialized", "karpenter.sh/registered"),
         *(POD_INDEX, NAMESPACE_LABEL, SERVICE_NAME, SKIP_MIRROR),
         *(
             "metadata.name",
@@ -114,6 +145,20 @@ KEYS = frozenset(
 )
 # Exact matches only, because users create subdomains such as example.com.node-restriction.kubernetes.io.
 DOMAINS = frozenset(domain for key in KEYS if (domain := key.rpartition("/")[0]).endswith("kubernetes.io"))
+
+INSTANCE_KEY = re.compile(
+    r"(karpenter\.k8s\.aws|eks\.amazonaws\.com)/instance-[a-z-]+|karpenter\.azure\.com/sku-[a-z-]+"
+)
+
+# ---- node autoscalers -----------------------------------------------------------------------------------------------
+
+PROVIDERS = ("aws", "gce", "azure")  # providerID schemes
+AUTOSCALER_FLAGS = frozenset((*FLAG_FIELDS, *KARPENTER_FLAGS, *LEFT_OUT_FLAGS))
+_EXPANDERS = "least-waste|random|most-pods|least-nodes|price|priority|grpc"
+AUTOSCALER_VALUE = re.compile(
+    rf"{KARPENTER}|{CLUSTER_AUTOSCALER}|unknown|true|false|Ignore|Respect|-?[\d.:hms]{{1,12}}|(?:(?:{_EXPANDERS}),?)+"
+)
+FEATURE_GATE = re.compile(r"\b(?:NodeRepair|SpotToSpotConsolidation)=true")
 
 # ---- paths ----------------------------------------------------------------------------------------------------------
 

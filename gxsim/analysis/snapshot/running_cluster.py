@@ -12,10 +12,14 @@ from typing import Any
 import msgspec
 
 from gxsim.analysis.snapshot.kubectl import Connection, Kubectl, KubectlError
+from gxsim.analysis.snapshot.node_pools import reduce_pool_object
 from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.syntax import dns_label
+from gxsim.loader.node_pools.karpenter import KINDS as KARPENTER_KINDS
+from gxsim.loader.node_pools.node_groups import GROUP_LABELS, STATUS_NAME, is_status
 from gxsim.loader.objects.ingress_annotations import strip_ingress_annotations
+from gxsim.loader.objects.node_autoscalers import CLUSTER_AUTOSCALER
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.snapshot.outdated import is_active
 from gxsim.model.k8s.export_command import ALL_NAMESPACES, EXPORTED_KINDS, ExportedKind
@@ -88,6 +92,7 @@ def list_objects(
         policies = lister.list_cluster_network_policies()
         config_maps = lister.list_config_maps() if _uses_config_maps(listings) else []
         api_versions = lister.list_api_versions()
+        pools = [*lister.list_karpenter_objects(api_versions), *lister.list_autoscaler_status(listings)]
     if orphans := _find_orphaned_pods(listings):
         nodes = listed(sorted({pod["spec"]["nodeName"] for pod in orphans}), 3)
         warn(f"Skipped: {counted(len(orphans), 'pod')} on deleted nodes ({nodes}).")
@@ -104,7 +109,7 @@ def list_objects(
     )
     objects = [obj for kind in EXPORTED_KINDS for obj in sorted(listings[kind].objects, key=_sort_key)]
     objects = annotate_dependencies([*objects, *config_maps], complete=False)[: len(objects)]
-    return [*map(strip_ingress_annotations, objects), *policies, *metrics], origin
+    return [*map(strip_ingress_annotations, objects), *policies, *map(reduce_pool_object, pools), *metrics], origin
 
 
 @dataclass(frozen=True, slots=True)
@@ -202,6 +207,37 @@ class _Lister:
             return sorted(_decode_items(self.kubectl.get(resources), resources), key=_sort_key) if resources else []
         except KubectlError as error:
             self.warn(f"Skipped: {resources} ({_skip_reason(error)}). Their rules are not simulated.")
+            return []
+
+    def list_karpenter_objects(self, api_versions: Sequence[str]) -> list[Object]:
+        """List Karpenter's NodePools, NodeClaims and node classes, if the server has these kinds."""
+        groups, objects = {version.partition("/")[0] for version in api_versions}, list[Object]()
+        for kind, group in KARPENTER_KINDS.items() if KARPENTER_KINDS["NodePool"] in groups else ():
+            resource = f"{kind.lower()}{'es' if kind.endswith('s') else 's'}.{group}"
+            try:
+                objects += (
+                    sorted(_decode_items(self.kubectl.get(resource), resource), key=_sort_key)
+                    if group in groups
+                    else []
+                )
+            except KubectlError as error:
+                if not any(message in error.problem for message in _UNKNOWN):
+                    self.warn(f"Skipped: {resource} ({_skip_reason(error)}). Node pools are not fully known.")
+        return objects
+
+    def list_autoscaler_status(self, listings: Mapping[ExportedKind, _Listing]) -> list[Object]:
+        """Get cluster-autoscaler's status ConfigMap, if the cluster has node groups or runs the autoscaler."""
+        deployments = [obj["metadata"] for obj in listings[_BY_NAME["Deployment"]].objects]
+        namespaces = [metadata["namespace"] for metadata in deployments if CLUSTER_AUTOSCALER in metadata["name"]]
+        labels = (node["metadata"].get("labels") or {} for node in listings[_NODES].objects)
+        if not namespaces and all(GROUP_LABELS.keys().isdisjoint(node_labels) for node_labels in labels):
+            return []
+        scope = self._scope(next(iter(namespaces), CLUSTER_NAMESPACE))
+        try:
+            output = self.kubectl.get("configmaps", scope, f"--field-selector=metadata.name={STATUS_NAME}")
+            return [*filter(is_status, _decode_items(output, "configmaps"))]
+        except KubectlError as error:
+            self.warn(f"Skipped: ConfigMap {STATUS_NAME} ({_skip_reason(error)}). Node group limits are unknown.")
             return []
 
     def list_api_versions(self) -> tuple[str, ...]:

@@ -22,6 +22,7 @@ from gxsim.kube.decode.pods import MIRROR, parse_pre_stop
 from gxsim.loader.apply.storage_classes import PROVISIONER_ANNOTATIONS
 from gxsim.loader.control_plane.flags import FIELDS, K3S_FLAG, NOT_READY, NUMBER, UNREACHABLE
 from gxsim.loader.control_plane.nodes import ETCD_SERVERS
+from gxsim.loader.node_pools.autoscalers import SAVED_SETTINGS
 from gxsim.loader.objects.ingress_annotations import CLASS_ANNOTATION, CONDITIONS, WITH_VALUE, retained_annotations
 from gxsim.loader.objects.ingresses import F5_CONTROLLER
 from gxsim.loader.objects.objects import REVISION
@@ -110,9 +111,9 @@ def version(value: Any, context: Context) -> Any:
 
 
 def cloud(value: Any, context: Context) -> Any:
-    """Reduce a providerID to whether a cloud provider deletes the Nodes of terminated machines."""
+    """Reduce a providerID to a well-known provider, or else to ``cloud``."""
     begin, separator, _ = value.partition("://")
-    return f"{begin if begin in WITHOUT_CLOUD else 'cloud'}://" if separator else None
+    return f"{begin if begin in (*WITHOUT_CLOUD, *public.PROVIDERS) else 'cloud'}://" if separator else None
 
 
 def present(value: Any, context: Context) -> Any:
@@ -226,7 +227,7 @@ def parameters(value: Any, context: Context) -> Any:
 
 def key(value: Any, context: Context) -> Any:
     """Replace the key of a label or taint, keeping well-known keys and Kubernetes domains."""
-    if value in public.KEYS:
+    if value in public.KEYS or public.INSTANCE_KEY.fullmatch(value):
         return value
     domain, slash, rest = value.rpartition("/")
     return f"{domain if domain in public.DOMAINS else name(domain, context)}{slash}{name(rest, context)}"
@@ -236,7 +237,8 @@ def _label_value(label: str, value: Any, context: Context) -> Any:
     """Replace the value of *label*, unless it is a boolean, well known, or a number that is compared."""
     if value in ("", "true", "false") or (label, value) in public.LABEL_VALUES:
         return value
-    is_number = (label in context.compared or label == public.POD_INDEX) and str(value).isdecimal()
+    is_numeric = label in context.compared or label == public.POD_INDEX or public.INSTANCE_KEY.fullmatch(label)
+    is_number = is_numeric and str(value).isdecimal()
     return value if is_number else name(value, context)
 
 
@@ -248,8 +250,11 @@ def labels(value: Any, context: Context) -> Any:
 def requirement(value: Any, context: Context) -> Any:
     """Replace the key and values of a selector's match expression."""
     label, values = value["key"], value.get("values")
-    rest = {} if values is None else {"values": [_label_value(label, label_value, context) for label_value in values]}
+    rest: dict[str, Any] = (
+        {} if values is None else {"values": [_label_value(label, label_value, context) for label_value in values]}
+    )
     operator = {"operator": value["operator"]} if "operator" in value else {}
+    rest |= {"minValues": int(value["minValues"])} if "minValues" in value else {}
     return {"key": key(label, context), **operator, **rest}
 
 
@@ -294,7 +299,22 @@ def _saved_dependencies(value: Any, context: Context) -> Any:
     return encode(SavedReferences(tuple(references), complete=True)).decode()
 
 
+def _autoscaler_settings(value: Any, context: Context) -> Any:
+    """Reduce an autoscaler's settings to its kind, its version and the flags that gxsim reads."""
+    kept = []
+    for word in value.split():
+        flag, _, argument = word.removeprefix("--").partition("=")
+        if flag == "feature-gates":
+            kept.append(f"--{flag}={','.join(public.FEATURE_GATE.findall(argument))}")
+        elif flag in public.AUTOSCALER_FLAGS and argument:
+            kept.append(word if public.AUTOSCALER_VALUE.fullmatch(argument) else f"--{flag}=set")
+        elif public.AUTOSCALER_VALUE.fullmatch(word):
+            kept.append(word)
+    return " ".join(kept)
+
+
 ANNOTATIONS: Mapping[str, Action] = {
+    SAVED_SETTINGS: _autoscaler_settings,
     REVISION: setting,
     SAVED_DEPENDENCIES: _saved_dependencies,
     K3S_ARGUMENTS: _k3s_flags,

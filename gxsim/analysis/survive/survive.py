@@ -10,7 +10,7 @@ from typing import Any, cast
 from gxsim.analysis.core.arguments import check_namespace, parse_seconds, unknown_label_error
 from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
-from gxsim.analysis.core.failures import Failure, FailureKind, domain_failures
+from gxsim.analysis.core.failures import Failure, FailureKind, domain_failures, spot_failures
 from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.core.owner_labels import owners_by_label
@@ -21,6 +21,7 @@ from gxsim.analysis.headroom.quality import quorum_tolerance
 from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.damage import (
     ONE_NODE,
+    SPOT_POOLS,
     ZONES,
     AnyOutage,
     Damage,
@@ -59,6 +60,7 @@ from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy
 from gxsim.simulation.dependencies.quorum_stores import unconfigured_store_names
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.health import FAILING
+from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted
@@ -72,8 +74,8 @@ SURVIVAL = TableSchema(
     "survival",
     "One row per failure: outages, lost quorums, missing pods and the load on the remaining nodes",
     (
-        Column("loss", str, "Kind of failure: 1 node, 2 nodes, zone or region"),
-        Column("lost", str, "The failed nodes, zone or region", "Lost"),
+        Column("loss", str, "Kind of failure: 1 node, 2 nodes, zone, region, or spot for all Spot nodes of a pool"),
+        Column("lost", str, "The failed nodes, zone, region or node pool", "Lost"),
         Column("quorum_lost", str, "Consensus groups without quorum at the end", "Quorum"),
         Column(
             "services_lost", int, "Services that are down at the end, directly or through a dependency", "Services lost"
@@ -116,6 +118,16 @@ FAILING_BY_LOSS = replace(
     columns=(SURVIVAL["lost"], *FAILING.columns, OWNER),
     given_by=("gxsim survive",),
 )
+NEW_NODES_BY_LOSS, POOL_REFUSALS_BY_LOSS = (
+    replace(
+        schema,
+        name=f"{schema.name}_by_loss",
+        about=f"For each simulated failure, the rows of `{schema.name}`. Only for clusters with node pools",
+        columns=(SURVIVAL["loss"], SURVIVAL["lost"], *schema.columns),
+        given_by=("gxsim survive",),
+    )
+    for schema in (NEW_NODES, POOL_REFUSALS)
+)
 REGION, ZONE_LABELS = LABELS["Region"][0], LABELS["Zone"]
 FAILING_BEFORE = TableSchema(
     "failing_before",
@@ -150,12 +162,16 @@ class Survival(CommandResult):
         The Services that count for ``resilient_percent``, each with whether it stays up in the baseline.
     groups
         The consensus groups whose quorum was checked.
+    new_nodes, pool_refusals
+        What node pools add and refuse in each simulated failure. None without node pools.
     """
 
     matrix: Table
     asked: Mapping[str, int]
     possible: Mapping[str, int]
     failing: Table = field(default_factory=lambda: FAILING_BY_LOSS.table(()))
+    new_nodes: Table | None = None
+    pool_refusals: Table | None = None
     warnings: tuple[str, ...] = ()
     groups: tuple[str, ...] = ()
     beginning: InputSummary | None = None
@@ -210,6 +226,7 @@ class Survival(CommandResult):
     def tables(self) -> Mapping[str, Table]:
         """The tables by name, ending with those of the score."""
         tables = tables_by_name(self.matrix, self.failing, self.failing_before, self.not_restartable)
+        tables |= {table.name: table for table in (self.new_nodes, self.pool_refusals) if table is not None}
         return ChainMap(cast("dict[str, Table]", self.scoring), tables) if self.scoring else tables
 
     def unsafe(self, kind: str = ONE_NODE) -> list[Damage]:
@@ -281,6 +298,7 @@ def survive(
     changes: str | Sequence[str] = (),
     progress: Callable[[int, int], None] | None = None,
     after_singles: Callable[[Survival], None] | None = None,
+    autoscaling: bool = True,
 ) -> Survival:
     """Find the nodes, pairs of nodes, zones and regions whose failure causes an outage.
 
@@ -315,6 +333,8 @@ def survive(
         Called with the number of finished and of planned simulations.
     after_singles : callable, optional
         Called with the result for single nodes, if further simulations follow.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes, and also reclaim all Spot nodes of each pool at once.
 
     Returns
     -------
@@ -334,7 +354,7 @@ def survive(
     """
     until_s = parse_seconds("horizon_s", horizon_s)
     failure_s = None if duration_s is None else parse_seconds("duration_s", duration_s)
-    case, sizes = resolve_case(case), sorted(as_list(sizes))
+    case, sizes = resolve_case(case, autoscaling=autoscaling), sorted(as_list(sizes))
     if advise and score is False:
         raise ScenarioError(Argument("advise"), "fixes are ranked by the score, which is turned off")
     if changes and case.cluster.nodes:
@@ -348,6 +368,8 @@ def survive(
         start, duration_s=failure_s, horizon_s=until_s, warm_up_s=min(WARM_UP_S, until_s / 2), jobs=jobs
     )
     domains, warnings = list_domains(start, label, with_zones=sizes != [1] if zones is None else zones)
+    if spot := spot_failures(state):
+        domains[SPOT_POOLS] = spot
     if len(state.nodes) == 1:
         warnings = (*warnings, "the cluster has only one node, so its failure takes down everything")
     limit = most or SIMULATION_LIMIT.limit(state)
@@ -481,8 +503,12 @@ def _with_damages(
     summary = survival.beginning.with_dependencies(sweep.baseline.graph, has_outage=bool(causes))
     failed_nodes = {node for failure in failures for node in failure.nodes}
     summary = summary.with_external_controllers(sweep.start.state, workloads_on_nodes(sweep.start.state, failed_nodes))
+    new_nodes, refusals = _pool_tables_by_loss(damages) if sweep.start.state.cluster.node_pools else (None, None)
+    summary = summary.with_pools(sweep.start.state.cluster, new_nodes, refusals)
     return replace(
         survival,
+        new_nodes=new_nodes,
+        pool_refusals=refusals,
         matrix=SURVIVAL.table(_build_row(survival, damage, ranks[damage.failure]) for damage in damages),
         failing=FAILING_BY_LOSS.table(causes),
         damages=tuple(damages),
@@ -493,6 +519,19 @@ def _with_damages(
             interrupts=True,
         ),
     )
+
+
+def _pool_tables_by_loss(damages: Sequence[Damage]) -> list[Table]:
+    """Build the tables ``new_nodes_by_loss`` and ``pool_refusals_by_loss``."""
+    return [
+        schema.table(
+            {"loss": damage.kind, "lost": damage.label, **row}
+            for damage in damages
+            if damage.pool_tables
+            for row in damage.pool_tables[position].typed_rows()
+        )
+        for position, schema in enumerate((NEW_NODES_BY_LOSS, POOL_REFUSALS_BY_LOSS))
+    ]
 
 
 def _build_row(survival: Survival, damage: Damage, rank: int) -> dict[str, Any]:

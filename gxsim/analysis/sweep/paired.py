@@ -111,6 +111,7 @@ def paired(
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
+    autoscaling: bool = True,
 ) -> Paired:
     """Compare two Scenarios over the same seeds, and estimate the difference of each metric with a 95% interval.
 
@@ -125,7 +126,7 @@ def paired(
         Number of seeds, at least 2.
     seed : int, optional
         First seed. Defaults to the seed of the old Scenario.
-    node_shapes, scheduler, variables, strict
+    node_shapes, scheduler, variables, strict, autoscaling
         See ``load``. They apply to both sides.
 
     Returns
@@ -153,7 +154,9 @@ def paired(
         raise ScenarioError(Argument("runs"), "a confidence interval needs at least 2 runs; try 24")
     with shared_load_cache():
         cases = [
-            _require_scenario(resolve_case(side, node_shapes, variables, scheduler, strict=strict))
+            _require_scenario(
+                resolve_case(side, node_shapes, variables, scheduler, strict=strict, autoscaling=autoscaling)
+            )
             for side in (old, new)
         ]
     _reject_dropped_objects(*cases)

@@ -5,7 +5,17 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables, echo, echo_text, variables_of
+from gxsim.cli.common.output import (
+    Files,
+    NoAutoscaling,
+    Scheduler,
+    Shapes,
+    Strict,
+    Variables,
+    echo,
+    echo_text,
+    variables_of,
+)
 from gxsim.cli.common.view import View, with_view
 
 if TYPE_CHECKING:
@@ -30,6 +40,7 @@ def availability(
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     *,
     view: View,
@@ -49,7 +60,14 @@ def availability(
 
         if out is not None:
             raise ScenarioError("--scenario-of", "cannot be combined with --out; redirect the output to a file instead")
-        case = resolve_case(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+        case = resolve_case(
+            filename,
+            node_shape or (),
+            variables_of(set_var),
+            scheduler_config,
+            strict=strict,
+            autoscaling=not no_autoscaling,
+        )
         echo_text(scenario_text(scenario_for_cut_set(case, scenario_of), case, Path()))
         return
     result = estimate(
@@ -61,6 +79,7 @@ def availability(
         scheduler=scheduler_config,
         variables=variables_of(set_var),
         strict=strict,
+        autoscaling=not no_autoscaling,
     )
     _show(result, out, view)
 

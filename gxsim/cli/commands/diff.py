@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
-from gxsim.cli.common.output import FailOn, MoreFiles, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.output import FailOn, MoreFiles, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 
@@ -43,6 +43,7 @@ def diff(
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     fail_on: FailOn = "error",
     allow_unrendered: AllowUnrendered = False,
@@ -94,7 +95,11 @@ def diff(
         if option := next(filter(others.get, others), ""):
             raise typer.BadParameter(f"--runs compares two scenarios and has no findings; leave out {option}")
         loading = {"node_shapes": node_shape or (), "scheduler": scheduler_config, "variables": variables_of(set_var)}
-        raise typer.Exit(_print_pairs(sides, fail_on, view, runs=runs, seed=seed, strict=strict, **loading))
+        raise typer.Exit(
+            _print_pairs(
+                sides, fail_on, view, runs=runs, seed=seed, strict=strict, autoscaling=not no_autoscaling, **loading
+            )
+        )
     if seed is not None:
         raise typer.BadParameter("--seed requires --runs; add --runs 24")
     outputs = filter(None, (markdown, *files))
@@ -124,6 +129,7 @@ def diff(
                 node_shapes=node_shape or (),
                 scheduler=scheduler_config,
                 strict=strict,
+                autoscaling=not no_autoscaling,
                 fail_on=fail_on,
                 suite=next(iter(suites), None),
                 allow_unrendered=allow_unrendered,

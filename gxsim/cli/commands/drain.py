@@ -8,7 +8,7 @@ import typer
 
 from gxsim.cli.common.advice import Advise, Changes, PatchFolder, write_patches
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, Runs, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.output import Files, NoAutoscaling, Runs, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
@@ -60,6 +60,7 @@ def drain(
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     *,
     edits: Edits,
@@ -90,7 +91,9 @@ def drain(
     if is_drain and (surge or duration is not None):
         raise typer.BadParameter(f"{'--surge' if surge else '--for'} needs --all")
     variables = variables_of(set_var)
-    case = resolve_case(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    case = resolve_case(
+        filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
+    )
     case = edits.made_to(case, view, variables, strict=strict)
     options: dict[str, Sequence[object] | None] = {
         "-l": [selector],

@@ -8,7 +8,7 @@ import typer
 
 from gxsim.cli.common.advice import Advise, Changes
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, Runs, Scheduler, Shapes, Strict, Variables, echo, variables_of
+from gxsim.cli.common.output import Files, NoAutoscaling, Runs, Scheduler, Shapes, Strict, Variables, echo, variables_of
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
@@ -43,6 +43,7 @@ def lose(
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     edits: Edits,
     view: View,
@@ -67,7 +68,13 @@ def lose(
     needs_nodes = changes or at or out or selector or any(edits.given.values())
     missing_nodes = MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS
     case = resolve_case(
-        filename, node_shape or (), variables, scheduler_config, strict=strict, missing_nodes=missing_nodes
+        filename,
+        node_shape or (),
+        variables,
+        scheduler_config,
+        strict=strict,
+        missing_nodes=missing_nodes,
+        autoscaling=not no_autoscaling,
     )
     case = edits.made_to(case, view, variables, strict=strict)
     with step(SIMULATE, "runs" if runs > 1 else "the failure") as progress:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from gxsim.cli.common.advice import Advise, Changes
-from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables, echo
+from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables, echo
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.progress import SIMULATE, step
@@ -32,6 +32,7 @@ def run(
     filename: MoreFiles = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     out: Annotated[Path | None, typer.Option("--out", metavar="FOLDER", help=OUT_HELP)] = None,
     report: Annotated[bool, typer.Option("--report/--no-report", help="Write the page report.html.")] = True,
@@ -60,7 +61,7 @@ def run(
     from gxsim.report.page import files
     from gxsim.util.atomic_write import check_folder
 
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict)
+    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
     if case.document is None:
         raise _missing_scenario(case, [*filter(None, [scenario]), *map(str, filename or ())])
     name = f"{case.scenario.name}-changed" if changes else case.scenario.name

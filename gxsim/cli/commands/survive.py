@@ -10,7 +10,7 @@ import typer
 
 from gxsim.cli.common.advice import Changes, check_out_folder
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo, variables_of
+from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo, variables_of
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.atomic_write import check_folder, write_file
@@ -56,6 +56,7 @@ def survive(
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     *,
     edits: Edits,
@@ -89,7 +90,9 @@ def survive(
 
     def load(*names: str) -> "Case":
         variables, files = variables_of(set_var), [*map(Path, names), *(filename or ())]
-        case = resolve_case(files, node_shape or (), variables, scheduler_config, strict=strict)
+        case = resolve_case(
+            files, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
+        )
         return edits.made_to(case, view, variables, strict=strict)
 
     simulate = partial(

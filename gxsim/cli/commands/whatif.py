@@ -5,7 +5,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
 
@@ -17,6 +17,7 @@ def whatif(
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     fail_on: Annotated[
         str | None,
@@ -53,6 +54,7 @@ def whatif(
             scheduler=scheduler_config,
             variables=variables_of(set_var),
             strict=strict,
+            autoscaling=not no_autoscaling,
             **changes,
         )
         answer = whatif_answer(result, view.namespace)

@@ -80,6 +80,7 @@ def case_from(
     set_var: list[str] | None,
     *,
     strict: bool,
+    autoscaling: bool = True,
 ) -> Case:
     """Load the input of a command that takes a SCENARIO, files with ``-f``, or both. Raises ScenarioError."""
     from gxsim.analysis.core.case import resolve_case
@@ -90,7 +91,9 @@ def case_from(
     if scenario and not Path(scenario).exists():
         find_scenario(scenario)  # raises with the nearest name
     inputs: list[str | Path] = [scenario] if scenario else []
-    return resolve_case([*inputs, *(filename or ())], node_shape or (), variables_of(set_var), strict=strict)
+    return resolve_case(
+        [*inputs, *(filename or ())], node_shape or (), variables_of(set_var), strict=strict, autoscaling=autoscaling
+    )
 
 
 def variables_of(texts: list[str] | None) -> dict[str, str]:

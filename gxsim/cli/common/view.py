@@ -8,6 +8,7 @@ from typing import Annotated, Any, NamedTuple, get_type_hints
 
 import typer
 
+from gxsim.loader.render.options import current_render_options
 from gxsim.util.shell_command import command_words
 
 Command = Callable[..., None]
@@ -149,6 +150,7 @@ def _input_options(arguments: dict[str, Any]) -> tuple[str, ...]:
         "--node-shape": arguments.get("node_shape"),
         "--scheduler-config": [arguments.get("scheduler_config")],
         "--set-var": arguments.get("set_var"),
+        **current_render_options().flags,
     }
     return (*command_words([], options)[1:], *(["--no-autoscaling"] if arguments.get("no_autoscaling") else []))
 

@@ -117,7 +117,9 @@ def _place(trial: Trial, pools: Sequence[NodePool], fit: PodFit, nodes: list[New
     if (choice := _next_probe(trial, pools, flags)) is None:
         return False
     pool, probe = choice
-    if probe not in trial.suitable(fit, pool):
+    # The autoscaler copies any member of the group, so the pod must suit all its zones (kubernetes/autoscaler#1431).
+    zones = trial.in_live_zones(trial.probes[pool.name])
+    if probe not in trial.suitable(fit, pool) or not fit.matches[zones].all():
         return False
     row = trial.open_row(probe)
     if not trial.check(fit.pod).coexists[row]:

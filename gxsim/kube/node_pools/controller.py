@@ -129,7 +129,9 @@ class NodePoolController:
     def _launch_for(self, state: ClusterState, pods: Sequence[int], now: float) -> None:
         activity = self._activity
         plan = plan_scale_up(state, pods, self._profile, leaving=activity.draining)
-        activity.refusals = dict(plan.refusals)
+        planned_for = set(pods)
+        activity.refusals = {pod: refusals for pod, refusals in activity.refusals.items() if pod not in planned_for}
+        activity.refusals |= plan.refusals
         for planned in plan.nodes:
             activity.launches_by_pod.update(planned.pods)
             self._launch(state, planned.pool, planned.offering, now + planned.delay_s, pods=planned.pods)

@@ -96,7 +96,7 @@ def plan_scale_up(
         trial, left = cluster_autoscaler.scale_up(trial, groups, left, autoscaler.flags)
         left += expendable
     refusals = _explain_refusals(trial, pools, blockers, [pod for pod in left if not _fits_on_host(trial, pod)])
-    refusals |= _explain_refusals(trial, pools, blockers, stuck, otherwise=RefusalCause.FAILING)
+    refusals |= _explain_refusals(trial, pools, blockers, stuck, are_stuck=True)
     number = state.records.read(PoolActivity).launch_count
     nodes = (
         PlannedNode(
@@ -179,27 +179,42 @@ def _was_left_pending(state: ClusterState, pod: int) -> bool:
 # ---- refusals
 
 
+def check_pools(state: ClusterState, pod: int, profile: SchedulerProfile = DEFAULT_PROFILE) -> list[PoolRefusal]:
+    """Return the refusal of each pool that could not add a node for *pod*, whether or not the pod needs one."""
+    pools = state.cluster.node_pools
+    trial = Trial(state, pools, [pod], profile)
+    pod = trial.unbind(pod)
+    return list(filter(None, (_refuse(trial, pod, pool, _find_blocker(state, pool)) for pool in pools)))
+
+
 def _explain_refusals(
     trial: Trial,
     pools: Sequence[NodePool],
     blockers: Mapping[str, RefusalCause | None],
     pods: Iterable[int],
-    otherwise: RefusalCause = RefusalCause.UNKNOWN_ZONE,
+    *,
+    are_stuck: bool = False,
 ) -> dict[int, tuple[PoolRefusal, ...]]:
-    """Return every pool's refusal of each of *pods*. *otherwise* is the cause if a pool has a node for the pod."""
-    by_template: dict[int, tuple[PoolRefusal, ...]] = {}
-    refusals = {}
-    for pod in pods:
-        if (template := int(trial.state.pod_template[pod])) not in by_template:
-            by_template[template] = tuple(_refuse(trial, pod, pool, blockers[pool.name], otherwise) for pool in pools)
-        refusals[pod] = by_template[template]
-    return refusals
+    """Return every pool's refusal of each of *pods*. If they *are_stuck*, the real autoscaler has not helped them."""
+
+    def refuse(pod: int, pool: NodePool) -> PoolRefusal:
+        if refusal := _refuse(trial, pod, pool, blockers[pool.name]):
+            return refusal
+        if are_stuck:
+            return PoolRefusal(pool.name, RefusalCause.FAILING)
+        if pool.scaler is Scaler.CLUSTER_AUTOSCALER and len(pool.offerings) > 1:
+            return PoolRefusal(pool.name, RefusalCause.UNKNOWN_ZONE)
+        # Only the zones of other pools can have ruled it out.
+        return PoolRefusal(pool.name, RefusalCause.MISMATCH, (Violation(Constraint.TOPOLOGY_SPREAD),))
+
+    templates = {pod: int(trial.state.pod_template[pod]) for pod in pods}
+    samples = {template: pod for pod, template in templates.items()}
+    by_template = {template: tuple(refuse(pod, pool) for pool in pools) for template, pod in samples.items()}
+    return {pod: by_template[template] for pod, template in templates.items()}
 
 
-def _refuse(
-    trial: Trial, pod: int, pool: NodePool, blocker: RefusalCause | None, otherwise: RefusalCause
-) -> PoolRefusal:
-    """Return why *pool* plans no node for *pod*. A mismatch comes first, because raising a limit would not help."""
+def _refuse(trial: Trial, pod: int, pool: NodePool, blocker: RefusalCause | None) -> PoolRefusal | None:
+    """Return why *pool* has no node for *pod*, or None. A mismatch comes first, as raising a limit would not help."""
     probes = trial.probes[pool.name]
     trial.expose(probes.tolist())
     fit = trial.check(pod)
@@ -219,7 +234,7 @@ def _refuse(
         return PoolRefusal(pool.name, blocker or RefusalCause.FIXED_SIZE)
     limits = [trial.usage[pool.name].exceeded_limit(trial.offerings[probe].node) for probe in live.tolist()]
     limit = limits[0] if all(limits) else cluster_autoscaler.exceeded_cluster_limit(trial, pool.autoscaler.flags)
-    return PoolRefusal(pool.name, RefusalCause.AT_LIMIT, limit=limit) if limit else PoolRefusal(pool.name, otherwise)
+    return PoolRefusal(pool.name, RefusalCause.AT_LIMIT, limit=limit) if limit else None
 
 
 def _violations_without_shape(trial: Trial, fit: PodFit, pool: NodePool) -> tuple[Violation, ...]:

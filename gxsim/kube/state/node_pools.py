@@ -35,7 +35,7 @@ class PoolActivity:
     joined: list[Launch] = field(default_factory=list)
     launch_count: int = 0
     launches_by_pod: Counter[int] = field(default_factory=Counter)
-    refusals: dict[int, tuple[PoolRefusal, ...]] = field(default_factory=dict)  # Of the last plan, by Pending pod.
+    refusals: dict[int, tuple[PoolRefusal, ...]] = field(default_factory=dict)  # From the last plan for each pod.
     plan_s: float = math.inf  # When the autoscalers next look at the Pending pods.
     batch_s: float = math.inf  # When the first of the changes that this plan answers happened.
     planned_for: tuple[object, ...] = ()  # The situation that was last seen.

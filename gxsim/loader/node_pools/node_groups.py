@@ -27,6 +27,7 @@ from gxsim.model.k8s.node_pool import (
 )
 
 STATUS_NAME = "cluster-autoscaler-status"  # the default of --status-config-map-name
+LEFT_OUT_FLAGS = ("cores-total", "memory-total", "gpu-total")  # cluster-wide limits that are not simulated
 
 
 class CloudDefaults(NamedTuple):
@@ -279,7 +280,7 @@ def _notes_on_left_out_features(pools: Sequence[NodePool], installation: Install
     scaled = [pool.autoscaler for pool in pools if pool.autoscaler]
     expander = scaled[0].flags.expander if len(scaled) > 1 else "least-waste"
     settings = installation.settings if installation else {}
-    features = [f"--{flag}" for flag in ("cores-total", "memory-total", "gpu-total") if flag in settings]
+    features = [f"--{flag}" for flag in LEFT_OUT_FLAGS if flag in settings]
     if expander != "least-waste":
         features.append(f"the expander {expander}; least-waste chooses the group instead")
     if any(pool.cloud is Cloud.GKE and pool.name.startswith("nap-") for pool in pools):

@@ -1,5 +1,6 @@
 """Collect the node pools of a cluster from all sources."""
 
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -10,7 +11,7 @@ from gxsim.loader.node_pools.karpenter import KINDS, KarpenterReader, is_karpent
 from gxsim.loader.node_pools.node_groups import is_status, read_node_groups
 from gxsim.loader.node_pools.offerings import NodeTemplates
 from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
-from gxsim.model.base.notes import UNKNOWN, Note
+from gxsim.model.base.notes import NOT_MODELLED, UNKNOWN, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node_pool import NodeAutoscaler, NodePool, Scaler
 from gxsim.model.spec.model import Model
@@ -60,7 +61,7 @@ def _read_pools(
     pools += [replace(pool, name=f"{pool.name}-group") if pool.name in names else pool for pool in groups]
     pools = with_declared_pools(pools, model.node_pools, templates, autoscalers)
     notes += [*karpenter.notes, *(note for installation in installations.values() for note in installation.notes)]
-    return pools, [*notes, *_notes_on_unknown_pools(pools)]
+    return pools, [*notes, *_notes_on_unknown_pools(pools), *_notes_on_scale_down(pools)]
 
 
 def _notes_on_unknown_pools(pools: Sequence[NodePool]) -> Iterator[Note]:
@@ -73,5 +74,19 @@ def _notes_on_unknown_pools(pools: Sequence[NodePool]) -> Iterator[Note]:
             reason = "its node shape is unknown, so it adds no nodes; set nodePools[].shapes in a Model"
         else:
             continue
-        subject = f"node pool {pool.family}"
+        subject = note_subjects(pool)[0]
         yield Note(category=UNKNOWN, subject=subject, reason=reason, source=pool.source, about=ABOUT_NODE_POOLS)
+
+
+def _notes_on_scale_down(pools: Sequence[NodePool]) -> Iterator[Note]:
+    """Yield a note if an autoscaler would remove nodes over time."""
+    consolidates = any(pool.disruption and math.isfinite(pool.disruption.consolidate_after_s) for pool in pools)
+    groups = [pool.autoscaler for pool in pools if pool.autoscaler and pool.scaler is Scaler.CLUSTER_AUTOSCALER]
+    if consolidates or any(autoscaler.flags.scale_down_enabled for autoscaler in groups):
+        subject = "consolidation" if consolidates else "scale-down"
+        yield Note(category=NOT_MODELLED, subject=subject, reason="underused nodes are not removed during a run")
+
+
+def note_subjects(pool: NodePool) -> tuple[str, ...]:
+    """Return the subjects of the loader's notes that concern *pool*."""
+    return f"node pool {pool.family}", f"NodePool {pool.name}", pool.scaler.value

@@ -8,7 +8,6 @@ from typing import Any
 
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED
 from gxsim.analysis.review.base.edits import pod_spec_path
 from gxsim.analysis.review.base.object_changes import Action, FieldChange, ObjectChange
 from gxsim.analysis.review.diff import DiffResult
@@ -31,6 +30,7 @@ from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
 from gxsim.report.ci.findings import (
+    CAPACITY_NOT_JUDGED,
     LEVELS,
     MAX_HEADLINE_LENGTH,
     count_severities,
@@ -50,6 +50,7 @@ from gxsim.report.common.caveats import notes_grid
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.input_summary import input_summary_document
+from gxsim.report.sections.node_pools import pool_facts, pool_grids
 from gxsim.report.text.formatting import approximate_duration, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
@@ -69,17 +70,27 @@ Rows = list[tuple[Cell, ...]]
 def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = False) -> Answer:
     """Report what a change does to *namespace*, or to the whole cluster. *is_complete* lists every finding in full."""
     scoped = review.in_namespace(namespace)
-    drift = _drift(review, namespace)
+    drift, pools = _drift(review, namespace), (scoped.new_nodes, scoped.pool_refusals)
     is_unsafe = scoped.verdict.is_error and scoped.verdict is not Verdict.DATA_LOSS
     return Answer(
         verdict=scoped.verdict,
         status="UNSAFE" if is_unsafe else "",
         headline=_headline(scoped, namespace),
         table=_changes_grid(scoped, is_complete=is_complete),
-        facts=[fact for fact in (_plan(scoped), _rollout(scoped), _side_effects(scoped), *_cost(scoped)) if fact],
+        facts=[
+            fact
+            for fact in (
+                _plan(scoped),
+                _rollout(scoped),
+                _side_effects(scoped),
+                *pool_facts(*pools, with_price=False),
+                *_cost(scoped),
+            )
+            if fact
+        ],
         fixes=_fixes(scoped.all_findings),
         caveats=list(_caveats(review, scoped, drift)),
-        details=lambda: _detail_grids(scoped, drift, is_complete=is_complete),
+        details=lambda: [*_detail_grids(scoped, drift, is_complete=is_complete), *pool_grids(*pools)],
         document=lambda: _document(review, scoped, drift),
         main_table="moves",
         beginning=_relevant_input(review),
@@ -231,7 +242,12 @@ def _side_effects(review: DiffResult) -> str:
 
 
 def _cost(review: DiffResult) -> list[str]:
-    """Return sentences on how the cost of the nodes changes, or none if a finding already reports that."""
+    """Return sentences on how the cost of the nodes changes, or none if a finding already reports that.
+
+    Assumed nodes have neither cost nor capacity, and the sentence says so.
+    """
+    if review.has_assumed_nodes:
+        return [CAPACITY_NOT_JUDGED]
     return [] if "cost" in review.findings.columns["rule"] else cost_lines(review.cost, unknown=False)
 
 
@@ -251,8 +267,6 @@ def _caveats(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]
         yield f"Not checked (not simulated): {listed(review.unjudged, MAX_NAMED)}."
     if review.lacking:
         yield f"Not checked (not in the input): {listed(review.lacking, MAX_NAMED)}."
-    if review.has_assumed_nodes:
-        yield f"{CAPACITY_NOT_JUDGED}."
     changed = {entry.key for entry in review.changed_unrendered}
     yield from unrendered_caveat([entry for entry in scoped.unrendered if entry.key not in changed], "unchanged")
     yield from idle_exceptions(review.exceptions)

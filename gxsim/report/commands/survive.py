@@ -7,7 +7,7 @@ from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.result import LossAnswer
-from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, TWO_NODES, ZONES, EvaluationMethod
+from gxsim.analysis.outage.damage import AREAS, ONE_NODE, REGIONS, TWO_NODES, ZONES, EvaluationMethod
 from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.survive.score_fixes import ScoreFixes
 from gxsim.analysis.survive.survive import Survival
@@ -154,7 +154,7 @@ def _single_points(count: int) -> str:
 
 def _unsafe_areas(result: Survival) -> list[str]:
     """Count the zones and regions that are single points of failure, as phrases such as "1 of 3 zones"."""
-    counts = {kind: len(result.unsafe(kind)) for kind in (ZONES, REGIONS)}
+    counts = {kind: len(result.unsafe(kind)) for kind in AREAS}
     return [
         f"{count} of {counted(result.asked[kind], area_noun(result, kind))}" for kind, count in counts.items() if count
     ]
@@ -164,7 +164,7 @@ def _reservation(result: Survival) -> str:
     """Return the clause that follows "No node is a single point of failure, but", or "" if nothing else is wrong."""
     if count := len(result.failing_before):
         return f"{counted(count, 'Service')} {plural(count, 'selects', 'select')} no pods"
-    for kind in (ZONES, REGIONS):
+    for kind in AREAS:
         if count := len(result.unsafe(kind)):
             return f"{_unsafe_areas(result)[0]} {plural(count, 'is', 'are')}"
     damages = harmful_failures(result, ONE_NODE)
@@ -212,7 +212,7 @@ def _resilience(result: Survival) -> Iterator[str]:
 def _area_outages(result: Survival) -> Iterator[str]:
     """Yield a sentence on the zones and regions that are single points of failure, if any."""
     if areas := _unsafe_areas(result):
-        count = len(result.unsafe(ZONES)) + len(result.unsafe(REGIONS))
+        count = sum(len(result.unsafe(kind)) for kind in AREAS)
         yield f"{listed(areas)} {_single_points(count)}."
 
 

@@ -6,10 +6,12 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.outage.damage import (
+    AREAS,
     FULL_PERCENT,
     ONE_NODE,
     QUORUM_KINDS,
     REGIONS,
+    SPOT_POOLS,
     TWO_NODES,
     ZONES,
     AnyOutage,
@@ -21,6 +23,7 @@ from gxsim.analysis.outage.damage import (
 from gxsim.analysis.survive.survive import REGION, SELECTS_NO_POD, ZONE_LABELS, Survival
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
 from gxsim.report.failures.lose import Impact, outage_causes
+from gxsim.report.sections.node_pools import pool_facts
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, row
 from gxsim.report.text.short_names import fit_names
@@ -37,6 +40,8 @@ MAX_OWNERS_WIDTH = 18
 
 def area_noun(result: Survival, kind: str) -> str:
     """Name a *kind* of failure domain. ``--region`` may stand for zones, or for any other node label."""
+    if kind == SPOT_POOLS:
+        return "Spot pool"
     label = result.region_label if kind == REGIONS else ""
     if label in ("", REGION):
         return kind
@@ -69,7 +74,7 @@ def main_grid(result: Survival) -> Grid:
     """Tabulate the node failures that do damage. Unless one causes an outage, add zones and regions, or else pairs."""
     damages = harmful_failures(result, ONE_NODE)
     if not result.unsafe():
-        areas = [*result.unsafe(ZONES), *result.unsafe(REGIONS)]
+        areas = [damage for kind in AREAS for damage in result.unsafe(kind)]
         damages = [*areas, *damages]
     if not damages and already_down(result):
         return drop_constant_columns(_already_down_grid(result))
@@ -113,7 +118,7 @@ def _short_name(outage: AnyOutage) -> str:
 
 
 def _failure_name(result: Survival, damage: Damage) -> str:
-    if damage.kind in (ZONES, REGIONS):
+    if damage.kind in AREAS:
         return f"{area_noun(result, damage.kind)} {damage.failure.name}"
     return " + ".join(damage.nodes)
 
@@ -157,15 +162,24 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
 def detail_grids(result: Survival) -> Iterator[Grid]:
     """Yield the tables that ``-v`` adds."""
     yield _already_down_grid(result)
-    for kind in (ZONES, REGIONS):
+    for kind in AREAS:
         yield _damage_grid(result, f"Failure of a {area_noun(result, kind)}", harmful_failures(result, kind))
     legend = "Only what neither node takes down alone."
     yield _damage_grid(result, "Failure of two nodes", harmful_pairs(result), legend)
     yield _causes_grid(result)
     yield _recovery_grid(result)
+    yield _new_nodes_grid(result)
     rows = tuple(row(workload, why) for workload, why in result.never_replaced.items())
     columns = (Heading("Workload"), Heading("Cause", keep_if_constant=True))
     yield Grid(name="not_restartable", title="Pods that cannot restart", columns=columns, rows=rows)
+
+
+def _new_nodes_grid(result: Survival) -> Grid:
+    """Tabulate what node pools do in each failure, except those of several nodes."""
+    damages = [damage for damage in result.damages if damage.kind in (ONE_NODE, *AREAS) and damage.pool_tables]
+    rows = (row(_failure_name(result, damage), fact) for damage in damages for fact in pool_facts(*damage.pool_tables))
+    columns = (Heading("Failure"), Heading("Effect", keep_if_constant=True))
+    return Grid(name="new_nodes_by_loss", title="Node pools", columns=columns, rows=tuple(rows))
 
 
 def _already_down_grid(result: Survival) -> Grid:

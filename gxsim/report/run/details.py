@@ -15,6 +15,7 @@ from gxsim.report.run.table_grid import NO_VALUE, Columns, Row, table_grid, tabl
 from gxsim.report.run.workload_grids import workload_grids
 from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.consensus import consensus_grids
+from gxsim.report.sections.node_pools import find_pool_tables, pool_grids
 from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.sections.scalings import scalings_grid
 from gxsim.report.text.formatting import duration, listed, percent
@@ -57,6 +58,7 @@ def _single_run_grids(result: Result) -> Iterator[Grid]:
     yield from workload_grids(result)
     yield _recovery_order(result)
     yield scalings_grid(tables.get("scalings"), clock_s)
+    yield from pool_grids(*find_pool_tables(tables))
     yield _network_faults(result)
     yield refusals_grid(tables.get("refused_connections"), clock_s)
     if "connections" in tables:

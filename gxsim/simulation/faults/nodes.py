@@ -32,7 +32,8 @@ def _lost_zones(context: FaultContext, node: int) -> set[str]:
     ):
         return set()
     zones = {zone_of(context.state.nodes[node])}
-    if selected.keys().isdisjoint(ZONE_LABELS) and (key := next(filter(selected.get, REGION_LABELS), None)):
+    is_regional = context.fault.action == "region-outage" or (selected and selected.keys() <= {*REGION_LABELS})
+    if is_regional and (key := next(filter(labels.get, REGION_LABELS), None)):
         offerings = (offering for pool in context.state.cluster.node_pools for offering in pool.offerings)
         zones |= {offering.zone for offering in offerings if offering.node.labels.get(key) == labels.get(key)}
     return zones

@@ -135,6 +135,7 @@ def _unready_findings(change: Change) -> Iterator[Finding]:
     state = change.old.state
     pending = (state.pod_active & (state.pod_node == PENDING)).nonzero()[0].tolist()
     waiting = Counter(pod_workload_key(state, pod) for pod in pending)
+    uncertain = {row["workload"] for row in change.rollout.pool_refusals if row["is_unknown"]}
     for row in change.rollout.unready:
         key, old = parse_key(row["workload"]), baseline.get(row["workload"])
         if (old and row["unready"] <= old["unready"]) or (
@@ -150,15 +151,12 @@ def _unready_findings(change: Change) -> Iterator[Finding]:
         if pending_before:
             text += f" (was {pending_before})"
         summary = f"the rollout of {qualified_name(key)} stalls" if row["stuck"] else f"{qualified_name(key)}: {pods}"
-        yield _finding(
-            key,
-            "not-ready",
-            ERROR,
-            (str(old["unready"] if old else pending_before), str(count or "refused")),
-            text,
-            summary,
-            row["why"],
-        )
+        states = str(old["unready"] if old else pending_before), str(count or "refused")
+        finding = _finding(key, "not-ready", ERROR, states, text, summary, row["why"])
+        if qualified_name(key) in uncertain:
+            doubt = " unless a node is added"
+            finding = replace(finding, message=text + doubt, summary=summary + doubt, effect=Verdict.UNKNOWN)
+        yield finding
 
 
 def _outage_findings(change: Change) -> Iterator[Finding]:

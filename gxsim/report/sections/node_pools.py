@@ -1,0 +1,119 @@
+"""Sentences and detail tables on the nodes that pools add, and on the pods that they refuse."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from gxsim.loader.nodes.prices import format_money
+from gxsim.model.base.table import Table
+from gxsim.model.k8s.names import name_in
+from gxsim.model.k8s.node_pool import RefusalCause
+from gxsim.report.common.answer import Fix
+from gxsim.report.text.formatting import approximate_range, counted, duration, listed
+from gxsim.report.text.grid import Grid, Heading, headings, row
+from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
+
+Row = Mapping[str, Any]
+MAX_ROWS = 50
+REMEDIES = {
+    RefusalCause.AT_LIMIT: "Raise the limit of node pool {pool}.",
+    RefusalCause.AUTOSCALER_DOWN: "Run 2 replicas of the autoscaler, on nodes that it does not manage.",
+    RefusalCause.UNKNOWN_LIMIT: "Use gxsim snapshot, or set the limit of {pool} under nodePools in a Model.",
+    RefusalCause.UNKNOWN_SHAPE: "List the node shapes of {pool} under nodePools in a Model.",
+    RefusalCause.UNKNOWN_ZONE: "Split node group {pool} into one group per zone.",
+}
+
+
+def find_pool_tables(tables: Mapping[str, Table]) -> tuple[Table | None, Table | None]:
+    """Return ``new_nodes`` and ``pool_refusals`` from *tables*, or None twice for a cluster without node pools."""
+    return tables.get(NEW_NODES.name), tables.get(POOL_REFUSALS.name)
+
+
+def pool_facts(new_nodes: Table | None, refusals: Table | None, *, with_price: bool = True) -> Iterator[str]:
+    """Yield a sentence on the first workload that gets no new node, and one on the nodes that are added."""
+    if refused := _decisive_rows(refusals):
+        names = listed([name_in(entry["workload"]) for entry in refused if entry["why"] == refused[0]["why"]], 2)
+        subject = (
+            f"Whether {names} gets a new node is unknown" if refused[0]["is_unknown"] else f"No new node for {names}"
+        )
+        yield f"{subject}: {refused[0]['why']}."
+    if new_nodes:
+        yield describe_new_nodes([*new_nodes.rows()], with_price=with_price)
+
+
+def pool_fixes(refusals: Table | None) -> list[Fix]:
+    """Return the fix for the most relevant of the *refusals*, if it has one."""
+    fixable = (entry for entry in _decisive_rows(refusals)[:1] if entry["cause"] in REMEDIES)
+    return [Fix(REMEDIES[entry["cause"]].format(pool=entry["pool"].partition("/")[0])) for entry in fixable]
+
+
+def _decisive_rows(refusals: Table | None) -> list[Row]:
+    """Return the first row of each workload, unless it only says that a pool has no autoscaler."""
+    first: dict[str, Row] = {}
+    for entry in refusals.rows() if refusals else ():
+        if entry["cause"] != RefusalCause.FIXED_SIZE:
+            first.setdefault(entry["workload"], entry)
+    return sorted(first.values(), key=lambda entry: -entry["pods"])
+
+
+def describe_new_nodes(nodes: Sequence[Row], *, with_price: bool = True) -> str:
+    """Say which *nodes* are added, how long they take to start, and what they cost."""
+    types = Counter(node["instance_type"] or "node" for node in nodes)
+    what = (
+        f"{len(nodes)} × {next(iter(types))}"
+        if len(types) == 1 and "node" not in types
+        else counted(len(nodes), "node")
+    )
+    pools = list(dict.fromkeys(node["pool"].partition("/")[0] for node in nodes))
+    where = f"pool {pools[0]}" if len(pools) == 1 else counted(len(pools), "pool")
+    added = [node for node in nodes if not node["replaces"]]
+    title = "New nodes" if added else "Replacement nodes"
+    price = _describe_price(added) if with_price else ""
+    return f"{title}: {what} in {where}, ready in {approximate_range([node['wait_s'] for node in nodes])}{price}."
+
+
+def _describe_price(nodes: Sequence[Row]) -> str:
+    costs, currencies = [node["cost_per_month"] for node in nodes], {node["currency"] for node in nodes}
+    if None in costs or len(currencies) != 1:
+        return ""
+    bound = "at most " if any(node["spot"] for node in nodes) else ""
+    return f", for {bound}{format_money(sum(costs), currencies.pop())} a month"
+
+
+def pool_grids(new_nodes: Table | None, refusals: Table | None) -> list[Grid]:
+    """Tabulate the first of the *new_nodes* and of the *refusals*."""
+    nodes = [*new_nodes.rows()] if new_nodes else []
+    refused = [*refusals.rows()] if refusals else []
+    node_rows = (
+        row(
+            *(node[name] for name in ("node", "pool")),
+            f"{node['instance_type']} (Spot)" if node["spot"] else node["instance_type"],
+            node["zone"],
+            node["replaces"] or counted(node["pods"], "pod"),
+            duration(node["wait_s"]),
+            format_money(node["cost_per_month"], node["currency"]),
+        )
+        for node in nodes[:MAX_ROWS]
+    )
+    node_columns = (
+        *headings(NEW_NODES, "node", "pool", "instance_type", "zone"),
+        Heading("For"),
+        *headings(NEW_NODES, "wait_s", "cost_per_month"),
+    )
+    grids = [
+        Grid(
+            name=NEW_NODES.name, title="New nodes", columns=node_columns, rows=tuple(node_rows), legend=_legend(nodes)
+        ),
+        Grid(
+            name=POOL_REFUSALS.name,
+            title="Why pools add no node",
+            columns=(*headings(POOL_REFUSALS, "workload", "pods"), Heading("Why", keep_if_constant=True)),
+            rows=tuple(row(entry["workload"], str(entry["pods"]), entry["why"]) for entry in refused[:MAX_ROWS]),
+            legend=_legend(refused),
+        ),
+    ]
+    return [grid for grid in grids if grid.rows]
+
+
+def _legend(rows: Sequence[Row]) -> str:
+    return f"Showing {MAX_ROWS} of {len(rows):,} rows." if len(rows) > MAX_ROWS else ""

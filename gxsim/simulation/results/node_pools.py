@@ -1,0 +1,111 @@
+"""The tables ``new_nodes`` and ``pool_refusals``: what node pools added, and why they left pods Pending."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_workload_key
+from gxsim.kube.state.node_pools import NO_NODE, PoolActivity
+from gxsim.loader.nodes.machine_types import machine_type_of
+from gxsim.loader.nodes.prices import checked_price, monthly_cost
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.node_pool import PoolRefusal, RefusalCause, is_spot
+from gxsim.simulation.reasons.pools import RELEVANCE, refusal_reason
+
+GIVEN_BY = tuple(f"gxsim {command}" for command in ("run", "lose", "drain", "whatif", "diff"))
+NEW_NODES = TableSchema(
+    "new_nodes",
+    "Nodes that node pools add. Only for clusters with node pools",
+    (
+        Column("node", str, "Name that gxsim gives the node", "Node"),
+        Column("pool", str, "Its node pool", "Pool"),
+        Column("instance_type", str, "Its instance type; empty: unknown", "Type"),
+        Column("zone", str, "Its zone", "Zone"),
+        Column("spot", bool, "Whether it is a Spot instance"),
+        Column("pods", int, "Pending pods for which it is launched", "For pods"),
+        Column("replaces", str, "The failed node that it replaces, if any", "Replaces"),
+        Column("requested_s", float, "When it is requested"),
+        Column("wait_s", float, "Time from the request until it takes pods", "Ready after"),
+        Column("cost_per_month", float, "Its on-demand price; Spot is cheaper. Empty: unknown", "Cost/month"),
+        Column("currency", str, "Currency of the cost"),
+    ),
+    given_by=GIVEN_BY,
+)
+POOL_REFUSALS = TableSchema(
+    "pool_refusals",
+    "Why each node pool adds no node for Pending pods, the most relevant pool first. Only for clusters with node pools",
+    (
+        Column("workload", str, "Namespace and name of the workload", "Workload"),
+        Column("pods", int, "Its pods that get no new node", "Pods"),
+        Column("pool", str, "Name of the pool", "Pool"),
+        Column("cause", str, f"One of {', '.join(RefusalCause)}"),
+        Column("is_unknown", bool, "Whether the pool may add a node after all, because the input is incomplete"),
+        Column("why", str, "The cause in words", "Why"),
+    ),
+    given_by=GIVEN_BY,
+)
+
+
+def pool_tables(state: ClusterState) -> tuple[Table, ...]:
+    """Build both tables from the final *state* of a run. A cluster without node pools has neither."""
+    if not state.cluster.node_pools:
+        return ()
+    return NEW_NODES.table(new_node_rows(state)), refusal_table(state, recorded_refusals(state))
+
+
+def new_node_rows(state: ClusterState) -> Iterator[dict[str, Any]]:
+    """Yield a row for each node that has joined *state* or is starting."""
+    activity = state.records.read(PoolActivity)
+    for launch in (*activity.joined, *activity.starting):
+        price = checked_price(launch.node)
+        cost = monthly_cost([price])
+        yield {
+            "node": launch.node.name,
+            "pool": launch.pool,
+            "instance_type": machine_type_of(launch.node.labels),
+            "zone": launch.offering.zone,
+            "spot": is_spot(launch.node),
+            "pods": len(launch.pods),
+            "replaces": "" if launch.replaces == NO_NODE else state.nodes[launch.replaces].name,
+            "requested_s": launch.requested_s,
+            "wait_s": launch.ready_s - launch.requested_s,
+            "cost_per_month": None if cost is None else round(cost, 2),
+            "currency": price.currency if price else "",
+        }
+
+
+def recorded_refusals(state: ClusterState) -> Mapping[int, Sequence[PoolRefusal]]:
+    """Return the last refusals of each pod row that got no new node in the run, even if it found another one later."""
+    pools = state.cluster.node_pools
+    if any(pool.autoscaler for pool in pools):
+        return state.records.read(PoolActivity).refusals
+    owners = ((pod, state.pod_owner[pod]) for pod in state.pending_pods())
+    pods = [pod for pod, owner in owners if owner == NO_OWNER or state.owners[owner].kind != "DaemonSet"]
+    return dict.fromkeys(pods, tuple(PoolRefusal(pool.name, RefusalCause.FIXED_SIZE) for pool in pools))
+
+
+def final_refusal_table(state: ClusterState) -> Table:
+    """Tabulate the refusals of the pods that are Pending in the final *state* of a run."""
+    refusals = recorded_refusals(state)
+    return refusal_table(state, {pod: refusals[pod] for pod in state.pending_pods() if pod in refusals})
+
+
+def refusal_table(state: ClusterState, refusals: Mapping[int, Sequence[PoolRefusal]]) -> Table:
+    """Tabulate the *refusals* of pod rows by workload and pool."""
+    counts = Counter((pod_workload_key(state, pod), refusal) for pod in refusals for refusal in refusals[pod])
+    return POOL_REFUSALS.table(
+        {
+            "workload": workload,
+            "pods": counts[workload, refusal],
+            "pool": refusal.pool,
+            "cause": refusal.cause.value,
+            "is_unknown": refusal.cause.is_unknown,
+            "why": refusal_reason(refusal),
+        }
+        for workload, refusal in sorted(counts, key=lambda key: (key[0], RELEVANCE[key[1].cause], key[1].pool))
+    )
+
+
+def uncertain_workloads(refusals: Table | None) -> frozenset[str]:
+    """Return the workloads in the table *refusals* whose Pending pods may get a new node after all."""
+    return frozenset(row["workload"] for row in (refusals.rows() if refusals else ()) if row["is_unknown"])
