@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import date
 from os import PathLike
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from gxsim.analysis.edits.edits import parse_edits
@@ -15,6 +16,7 @@ from gxsim.analysis.placement import inventory
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.render.options import RenderOptions
 from gxsim.notebook.names import attribute_error, check_options
 from gxsim.notebook.reply import Reply, frames_html, notes_frame
 from gxsim.notebook.source import LiveCluster, Prometheus, Source, Step
@@ -46,6 +48,10 @@ def cluster(
     prometheus: str = "",
     since: str | float = "",
     prometheus_selector: str = "",
+    values: File | Sequence[File] = (),
+    release: Names = (),
+    fetch_charts: bool = False,
+    destination: str = "",
 ) -> Cluster:
     """Load a cluster from files, or read a live one through kubectl.
 
@@ -55,7 +61,8 @@ def cluster(
     ----------
     *inputs
         Snapshots, manifests, a Model, a Scenario or measured usage, as files, folders, archives or bundled names such
-        as ``"gx"``. Alternatively, one Case. They apply on top of a live cluster.
+        as ``"gx"``. Alternatively, one Case. They apply on top of a live cluster. Charts, kustomizations and the
+        objects of Flux and Argo CD are rendered.
     node_shapes
         Nodes to add before any pod is placed, such as ``"count=4,cpu=16,memory=64Gi"``.
     scheduler
@@ -73,6 +80,12 @@ def cluster(
         Read only this namespace of the live cluster, and the cluster-scoped objects.
     prometheus, since, prometheus_selector
         Read usage from this server: of the last period *since* (default 7d), for labels such as ``"cluster=prod"``.
+    values, release
+        Helm values files for the charts in *inputs*, and what each is installed as: ``"[CHART=]NAMESPACE[/NAME]"``.
+    fetch_charts
+        Download the remote charts that the chart cache lacks.
+    destination
+        The cluster to use if Argo CD deploys to several.
 
     Returns
     -------
@@ -112,6 +125,7 @@ def cluster(
         scheduler=str(scheduler or ""),
         variables=dict(variables or {}),
         strict=strict,
+        rendering=RenderOptions(tuple(map(Path, as_list(values))), tuple(as_list(release)), fetch_charts, destination),
     )
     return Cluster(source, source.load())
 

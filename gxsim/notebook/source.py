@@ -12,6 +12,7 @@ from gxsim.analysis.edits.revisions import Revision
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.cache import shared_load_cache
+from gxsim.loader.render.options import RenderOptions, use_render_options
 from gxsim.util.memory_files import mounted
 from gxsim.util.shell_command import command_words
 
@@ -68,6 +69,7 @@ class Source:
     scheduler: str = ""
     variables: Mapping[str, str] = field(default_factory=dict)
     strict: bool = False
+    rendering: RenderOptions = field(default_factory=RenderOptions)
     steps: tuple[Step, ...] = ()
 
     def load(self, *more_files: str) -> Revision:
@@ -85,7 +87,7 @@ class Source:
         else:
             paths = [*(file.name for file in snapshots), *self.inputs, *more_files, *usage]
         parsed, scheduler = dict[Hashable, Any](), self.scheduler or None
-        with mounted(*snapshots), shared_load_cache(parsed):
+        with mounted(*snapshots), shared_load_cache(parsed), use_render_options(**self.rendering._asdict()):
             case = load(paths, self.node_shapes, scheduler=scheduler, variables=self.variables, strict=self.strict)
         revision = replace(Revision.first(case, strict=self.strict), read=parsed)
         for step in self.steps:
@@ -112,6 +114,7 @@ class Source:
             "scheduler": self.scheduler,
             "variables": dict(self.variables),
             "strict": self.strict,
+            **self.rendering.arguments,
             **(self.prometheus.arguments if self.prometheus else {}),
         }
         inputs = ["case"] if isinstance(self.inputs, Case) else [*map(repr, self.inputs)]
@@ -133,6 +136,7 @@ class Source:
             "--node-shape": self.node_shapes,
             "--scheduler-config": [self.scheduler],
             "--set-var": [f"{name}={value}" for name, value in self.variables.items()],
+            **self.rendering.flags,
         }
         for step in self.steps:
             flag = f"--{step.change.replace('_', '-')}"

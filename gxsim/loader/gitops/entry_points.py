@@ -1,6 +1,7 @@
 """Find where the cluster in a GitOps folder begins, and refuse a folder that holds several clusters."""
 
 import os
+from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -9,7 +10,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.gitops.builder import RenderContext
 from gxsim.loader.gitops.flux import BOOTSTRAP
-from gxsim.loader.gitops.releases import Release, ReleaseKind, release_kind, text_at
+from gxsim.loader.gitops.releases import Key, Release, ReleaseKind, release_kind, text_at
 from gxsim.loader.gitops.targets import CLUSTERS, find_repository, included_files, target_folders
 from gxsim.loader.render.checkout import Checkout
 from gxsim.loader.render.folders import find_gitops_declarations, read_small_file, several_clusters_error, walk_folders
@@ -54,6 +55,7 @@ def find_entry_points(given: Path, context: RenderContext) -> EntryPoints:
     charts = [chart for chart in charts if _absolute(chart) not in entries.deployed]
     entries.folders += _choose_charts(given, charts)
     _add_surroundings(entries, given, {file: releases[file] for file in roots})
+    _check_alternatives(given, {file: releases[file] for file in entries.files if file in releases})
     return entries
 
 
@@ -125,6 +127,20 @@ def _find_roots(targets: dict[Path, set[Path]], checkout: Checkout) -> list[Path
                 reached |= frontier
                 frontier = {other for source in frontier for other in reaches[source]} - reached
     return sorted(roots)
+
+
+def _check_alternatives(given: Path, releases: dict[Path, list[Release]]) -> None:
+    """Raise ScenarioError if several entry files declare the same release differently."""
+    variants = defaultdict[Key, dict[Path, Release]](dict)
+    for file, inner in releases.items():
+        for release in inner:
+            variants[release.key][file] = release
+    for by_file in variants.values():
+        first, *others = by_file.values()
+        if any(other.spec != first.spec for other in others):
+            folders = [*dict.fromkeys(file.parent for file in by_file)]
+            choices = folders if len(folders) == len(by_file) and given not in folders else by_file
+            raise several_clusters_error(given, [("-f", path) for path in choices], f"each declares {first.label}")
 
 
 def _choose_charts(given: Path, charts: Sequence[Path]) -> list[Path]:

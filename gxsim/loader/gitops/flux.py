@@ -67,6 +67,8 @@ def kustomization_source(release: Release, context: RenderContext) -> GitSource:
     """Return the Git source of a Flux Kustomization. Raises CannotRender if it has another kind of source."""
     key, path = _reference_key(mapping_at(release.spec, "sourceRef"), release.namespace), text_at(release.spec, "path")
     source = context.find(key)
+    if source is None and key[2] not in ("", BOOTSTRAP) and os.path.normpath(path) in (".", "/"):
+        raise CannotRender(UnrenderedCause.MISSING_SOURCE, f"{key[0]} {key[2]}")  # every repository has that path
     if key[0] in ("GitRepository", ""):
         return _git_source(source, path)
     if source is None or key[2] == BOOTSTRAP:  # an artifact that CI builds from this repository
@@ -337,7 +339,7 @@ def _post_render(builder: Builder, documents: Sequence[Document], renderer: Obje
         return [*documents]
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         folder = Path(temporary)
-        (folder / "chart.yaml").write_bytes(b"\n---\n".join(to_json(document.value) for document in documents))
+        (folder / "chart.yaml").write_bytes(b"".join(b"---\n%s\n" % to_json(document.value) for document in documents))
         content = {"patches": _inline_patches(renderer), "images": list_at(renderer, "images")}
         tree = scan_kustomization(folder, Checkout(folder), {"resources": ["chart.yaml"], **content})
         try:

@@ -20,6 +20,7 @@ from gxsim.loader.render.options import current_render_options
 from gxsim.loader.render.provenance import RenderedDocument, anchor
 from gxsim.loader.render.tools import digest_of
 from gxsim.loader.render.unrendered import CannotRender, Gap, Unrendered, UnrenderedCause
+from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
 
 MAX_DEPTH = 16
@@ -101,9 +102,18 @@ class Reconciler:
         """Render those of *releases* that are new, in parallel, because each waits for a process."""
         builders = list[Builder]()
         for release in releases:
-            if (release.cluster, release.key) not in self.builders:
+            first = self.builders.get((release.cluster, release.key))
+            if first is None:
                 builders.append(Builder(release, self.context, release.cluster))
                 self.builders[release.cluster, release.key] = builders[-1]
+            elif first.release.document.source != release.document.source and first.release.spec != release.spec:
+                reason = f"declared again with other settings; using {first.release.document.source}"
+                files, source = (first.release.document.file,), release.document.source
+                first.notes.append(
+                    Note(
+                        category=NO_EFFECT, subject=release.label, reason=reason, source=source, files=files, first=True
+                    )
+                )
             if len(self.builders) > MAX_APPLICATIONS:
                 raise UnsafeInput(release.document.source, f"the input has more than {MAX_APPLICATIONS} releases")
         with ThreadPoolExecutor(min(MAX_THREADS, os.cpu_count() or 1)) as pool:

@@ -11,6 +11,7 @@ from gxsim.loader.render.chart_cache import cached_git_tree, exported_revision
 from gxsim.loader.render.checkout import Checkout
 from gxsim.loader.render.folders import YAML_SUFFIXES, walk_folders
 from gxsim.loader.render.kustomization import kustomization_in
+from gxsim.loader.render.subcharts import CHART
 from gxsim.loader.render.unrendered import CannotRender, RemoteSource, UnrenderedCause
 
 _FIXED_REVISION = re.compile(r"refs/tags/.*|(.*[-/])?v?\d+\.\d+.*|v\d+|[0-9a-f]{7,64}")
@@ -73,7 +74,7 @@ def list_resources(folder: Path) -> Iterator[Path]:
         if kustomization_in(inner):
             built.append(inner)
             yield inner
-        else:
+        elif CHART not in names:
             yield from (inner / name for name in names if name.endswith(YAML_SUFFIXES))
 
 

@@ -253,7 +253,7 @@ class _Scanner:
         remote = RemoteSource(*(str(entry.get(key) or "") for key in ("name", "version", "repo")))
         pulled = f"{remote.chart}-{remote.version}" if remote.repository and remote.version else ""
         local = self._resolve(os.path.join(home, pulled, remote.chart))
-        name = f"{len(self.tree.charts)}/{re.sub(r'[^A-Za-z0-9-]', '-', remote.chart)}"
+        name = f"{re.sub(r'[^A-Za-z0-9]', '_', remote.chart)}-{len(self.tree.charts)}"
         is_local = (local / CHART).is_file() or not remote.repository
         self.tree.charts[self.file.parent / _CHART_HOME / name] = local if is_local else remote
         if is_local:

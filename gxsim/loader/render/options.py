@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 
 class RenderOptions(NamedTuple):
@@ -20,6 +20,20 @@ class RenderOptions(NamedTuple):
     fetch_charts: bool = False
     destination: str = ""
     skip: frozenset[tuple[str, str, str]] = frozenset()
+
+    @property
+    def arguments(self) -> dict[str, Any]:
+        """The keyword arguments of ``gxsim.load`` that render in the same way without downloading."""
+        return {"values": [*map(str, self.values)], "release": [*self.releases], "destination": self.destination}
+
+    @property
+    def flags(self) -> dict[str, list[str]]:
+        """The same as options of a command."""
+        return {
+            "--values": [*map(str, self.values)],
+            "--release": [*self.releases],
+            "--destination": [self.destination],
+        }
 
 
 _OPTIONS: ContextVar[RenderOptions] = ContextVar("render options")

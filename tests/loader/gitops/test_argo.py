@@ -1,0 +1,137 @@
+"""Argo CD Applications and ApplicationSets."""
+
+import pytest
+
+from gxsim.errors import ScenarioError
+from gxsim.loader.files.documents import value_at
+from tests.support.builders import write_files
+from tests.support.cases.diffs import git
+from tests.support.gitops import (
+    MEMORY,
+    URL,
+    application,
+    application_set,
+    application_spec,
+    causes,
+    chart,
+    deployment,
+    line_at,
+    load,
+    needs_git,
+    only_deployment,
+    replicas,
+    repository,  # noqa: F401
+)
+
+pytestmark = [needs_git, pytest.mark.usefixtures("repository")]
+FOLDERS = {f"apps/{name}/web.yaml": deployment() for name in ("blog", "old", "shop")}
+DIRECTORIES = {"git": {"repoURL": URL, "directories": [{"path": "apps/*"}, {"path": "apps/old", "exclude": True}]}}
+CLUSTERS = {"list": {"elements": [{"cluster": "eu"}, {"cluster": "us"}]}}
+
+
+@pytest.mark.parametrize(
+    ("directory", "names"),
+    [({}, {"a"}), ({"recurse": True}, {"a", "b", "c"}), ({"recurse": True, "exclude": "{x/c.yaml,a.*}"}, {"b"})],
+)
+def test_a_directory_is_deployed_to_the_destination_namespace(directory, names):
+    files = {"app/a.yaml": deployment("a"), "app/x/b.yaml": deployment("b"), "app/x/c.yaml": deployment("c")}
+    case = load(files | {"argo/app.yaml": application("app", "app", directory=directory)})
+    assert set(replicas(case)) == {f"shop/{name}" for name in names}
+
+
+@pytest.mark.slow
+def test_values_of_another_source_apply_and_parameters_override_them(helm):
+    settings = {"valueFiles": ["$own/env/prod.yaml"], "parameters": [{"name": "replicaCount", "value": "4"}]}
+    sources = [{"repoURL": URL, "path": "charts/app", "helm": settings}, {"repoURL": URL, "ref": "own"}]
+    files = {"argo/web.yaml": application("web", sources=sources), "env/prod.yaml": "replicaCount: 3\nmemory: 2Gi\n"}
+    case = load(chart() | files)
+    assert (replicas(case), only_deployment(case).at(MEMORY)) == ({"shop/web": 4}, "env/prod.yaml:2")
+
+
+@pytest.mark.slow
+def test_kustomize_options_edit_the_kustomization(kubectl):
+    options = {"namePrefix": "eu-", "images": ["web=registry:5000/web:2"], "replicas": [{"name": "web", "count": "6"}]}
+    files = {"app/kustomization.yaml": "resources: [web.yaml]\n", "app/web.yaml": deployment()}
+    case = load(files | {"argo/app.yaml": application("app", "app", kustomize=options)})
+    assert replicas(case) == {"shop/eu-web": 6}
+    assert value_at(only_deployment(case).value, (*MEMORY[:5], "image")) == "registry:5000/web:2"
+
+
+@pytest.mark.slow
+def test_fields_point_through_an_app_of_apps_chart_to_its_values(helm):
+    template = f"""{{{{ range .Values.apps }}}}
+---
+apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata: {{name: "{{{{ .name }}}}"}}
+spec:
+  destination: {{namespace: shop}}
+  source:
+    repoURL: {URL}
+    path: charts/app
+    helm:
+      values: |
+        memory: {{{{ .memory }}}}
+{{{{ end }}}}
+"""
+    values = "apps:\n- name: cart\n  memory: 2Gi\n- name: till\n  memory: 2Gi\n"
+    files = {
+        "root/Chart.yaml": "name: root\nversion: 1.0.0\n",
+        "root/templates/apps.yaml": template,
+        "prod.yaml": values,
+    }
+    case = load(chart() | files, "root", values=["prod.yaml"])
+    assert [(document.source, document.at(MEMORY)) for document in case.objects] == [
+        ("prod.yaml:2", "prod.yaml:3"),
+        ("prod.yaml:4", "prod.yaml:5"),
+    ]
+
+
+@pytest.mark.slow
+def test_a_field_points_into_a_block_of_values(helm):
+    text = application("web", "charts/app", helm={"values": "X"}).replace("X", "|\n        a: b\n        memory: 7Gi")
+    case = load(chart() | {"argo/web.yaml": text})
+    assert line_at(only_deployment(case).at(MEMORY[:-1])) == ("argo/web.yaml", "memory: 7Gi")
+
+
+@pytest.mark.parametrize(
+    ("name", "path", "is_go"),
+    [("{{path.basename}}", "{{ path }}", False), ("{{ index .path.segments 1 | lower }}", "{{.path.path}}", True)],
+)
+def test_a_directory_generator_makes_an_application_for_each_folder(name, path, is_go):
+    apps = application_set(DIRECTORIES, name, application_spec(path, namespace=name), goTemplate=is_go)
+    assert set(replicas(load(FOLDERS | {"root.yaml": application("root", "sets"), "sets/apps.yaml": apps}))) == {
+        "blog/web",
+        "shop/web",
+    }
+
+
+def test_several_destinations_need_a_choice():
+    spec = application_spec("{{path}}", "{{cluster}}", "{{cluster}}-{{path.basename}}")
+    apps = application_set({"matrix": {"generators": [CLUSTERS, DIRECTORIES]}}, "{{cluster}}-{{path.basename}}", spec)
+    with pytest.raises(ScenarioError, match="2 clusters: eu, us"):
+        load(FOLDERS | {"argo/apps.yaml": apps})
+    assert set(replicas(load({}, destination="us"))) == {"us-blog/web", "us-shop/web"}
+
+
+def test_an_unsupported_generator_is_a_gap_that_changes_with_the_files_it_may_deploy():
+    apps = application_set({"pullRequest": {}}, "a", application_spec("apps/{{branch}}"))
+    before = load(FOLDERS | {"argo/apps.yaml": apps}, "argo")
+    after = load({"apps/shop/web.yaml": deployment(replicas=1)}, "argo")
+    assert causes(before) == [("apps", "UNSUPPORTED")]
+    assert before.unrendered[0].digest != after.unrendered[0].digest
+
+
+def test_a_tag_is_read_from_the_history_and_a_branch_from_the_working_tree():
+    write_files({"app/web.yaml": deployment(replicas=2)})
+    for command in ("add -A", "commit -m first", "tag v1.0.0"):
+        git(command)
+    apps = [
+        application(name, "app", namespace=name, targetRevision=at) for name, at in (("a", "v1.0.0"), ("b", "main"))
+    ]
+    case = load({"app/web.yaml": deployment(replicas=5), "argo/apps.yaml": "".join(apps)}, "argo")
+    assert replicas(case) == {"a/web": 2, "b/web": 5}
+
+
+def test_a_missing_path_is_a_gap():
+    assert causes(load({"argo/app.yaml": application("app", "gone")})) == [("app", "MISSING_SOURCE")]

@@ -1,0 +1,167 @@
+"""Flux Kustomizations and HelmReleases."""
+
+import pytest
+
+from gxsim.loader.files.documents import value_at
+from gxsim.loader.gitops.substitution import substitute
+from gxsim.loader.render.unrendered import RemoteSource
+from tests.support.gitops import (
+    MEMORY,
+    causes,
+    chart,
+    deployment,
+    flux_kustomization,
+    flux_source,
+    helm_release,
+    line_at,
+    load,
+    manifest,
+    needs_git,
+    only_deployment,
+    replicas,
+    repository,  # noqa: F401
+)
+
+pytestmark = [needs_git, pytest.mark.usefixtures("repository")]
+PATCHED = """apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {name: shop, namespace: flux-system}
+spec:
+  path: ./shop
+  targetNamespace: shop
+  components: [../ha]
+  patches:
+    - target: {kind: Deployment}
+      patch: |
+        - op: replace
+          path: /spec/template/spec/containers/0/resources/requests/memory
+          value: 3Gi
+"""
+COMPONENT = "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\nreplicas: [{name: web, count: 5}]\n"
+
+
+def test_a_path_without_a_kustomization_is_read_recursively():
+    files = {"prod/apps.yaml": flux_kustomization("apps", "./apps"), "apps/a/b/web.yaml": deployment(namespace="shop")}
+    case = load(files, "prod")
+    assert replicas(case) == {"shop/web": 2}
+    assert only_deployment(case).at(MEMORY) == "apps/a/b/web.yaml:15"
+    assert [document.kind for document in case.objects] == ["Deployment"]
+
+
+@pytest.mark.slow
+def test_namespace_components_and_patches_apply_and_fields_point_to_them(kubectl):
+    case = load({"prod/shop.yaml": PATCHED, "shop/web.yaml": deployment(), "ha/kustomization.yaml": COMPONENT}, "prod")
+    web = only_deployment(case)
+    assert (replicas(case), value_at(web.value, MEMORY)) == ({"shop/web": 5}, "3Gi")
+    assert (web.source, web.at(MEMORY)) == ("shop/web.yaml:1", "prod/shop.yaml:13")
+    assert web.at(("spec", "selector")) == "shop/web.yaml:6"
+
+
+def test_without_kustomize_the_manifests_load_and_patches_are_a_gap(monkeypatch):
+    monkeypatch.setattr("gxsim.loader.gitops.builder.kustomize_command", list)
+    case = load({"prod/shop.yaml": PATCHED, "shop/web.yaml": deployment(), "ha/kustomization.yaml": COMPONENT})
+    assert (replicas(case), causes(case)) == ({"shop/web": 2}, [("shop", "MISSING_TOOL")])
+
+
+def test_variables_come_from_a_config_map_that_a_later_kustomization_deploys():
+    post_build = {"substitute": {"MEMORY": "2Gi"}, "substituteFrom": [{"kind": "ConfigMap", "name": "vars"}]}
+    files = {
+        "prod/all.yaml": flux_kustomization("apps", "./apps", postBuild=post_build) + flux_kustomization("v", "./vars"),
+        "vars/vars.yaml": manifest("v1", "ConfigMap", "vars", "flux-system", data={"COUNT": "4", "MEMORY": "9Gi"}),
+        "apps/web.yaml": deployment("web${SUFFIX}", "${COUNT}", "${MEMORY}", "shop"),
+    }
+    case = load(files, "prod")
+    assert (replicas(case), value_at(only_deployment(case).value, MEMORY)) == ({"shop/web": 4}, "2Gi")
+
+
+@pytest.mark.parametrize(("given", "count", "is_assumed"), [({}, 2, True), ({"REPLICAS": "7"}, 7, False)])
+def test_variables_of_an_encrypted_secret_are_assumed_unless_given(given, count, is_assumed):
+    post_build = {"substituteFrom": [{"kind": "Secret", "name": "vars"}]}
+    files = {
+        "prod/apps.yaml": flux_kustomization("apps", "./apps", postBuild=post_build),
+        "prod/vars.yaml": manifest("v1", "Secret", "vars", "flux-system", stringData={"REPLICAS": "ENC[x]"}, sops={}),
+        "apps/web.yaml": deployment(replicas="${REPLICAS}", namespace="shop"),
+    }
+    case = load(files, "prod", variables=given)
+    assert replicas(case) == {"shop/web": count}
+    assert any(note.subject == "${REPLICAS}" for note in case.notes) == is_assumed
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("${A} $A $${A} ${NONE}.", "eu-west-1 $A ${A} ."),
+        ("${NONE:=x} ${A:-x} ${NONE:-${A}}", "x eu-west-1 eu-west-1"),
+        ("${A^^} ${A^} ${#A} ${A:3:4}", "EU-WEST-1 Eu-west-1 9 west"),
+        ("${A#*-} ${A##*-} ${A%-*} ${A%%-*}", "west-1 1 eu-west eu"),
+        ("${A/-/.} ${A//-/}", "eu.west-1 euwest1"),
+    ],
+)
+def test_substitution_follows_bash(text, expected):
+    assert substitute(text, lambda name, _: {"A": "eu-west-1"}.get(name, "")) == expected
+
+
+@pytest.mark.slow
+def test_a_bootstrapped_cluster_substitutes_in_the_paths_of_its_own_kustomizations():
+    files = {
+        "clusters/prod/flux-system/sync.yaml": flux_kustomization(
+            "flux-system", "./clusters/prod", postBuild={"substitute": {"ENV": "prod"}}
+        ),
+        "clusters/prod/apps.yaml": flux_kustomization("apps", "./apps/${ENV}"),
+        "apps/prod/web.yaml": deployment(replicas=3, namespace="shop"),
+        "apps/dev/web.yaml": deployment(replicas=1, namespace="shop"),
+    }
+    assert replicas(load(files)) == replicas(load({}, "clusters/prod")) == {"shop/web": 3}
+
+
+@pytest.mark.slow
+def test_inline_values_override_values_from_and_a_target_path_overrides_both(helm):
+    sources = [
+        {"kind": "ConfigMap", "name": "values"},
+        {"kind": "Secret", "name": "absent", "optional": True},
+        {"kind": "ConfigMap", "name": "values", "valuesKey": "count", "targetPath": "replicaCount"},
+    ]
+    release = helm_release(values={"memory": "5Gi", "replicaCount": 2}, valuesFrom=sources, targetNamespace="live")
+    data = {"values.yaml": "memory: 4Gi\nreplicaCount: 3\n", "count": "6"}
+    case = load(chart() | {"apps/web.yaml": release + manifest("v1", "ConfigMap", "values", "shop", data=data)}, "apps")
+    assert replicas(case) == {"live/live-web": 6}
+    assert line_at(only_deployment(case).at(MEMORY)) == ("apps/web.yaml", "memory: 5Gi")
+
+
+@pytest.mark.slow
+def test_a_post_renderer_patches_the_chart(helm, kubectl):
+    patch = {"target": {"kind": "Deployment"}, "patch": "- {op: replace, path: /spec/replicas, value: 9}"}
+    case = load(chart() | {"apps/web.yaml": helm_release(postRenderers=[{"kustomize": {"patches": [patch]}}])}, "apps")
+    assert replicas(case) == {"shop/web": 9}
+    assert line_at(only_deployment(case).at(MEMORY)) == ("charts/app/values.yaml", "memory: 64Mi")
+
+
+def test_missing_values_of_a_config_map_are_not_guessed():
+    release = helm_release(valuesFrom=[{"kind": "ConfigMap", "name": "values"}])
+    case = load(chart() | {"apps/web.yaml": release}, "apps")
+    assert (replicas(case), causes(case)) == ({}, [("web", "MISSING_SOURCE")])
+
+
+def test_an_uncached_chart_is_named_and_its_digest_follows_its_inputs():
+    def unrendered(tag="1.2.3", **values):
+        release = helm_release(chartRef={"kind": "OCIRepository", "name": "charts"}, values=values)
+        source = flux_source("OCIRepository", url="oci://registry.example.com/charts/web", ref={"tag": tag})
+        [entry] = load({"apps/web.yaml": release, "sources/charts.yaml": source}, "apps").unrendered
+        return entry
+
+    entry = unrendered()
+    assert entry.remote == RemoteSource("web", "1.2.3", "oci://registry.example.com/charts")
+    assert (entry.key, entry.file, entry.target_namespace) == (("HelmRelease", "shop", "web"), "apps/web.yaml", "shop")
+    assert entry.digest == unrendered().digest
+    assert len({entry.digest, unrendered("1.2.4").digest, unrendered(a=1).digest}) == 3
+
+
+def test_a_path_in_another_repository_is_not_taken_from_this_one():
+    other = {"kind": "GitRepository", "name": "charts", "namespace": "shop"}
+    source = flux_source("GitRepository", url="https://git.example.com/team/other")
+    files = {
+        "prod/apps.yaml": flux_kustomization("apps", "./apps", sourceRef=other) + source,
+        "apps/a.yaml": deployment(),
+    }
+    case = load(files, "prod")
+    assert (replicas(case), causes(case)) == ({}, [("apps", "NOT_CACHED")])
