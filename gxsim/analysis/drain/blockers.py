@@ -29,10 +29,11 @@ from gxsim.analysis.remediation.recovery_actions import taint_command
 from gxsim.analysis.remediation.safety import check_edit
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.operators.pdb_release import find_last_copies
+from gxsim.kube.datastores.catalog import has_disposable_files
 from gxsim.kube.kubelet.node_local_data import IN_CONTAINER, data_directories, empty_dirs, host_paths, required_paths
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key, pod_workload_kind
-from gxsim.kube.state.operators import internal_pods
+from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint, FitError
@@ -373,7 +374,7 @@ def find_pod_obstacle(
         cause, why = NEW_NODE, Reason(ReasonCode.FARGATE_STARTS_NODE)
     elif error:
         cause, why = NO_CAPACITY, Reason.unschedulable(error).also(explain_new_node(state, pod))
-    elif internal_pods(state)[pod]:  # its files are the operator's concern
+    elif has_disposable_files(template_of(state, pod)):
         return None
     elif paths := host_paths(state, pod):
         cause, why = "hostPath", Reason(ReasonCode.HOST_PATH_DATA_LEFT, details={"paths": paths})

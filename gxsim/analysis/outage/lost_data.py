@@ -10,10 +10,11 @@ import numpy as np
 
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.outage.volume_replicas import find_sole_replica_nodes
+from gxsim.kube.datastores.catalog import has_disposable_files
 from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, host_paths, required_paths
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.columns import ORIGIN_SNAPSHOT
-from gxsim.kube.state.operators import internal_pods
+from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster, Volume
@@ -136,11 +137,10 @@ class LostData:
 
     def host_paths_table(self) -> Table:
         """Tabulate the hostPath directories that rescheduled pods leave behind on the failed nodes."""
-        is_internal = internal_pods(self.state)
         rows = dict.fromkeys(
             (fate["workload"], fate["node"], path)
             for pod, fate in self.failure.rescheduled.items()
-            if self.failure.is_in_scope(pod) and not is_internal[pod]
+            if self.failure.is_in_scope(pod) and not has_disposable_files(template_of(self.state, pod))
             for path in host_paths(self.state, pod)
         )
         return HOST_PATHS.table({"workload": workload, "node": node, "path": path} for workload, node, path in rows)

@@ -11,7 +11,7 @@ from fnmatch import fnmatchcase, translate
 from functools import cache, lru_cache
 from typing import Literal
 
-from gxsim.model.k8s.operator_profile import StoredData
+from gxsim.model.k8s.operator_profile import SERVER, StoredData
 from gxsim.model.k8s.pod import PodTemplate
 
 # Behavior on a full disk. ends: the process exits, and again at each start until space is freed. refuses: reads work
@@ -368,6 +368,14 @@ def keeps_data(template: PodTemplate) -> bool:
     """Return True if pods of *template* run a known datastore that is configured to persist data."""
     datastore = identify_datastore(template)
     return datastore is not UNKNOWN and datastore.at_full != "runs" and not _is_cache(template)
+
+
+def has_disposable_files(template: PodTemplate) -> bool:
+    """Return True for an operator's internal pods that hold no data of their own, only files such as logs."""
+    component = template.managed and template.managed.component
+    if not (component and component.internal) or component.datastore:
+        return False
+    return component.volumes is None or component.volumes.layout == SERVER
 
 
 def _is_cache(template: PodTemplate) -> bool:

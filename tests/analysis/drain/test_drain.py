@@ -13,7 +13,7 @@ from tests.support import builders
 from tests.support.answers import grid_rows
 from tests.support.builders import yaml_stream
 from tests.support.cases.dependencies import application, own
-from tests.support.cases.shop import CNPG, NODES, PRIMARIES, budget, cloudnative_pg, deployment, made, node
+from tests.support.cases.shop import NODES, OPERATED, PRIMARIES, budget, deployment, made, node, operated_database
 from tests.support.cases.web_app import saved
 
 READY = 'status: {phase: Running, conditions: [{type: Ready, status: "True"}]}'
@@ -103,15 +103,15 @@ def test_a_plan_that_still_blocks_a_node_is_no_help(tmp_path: Path) -> None:
 
 
 def test_pods_of_an_operator_are_left_to_the_operator(tmp_path: Path) -> None:
-    plan = drained(tmp_path, yaml_stream(*cloudnative_pg(2), budget(CNPG, minAvailable=2)), "node-0")
+    plan = drained(tmp_path, yaml_stream(*operated_database(2), budget(OPERATED, minAvailable=2)), "node-0")
     assert ["operator that owns it (Cluster)" in remedy for remedy in remedies(plan)] == [True]
     assert plan.helped_s is None
 
 
 def test_a_budget_of_an_operator_is_relaxed_in_its_own_object(tmp_path: Path) -> None:
-    none = budget(CNPG, maxUnavailable=0)
-    none["metadata"]["ownerReferences"] = cloudnative_pg(1)[0]["metadata"]["ownerReferences"]
-    (remedy,) = remedies(drained(tmp_path, yaml_stream(*cloudnative_pg(2), none), "node-0"))
+    none = budget(OPERATED, maxUnavailable=0)
+    none["metadata"]["ownerReferences"] = operated_database(1)[0]["metadata"]["ownerReferences"]
+    (remedy,) = remedies(drained(tmp_path, yaml_stream(*operated_database(2), none), "node-0"))
     assert "PDB pdb through Cluster db" in remedy
 
 

@@ -67,15 +67,6 @@ def test_only_a_pod_without_a_controller_is_surely_not_replaced(tmp_path: Path, 
     assert row["Cause"] == text
 
 
-def test_an_instance_manager_of_longhorn_comes_back_with_its_node(tmp_path: Path) -> None:
-    """handlePod in longhorn-manager controller/instance_manager_controller.go; restartPolicy of the pod is Never."""
-    path = write(tmp_path, pod("InstanceManager/im"))
-    answer = gxsim.lose(path, "node-0", duration_s=3600.0)
-    assert (answer.is_outage, len(answer.failed_pods)) == (False, 0)
-    assert not any("InstanceManager" in note.subject for note in answer.beginning.notes)
-    assert not len(drain(resolve_case(path), ["node-0"]).obstacles)
-
-
 def test_a_service_that_is_part_of_the_work_is_no_outage(tmp_path: Path) -> None:
     """Spark makes one for each driver, which controls it."""
     owned = service(

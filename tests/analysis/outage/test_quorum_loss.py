@@ -88,7 +88,6 @@ def template(image: str, container: str = "main", claims: tuple[str, ...] = (), 
         (template("hashicorp/vault:1.17", "vault-agent", ("data",)), None),  # injected into a pod of something else
         (template("bitnami/kafka:3.7", label="app.kubernetes.io/component=controller-eligible"), "Kafka"),
         (template("bitnami/kafka:3.7", label="app.kubernetes.io/component=broker"), None),
-        (template("strimzi/kafka:0.45.0-kafka-3.9.0", label="strimzi.io/component-type=zookeeper"), "ZooKeeper"),
     ],
 )
 def test_members_are_known_by_image_volume_and_label(pod: PodTemplate, name: str | None) -> None:

@@ -10,7 +10,7 @@ from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.survive.survive import survive
 from tests.support import builders
 from tests.support.builders import Object
-from tests.support.cases.shop import NODES, cloudnative_pg, deployment, made, patroni
+from tests.support.cases.shop import NODES, deployment, made, operated_database, stateful_database
 
 HINT = "recovers sooner if its role label moves to another pod of the workload"
 
@@ -29,7 +29,11 @@ WEB = deployment("web", [0, 1], service=False).replace(
     "name: web-abc-0\n  namespace: shop\n  labels: {app: web,",
     "name: web-abc-0\n  namespace: shop\n  labels: {role: leader, app: web,",
 )
-WORKLOADS = {"StatefulSet": (patroni(2), ""), "Cluster": (cloudnative_pg(2), ""), "Deployment": (leader(), WEB)}
+WORKLOADS = {
+    "StatefulSet": (stateful_database(2), ""),
+    "Cluster": (operated_database(2), ""),
+    "Deployment": (leader(), WEB),
+}
 
 
 @pytest.mark.parametrize("kind", WORKLOADS)
@@ -51,18 +55,18 @@ def test_a_primary_is_back_with_its_node_or_where_its_pod_is_made_anew(tmp_path:
 
 
 def test_only_a_pod_that_is_left_may_take_the_role(tmp_path: Path) -> None:
-    [lost] = gxsim.lose(written(tmp_path, patroni(2)), ["node-0", "node-1"], duration_s=3600).lost
+    [lost] = gxsim.lose(written(tmp_path, stateful_database(2)), ["node-0", "node-1"], duration_s=3600).lost
     assert HINT not in lost["why"]
 
 
 def test_survive_names_services_whose_role_another_pod_may_take(tmp_path: Path) -> None:
-    found = survive(resolve_case(written(tmp_path, patroni(2))), sizes=(1,), score=False)
+    found = survive(resolve_case(written(tmp_path, stateful_database(2))), sizes=(1,), score=False)
     assert [row["back_earlier"] for row in found.matrix.rows()] == [("shop/db",), (), ()]
 
 
 def test_a_service_of_one_pod_by_its_name_has_no_role(tmp_path: Path) -> None:
     name = {"statefulset.kubernetes.io/pod-name": "db-0"}
-    objects = patroni(2)
+    objects = stateful_database(2)
     objects[1]["metadata"]["labels"] |= name
     objects[-1]["spec"]["selector"] = name
     [lost] = gxsim.lose(written(tmp_path, objects), "node-0", duration_s=3600).lost

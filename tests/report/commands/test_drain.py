@@ -112,10 +112,9 @@ def test_the_fix_of_an_outage_precedes_unblocking_the_drain(tmp_path):
     assert "PDB web" in unblock.text
 
 
-def test_pods_of_an_operator_are_not_scaled():
+def test_longhorn_releases_its_pdb_in_a_real_snapshot():
     dump = SHARED / "truth/dumps/oneke-rke2/dump.tar.gz"
     if not dump.exists():
         pytest.skip("the snapshots are not beside this checkout")
     plan = gxsim.drain(dump, "onekube-ip-172-16-100-5", timeout_s="1m", advise=False)
-    (remedy,) = {row["remedy"] for row in plan.obstacles.rows() if row["blocks"]}
-    assert remedy == "follow the node maintenance guide of the operator that owns it (InstanceManager)"
+    assert plan.done

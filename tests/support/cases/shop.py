@@ -105,10 +105,9 @@ TYPED_NODES = "".join(
 )
 CLUSTER = TYPED_NODES + deployment("cart", [1, 1]) + deployment("web", [0, 1, 2])
 
-# Labels, owners and budgets as the operators write them: generatePrimaryPodDisruptionBudget in pkg/cluster/k8sres.go of
-# zalando/postgres-operator, BuildPrimaryPodDisruptionBudget in pkg/specs/poddisruptionbudget.go of cloudnative-pg.
-SPILO = {"application": "spilo", "cluster-name": "db"}
-CNPG = {"cnpg.io/cluster": "db"}
+# Databases of operators that have no profile.
+STATEFUL = {"application": "sql", "database": "db"}
+OPERATED = {"example.com/cluster": "db"}
 TEMPLATE = {"containers": [{"name": "main", "image": "a:1"}]}
 
 
@@ -138,18 +137,18 @@ def database(pods: int, labels: Object, role: str, owner: tuple[str, str, str], 
     return [*found, made("Service", "db", spec={"selector": labels | {role: "primary"}, "ports": [{"port": 5432}]})]
 
 
-def patroni(pods: int) -> list[Object]:
+def stateful_database(pods: int) -> list[Object]:
     """A StatefulSet whose template has no role."""
-    template = {"metadata": {"labels": SPILO}, "spec": TEMPLATE}
-    spec = {"replicas": pods, "serviceName": "db", "selector": {"matchLabels": SPILO}, "template": template}
+    template = {"metadata": {"labels": STATEFUL}, "spec": TEMPLATE}
+    spec = {"replicas": pods, "serviceName": "db", "selector": {"matchLabels": STATEFUL}, "template": template}
     workload = made("StatefulSet", "db", "apps/v1", spec=spec | {"podManagementPolicy": "Parallel"})
-    return [workload, *database(pods, SPILO, "spilo-role", ("apps/v1", "StatefulSet", "db"))]
+    return [workload, *database(pods, STATEFUL, "db-role", ("apps/v1", "StatefulSet", "db"))]
 
 
-def cloudnative_pg(pods: int) -> list[Object]:
+def operated_database(pods: int) -> list[Object]:
     """Pods that an operator makes itself."""
-    owner = ("postgresql.cnpg.io/v1", "Cluster", "db")
-    return database(pods, CNPG, "cnpg.io/instanceRole", owner, first=1)
+    owner = ("example.com/v1", "Cluster", "db")
+    return database(pods, OPERATED, "example.com/role", owner, first=1)
 
 
 def budget(labels: dict[str, str], **spec: Any) -> dict[str, Any]:
@@ -157,8 +156,8 @@ def budget(labels: dict[str, str], **spec: Any) -> dict[str, Any]:
 
 
 PRIMARIES = {
-    "StatefulSet": (patroni, SPILO | {"spilo-role": "primary"}, "db-1"),
-    "Cluster": (cloudnative_pg, CNPG | {"cnpg.io/instanceRole": "primary"}, "db-2"),
+    "StatefulSet": (stateful_database, STATEFUL | {"db-role": "primary"}, "db-1"),
+    "Cluster": (operated_database, OPERATED | {"example.com/role": "primary"}, "db-2"),
 }
 
 

@@ -1,0 +1,93 @@
+"""The commands agree on clusters with operators, and give no advice that fights an operator."""
+
+import itertools
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.failures import fail_nodes
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.remediation.fixes import ObjectionCode
+from gxsim.analysis.remediation.safety import check_edit, check_scale_up
+from tests.support import builders as b
+from tests.support.cases import operator_clusters as ops
+from tests.support.cases.operator_clusters import drain, load
+
+SHARED = [
+    *ops.longhorn(),
+    ops.share_manager("pv-files", "a"),
+    *ops.app("shop/web", "bc", "files"),
+    *ops.csi_volume("shop/files", ops.LONGHORN, ["ReadWriteMany"]),
+]
+CLUSTERS = {
+    "cnpg": ops.cnpg(),
+    "patroni": ops.patroni(),
+    "longhorn": SHARED,
+    "ceph": [*ops.osds("aabc"), *ops.ceph_client()],
+}
+
+
+def rules(result):
+    return set(result.findings.columns["rule"])
+
+
+@pytest.mark.parametrize("name", CLUSTERS)
+def test_the_screen_predicts_the_outages_or_asks_for_a_simulation(tmp_path, name):
+    sweep = FailureSweep(SimulationStart(load(tmp_path, *CLUSTERS[name])))
+    for nodes in (*itertools.combinations(range(4), 1), *itertools.combinations(range(4), 2)):
+        simulated = {outage.vertex for outage in sweep.outages(fail_nodes(sweep.start.state, nodes))}
+        predicted = sweep.screen.impact(nodes).down
+        assert predicted <= simulated if sweep.screen.may_hide_outages(nodes) else predicted == simulated, nodes
+
+
+@pytest.mark.parametrize("name", CLUSTERS)
+def test_check_does_not_call_a_released_pdb_a_blocker(tmp_path, name):
+    assert not rules(gxsim.check(load(tmp_path, *CLUSTERS[name]))) & {"drain", "restart"}
+
+
+def test_check_and_diff_report_a_single_instance(tmp_path):
+    before, after = load(tmp_path, *ops.cnpg(), name="old.json"), load(tmp_path, *ops.cnpg("a"), name="new.json")
+    assert rules(gxsim.check(before)) == set()
+    assert {"drain", "node-loss"} <= rules(gxsim.check(after))
+    assert "drain" in rules(gxsim.diff(before, after))
+
+
+def test_the_role_stays_moved_after_a_node_is_removed(tmp_path):
+    case = gxsim.whatif(load(tmp_path, *ops.cnpg()), remove_node=["a"]).after.case
+    roles = {pod.name: pod.template.labels["cnpg.io/instanceRole"] for pod in case.cluster.pods if pod.template.managed}
+    assert roles == {"main-1": "replica", "main-2": "primary", "main-3": "replica"}
+
+
+@pytest.mark.slow
+def test_availability_counts_the_failover_and_not_the_repair(tmp_path):
+    def minutes(on):
+        rows = gxsim.availability(load(tmp_path, *ops.cnpg(on))).tables["availability"].rows()
+        return next(row["down_minutes"] for row in rows if row["subject"].endswith("pg/main-rw"))
+
+    assert 1 < minutes("abc") < 20
+    assert minutes("a") > 600
+
+
+def test_a_blocked_drain_comes_without_a_patch_for_the_operators_pdb(tmp_path):
+    volume = ops.csi_volume("shop/files", ops.LONGHORN, numberOfReplicas="1")
+    plan = drain(load(tmp_path, *ops.longhorn(), *ops.app("shop/web", "a", "files"), *volume), "a")
+    [blocker] = (row for row in plan.obstacles.rows() if row["blocks"])
+    assert blocker["remedy"] == "give PVC shop/files a copy on another node first, through Longhorn"
+
+
+def test_managed_objects_without_an_owner_reference_are_not_edited(tmp_path):
+    cluster = load(tmp_path, *ops.patroni(), *ops.osds("a")).cluster
+    managed = [*(w for w in cluster.workloads if w.namespace != "ops"), *cluster.disruption_budgets]
+    assert {check_edit(obj).code for obj in managed} == {ObjectionCode.OPERATOR_OWNED}
+
+
+def test_an_operator_without_leader_election_is_not_scaled(tmp_path):
+    state = SimulationStart(load(tmp_path, *ops.patroni())).state
+    assert check_scale_up(state, state.pod_names.index("zalando-5d9c-0")).code is ObjectionCode.SINGLE_OPERATOR
+
+
+def test_only_operators_without_a_profile_are_named_beside_the_verdict(tmp_path):
+    other = b.pod("pg/cache-0", "a", owner=b.owner_reference("CacheSet", "cache"))
+    notes = gxsim.lose(load(tmp_path, *ops.cnpg(), other), "a", advise=False).beginning.notes
+    assert [note.subject for note in notes if note.first] == ["CacheSet pg/cache"]
