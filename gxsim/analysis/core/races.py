@@ -13,7 +13,7 @@ import numpy as np
 
 from gxsim.analysis.core.runner import SimulationStart, create_simulation
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
-from gxsim.kube.state import PENDING, PHASE_PENDING, pod_workload_key, pod_workload_kind
+from gxsim.kube.state import PENDING, PHASE_PENDING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint
@@ -25,19 +25,22 @@ from gxsim.util.rng import Streams
 
 # An outcome with a probability of 10% shows in 32 runs with a probability of 97%. Large clusters get fewer runs.
 MIN_RUNS, MAX_RUNS, MAX_SIMULATED_PODS = 4, 32, 6400
-AGREEING_RUNS = 12  # if this many runs have the same outcome, no more are simulated
+AGREEING_RUNS = 12  # where pods can be preempted, the search ends if this many runs have the same outcome
 
 
 class Outcome(StrEnum):
-    """What can differ between runs. Only ``PENDING`` and ``PENDING_BEFORE_REPAIR`` have values above 1."""
+    """What can differ between runs. Only counts of Pending pods have values above 1."""
 
     GOES_DOWN = "goes down"  # a Service
     STAYS_DOWN = "stays down"
+    DOWN_UNTIL_REPAIR = "is down until repair"
     DRAINED = "is drained"  # a node
     PENDING = "Pending pods"  # of a workload, at the end
     PENDING_BEFORE_REPAIR = "Pending pods before repair"
 
 
+SERVICE_OUTCOMES = (Outcome.GOES_DOWN, Outcome.STAYS_DOWN, Outcome.DOWN_UNTIL_REPAIR)
+POD_OUTCOMES = (Outcome.PENDING, Outcome.PENDING_BEFORE_REPAIR)
 RACES = TableSchema(
     "races",
     "Outcomes that differ between runs, because pods compete for capacity and reach the scheduler in any order",
@@ -88,11 +91,11 @@ def find_races(
     def measure(run: Timeline) -> Outcomes:
         return Counter(_list_outcomes(Health(run, start.case.model), baseline, from_s, repair_s))
 
-    runs = [measure(timeline)]
+    runs, can_preempt = [measure(timeline)], _can_preempt(timeline.state, from_s)
     run_count = min(MAX_RUNS, max(MIN_RUNS, MAX_SIMULATED_PODS // len(timeline.state.pod_names)))
     for seed in range(start.seed + 1, start.seed + run_count):
         runs.append(measure(rerun(SimulationStart(start.case.with_seed(seed), state=start.state))))
-        if len(runs) == AGREEING_RUNS and all(run == runs[0] for run in runs):
+        if _has_enough_runs(runs, can_preempt=can_preempt):
             break
     return RACES.table(_compare_runs(runs))
 
@@ -122,7 +125,7 @@ def race_objects(races: Table, *outcomes: Outcome) -> list[str]:
 
 def races_verdict(races: Table) -> Verdict:
     """Return AT_RISK if a Service goes down in some runs, and WARNING if anything else differs between them."""
-    services = race_objects(races, Outcome.GOES_DOWN, Outcome.STAYS_DOWN)
+    services = race_objects(races, *SERVICE_OUTCOMES)
     return derive_verdict(is_at_risk=bool(services), has_warnings=len(races) > 0)
 
 
@@ -149,6 +152,23 @@ def _is_capacity_contested(start: SimulationStart, timeline: Timeline, from_s: f
     return not all(scheduler.feasible(pod).any() for pod in pod_by_template.values())
 
 
+def _can_preempt(state: ClusterState, from_s: float) -> bool:
+    """Return True if a pod created from *from_s* on has a higher priority than some other pod."""
+    priorities = np.array([template.priority for template in state.templates])[state.pod_template]
+    return bool(priorities[state.pod_created_s >= from_s].max(initial=priorities.min()) > priorities.min())
+
+
+def _has_enough_runs(runs: Sequence[Outcomes], *, can_preempt: bool) -> bool:
+    """Return True if further runs are unlikely to put another Service at risk.
+
+    Without preemption no bystander is affected, so a few runs suffice unless they differ in more than Pending pods.
+    """
+    differing = {outcome for run in runs for outcome, _ in (run - runs[0]) + (runs[0] - run)}
+    if can_preempt:
+        return len(runs) >= AGREEING_RUNS and not differing
+    return len(runs) >= MIN_RUNS and differing.issubset(POD_OUTCOMES)
+
+
 def _list_outcomes(
     health: Health, baseline: Callable[[], Health], from_s: float, repair_s: float | None
 ) -> Iterator[tuple[Outcome, str]]:
@@ -159,6 +179,8 @@ def _list_outcomes(
         yield Outcome.GOES_DOWN, outage.name
         if outage.is_permanent:
             yield Outcome.STAYS_DOWN, outage.name
+        if repair_s is not None and any(part.from_s < repair_s <= part.to_s for part in outage.intervals):
+            yield Outcome.DOWN_UNTIL_REPAIR, outage.name
     for node in dict.fromkeys(event.name for event in timeline.events if event.reason == "NodeDrained"):
         yield Outcome.DRAINED, node
     yield from ((Outcome.PENDING, name) for name in _pending_workloads(timeline, timeline.horizon_s))

@@ -24,7 +24,7 @@ from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preempted
-from gxsim.analysis.core.races import Outcome, pending_at_end_table, race_objects
+from gxsim.analysis.core.races import POD_OUTCOMES, pending_at_end_table, race_objects
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.seeds import check_runs, start_extra_runs
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact, find_immediate_impact
@@ -220,8 +220,7 @@ def lose(
         failure = simulate(start if start and start.case is fixed_case else fixed_case)
         result = _ResultBuilder(failure).build()
         races = failure.find_races()
-        contending = sorted(race_objects(races, Outcome.PENDING, Outcome.PENDING_BEFORE_REPAIR))
-        result = replace(result, races=races, contending=tuple(contending))
+        result = replace(result, races=races, contending=tuple(sorted(race_objects(races, *POD_OUTCOMES))))
         result = replace(result, at=at, advice=_prepare_advice(result, failure, case, fixes, advise))
         by_seed = {case.scenario.seed: (extract_failure_metrics(result), result.is_outage)} if runs > 1 else {}
         for run_seed, measured in extra_runs:

@@ -2,13 +2,11 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.core.races import Outcome, race_objects
+from gxsim.analysis.core.races import POD_OUTCOMES, SERVICE_OUTCOMES, Outcome, race_objects
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
-
-SERVICE_OUTCOMES = (Outcome.GOES_DOWN, Outcome.STAYS_DOWN)
 
 
 def race_clause(races: Table) -> str:
@@ -35,7 +33,7 @@ def race_facts(races: Table) -> Iterator[str]:
 
 def race_caveats(races: Table) -> Iterator[str]:
     """Yield a sentence if the number of Pending pods differs between runs."""
-    if workloads := race_objects(races, Outcome.PENDING, Outcome.PENDING_BEFORE_REPAIR):
+    if workloads := race_objects(races, *POD_OUTCOMES):
         yield f"Which pods stay Pending depends on scheduling order ({counted(len(workloads), 'workload')})."
 
 
@@ -45,7 +43,7 @@ def race_grids(races: Table) -> Iterator[Grid]:
         return
     rows = []
     for race in races.rows():
-        counts_pods = race["outcome"] in (Outcome.PENDING, Outcome.PENDING_BEFORE_REPAIR)
+        counts_pods = race["outcome"] in POD_OUTCOMES
         outcome = f"{race['min']} to {race['max']} {race['outcome']}" if counts_pods else race["outcome"]
         rows.append(row(race["object"], outcome, f"{race['runs_affected']} of {race['runs']}"))
     columns = (Heading("Object"), Heading("Outcome"), Heading("Runs affected"))
