@@ -65,7 +65,8 @@ def resolve_case(
 
 
 def _require_workloads(case: Case) -> Case:
-    if case.unrendered and not (case.cluster.workloads or case.cluster.pods):
+    """Return *case*. Raise ScenarioError if releases are unrendered and nothing but one-off Jobs is left."""
+    if case.unrendered and not case.cluster.pods and all(workload.kind == "Job" for workload in case.cluster.workloads):
         raise no_workload_error(case.unrendered)
     return case
 

@@ -220,9 +220,8 @@ def _edited(content: Object, options: Object) -> dict[str, Any]:
             edited[name] = [*{text_at(entry, "name"): entry for entry in (*list_at(content, name), *entries)}.values()]
     labels = {"pairs": options.get("commonLabels"), "includeSelectors": not options.get("labelWithoutSelector")}
     added = {name: list_at(options, name) for name in ("patches", "components")}
-    for name, entries in (added | {"labels": [labels] if labels["pairs"] else []}).items():
-        if entries:
-            edited[name] = [*list_at(content, name), *entries]
+    added["labels"] = [labels] if labels["pairs"] else []
+    edited |= {name: [*list_at(content, name), *more] for name, more in added.items() if more}
     if annotations := mapping_at(options, "commonAnnotations"):
         edited["commonAnnotations"] = {**mapping_at(content, "commonAnnotations"), **annotations}
     return edited

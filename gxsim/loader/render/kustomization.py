@@ -91,7 +91,7 @@ class KustomizationTree:
     def settings_digest(self) -> str:
         """A hash of all but the listed manifests, which cannot affect a part that is missing from the build."""
         others = (file for file in self.files if file not in self.manifests and file not in self.contents)
-        settings = [content | {"resources": []} for content in self.contents.values()]
+        settings = [content | {"resources": None} for content in self.contents.values()]
         changing = [content for content in settings if content.keys() - HEADER - {"resources"}]
         return digest_of(digest_files(others, self.folder), changing, self.gaps)
 

@@ -244,8 +244,8 @@ def prepare_rendering(
             rendering.notes.append(Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,)))
             rendering.is_deployable = False
         return rendering
-    for file in (file for file in values if not file.is_file()):
-        raise ScenarioError(Argument("values", str(file)), "no such file" + nearest_file(file))
+    if missing := next((path for path in values if not path.is_file()), None):
+        raise ScenarioError(Argument("values", str(missing)), "no such file" + nearest_file(missing))
     rendering.files, rendering.values = [*chart_files(folder), *values], values
     metadata = read_mapping(folder / CHART)
     rendering.chart, rendering.is_deployable = (

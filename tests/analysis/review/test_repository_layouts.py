@@ -105,20 +105,19 @@ def test_a_kustomization_may_read_files_outside_its_folder():
 
 
 @pytest.mark.usefixtures("kubectl")
-def test_the_charts_of_a_kustomization_are_pulled_into_a_copy():
+def test_the_charts_of_a_kustomization_get_the_version_of_the_cluster():
     script = """#!/bin/sh
 case $1 in
 version) echo v3.16.0;;
-pull) mkdir -p "$4/web"; echo 'a: 1' > "$4/web/values.yaml";;
 *) echo "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {words: '$*'}}";;
 esac
 """
-    charts = "helmCharts: [{name: web, repo: 'https://example.com', version: 1.0.0}]\n"
-    write_files({"bin/helm": script, "prod/kustomization.yaml": charts})
+    files = {"kustomization.yaml": "helmCharts: [{name: web}]", "charts/web/Chart.yaml": "name: web"}
+    write_files(files | {"charts/web/values.yaml": "a: 1"}, "prod")
+    write_files({"bin/helm": script})
     Path("bin/helm").chmod(0o755)
     [made] = render_all(["prod"], capabilities=HelmCapabilities(kube_version="v1.30.2"))[0].objects
     assert "--kube-version v1.30.2" in made.value["data"]["words"]
-    assert [path.name for path in Path("prod").iterdir()] == ["kustomization.yaml"]
 
 
 @pytest.mark.parametrize(("known", "is_first"), [("", False), ("v1.35.1", True)])
