@@ -47,10 +47,10 @@ def test_check_does_not_call_a_released_pdb_a_blocker(tmp_path, name):
 
 
 def test_check_and_diff_report_a_single_instance(tmp_path):
-    before, after = load(tmp_path, *ops.cnpg(), name="old.json"), load(tmp_path, *ops.cnpg("a"), name="new.json")
-    assert rules(gxsim.check(before)) == set()
-    assert {"drain", "node-loss"} <= rules(gxsim.check(after))
-    assert "drain" in rules(gxsim.diff(before, after))
+    assert rules(gxsim.check(load(tmp_path, *ops.cnpg()))) == set()
+    assert {"drain", "node-loss"} <= rules(gxsim.check(load(tmp_path, *ops.cnpg("a"))))
+    before, after = load(tmp_path, *ops.patroni(), name="old.json"), load(tmp_path, *ops.patroni("a"), name="new.json")
+    assert "node-loss" in rules(gxsim.diff(before, after))
 
 
 def test_the_role_stays_moved_after_a_node_is_removed(tmp_path):

@@ -317,7 +317,7 @@ class _RestartChecker:
         *stored* is the replacement's template after mutating admission, and *key* identifies the workload.
         """
         namespace, owner = stored.namespace, self.state.owners[self.state.pod_owner[pod]]
-        pvc_names = (f"{pvc.name}-{self.state.pod_names[pod]}" for pvc in owner.workload.claim_templates)
+        pvc_names = (owner.workload.pvc_name(pvc, self.state.pod_names[pod]) for pvc in owner.workload.claim_templates)
         for name in pvc_names if self.cluster.has_exported(PVC, namespace) else ():
             if f"{namespace}/{name}" not in self.claims:
                 reason = f'persistentvolumeclaim "{name}" not found; the StatefulSet creates an empty one'

@@ -1,15 +1,17 @@
 """Which pods each volume of an in-cluster storage system depends on, according to its operator's profile."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import PENDING
 from gxsim.kube.state.operators import failure_domain, group_pods, managed_groups, template_of
+from gxsim.model.base.notes import ASSUMED, Note, missing_kind_note
 from gxsim.model.k8s.cluster import Volume
-from gxsim.model.k8s.operator_profile import REPLICAS, SERVER, ManagedGroup, ProvidedVolumes
+from gxsim.model.k8s.operator_profile import AFTER_DETACH, REPLICAS, SERVER, ManagedGroup, ProvidedVolumes
+from gxsim.util.units import listed
 
 Domains = Mapping[str, tuple[int, ...]]  # pod rows by failure domain
 
@@ -36,9 +38,9 @@ class VolumeProvider:
     sufficient: int = 1
 
     @property
-    def copies(self) -> int:
-        """The number of copies, with the layout Replicas."""
-        return len(self.domains) - self.sufficient + 1
+    def is_unlocated_copy(self) -> bool:
+        """True if each volume has a single copy, which may be on any of several nodes."""
+        return self.needed < self.sufficient == len(self.domains)
 
 
 def find_volume_providers(state: ClusterState) -> dict[str, list[VolumeProvider]]:
@@ -54,6 +56,19 @@ def find_volume_providers(state: ClusterState) -> dict[str, list[VolumeProvider]
                 if provider := finder.find(group, pvc.key, volume, attributes):
                     providers[pvc.key].append(provider)
     return dict(providers)
+
+
+def notes_on_copies(state: ClusterState) -> Iterator[Note]:
+    """Yield a note if the input does not show whether, or where, the last copy of a volume blocks a drain."""
+    groups = [group for group in managed_groups(state) if group.component.volumes and group.component.pdbs]
+    groups = [group for group in groups if group.component.pdbs and group.component.pdbs.release == AFTER_DETACH]
+    if groups and state.cluster.lacks("PersistentVolume"):
+        assumption = f"no volume is assumed to keep the PDBs of {groups[0].profile.title} in place"
+        yield missing_kind_note("PersistentVolume", "PersistentVolumes", assumption)
+    providers = find_volume_providers(state) if groups else {}
+    if pvcs := [pvc for pvc, entries in providers.items() if any(entry.is_unlocated_copy for entry in entries)]:
+        reason = "its node is not in the input; in drains, it is assumed to be that of its pod"
+        yield Note(category=ASSUMED, subject=f"the only copy of PVC {listed(pvcs, 2)}", reason=reason, first=True)
 
 
 def volume_attributes(state: ClusterState, volume: Volume) -> Mapping[str, str]:

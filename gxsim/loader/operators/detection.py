@@ -35,7 +35,7 @@ def with_operators(cluster: Cluster, given: Sequence[Document], documents: Itera
         return cluster
     detector = _Detector(cluster, profiles, list(documents))
     workloads = {id(old): new for old in cluster.workloads if (new := detector.mark_workload(old))}
-    pods = {id(pod): new for pod in cluster.pods if (new := detector.mark(pod.template, pod.owner))}
+    pods = {id(pod): template for pod in cluster.pods if (template := detector.mark(pod.template, pod.owner))}
     if not (workloads or pods):
         return cluster
     marked = [*(workload.template for workload in workloads.values()), *pods.values()]
@@ -84,7 +84,7 @@ class _Detector:
 
     def mark_workload(self, workload: Workload) -> Workload | None:
         """Return *workload* with marked templates, or None if no profile describes it."""
-        template = self.mark(workload.template, workload.owner, workload.kind)
+        template = self.mark(workload.template, workload.owner, "Pod" if workload.stand_in else workload.kind)
         if template is None:
             return None
         live = workload.live and (self.mark_workload(workload.live) or workload.live)

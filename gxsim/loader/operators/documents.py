@@ -130,9 +130,10 @@ def _decode_value(component: Component, dotted: str, value: Any) -> Setting:
         value = int(value)
     if unit_of(path[-1]) == "duration" and type(value) in (int, float):
         value = f"{value}s"
+    cls: type = type(section)
     document = Document({dotted.rpartition(".")[2]: value}, "")
     try:
-        return Setting(path, getattr(read_fields(_single_field(type(section), path[-1]), document), path[-1]))
+        return Setting(path, getattr(read_fields(_single_field(cls, path[-1]), document), path[-1]))
     except ScenarioError as error:
         raise ValueError(error.problem) from None
 

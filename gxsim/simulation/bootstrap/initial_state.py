@@ -45,6 +45,7 @@ from gxsim.kube.state import (
     ClusterState,
 )
 from gxsim.kube.state.columns import LONG_AGO_S, ReadyPod
+from gxsim.kube.state.provided_volumes import notes_on_copies
 from gxsim.kube.state.rng_keys import set_draw_keys
 from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.kube.state.templates import extended_resources
@@ -171,6 +172,7 @@ class InitialStateBuilder:
         note_assumed_drivers(self.state)
         note_assumed_topology(self.state)
         note_assumed_readiness(self.state)
+        self.state.notes.extend(notes_on_copies(self.state))
 
     def _note_overdue(self) -> None:
         """Add a note for each node whose taints should already have evicted pods. Those pods are assumed to stay."""

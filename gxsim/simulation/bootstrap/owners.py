@@ -45,6 +45,7 @@ class OwnerResolver:
         self.workloads: dict[Key, Workload] = {}
         for workload in state.cluster.workloads:
             self.workloads.setdefault(workload.full_key, workload)
+        self.stand_ins = {workload.owner_key: key for key, workload in self.workloads.items() if workload.stand_in}
         self.admission = Admission(state)
         self.rows: dict[Key, int] = {}
         self.pods: dict[Key, list[Pod]] = defaultdict(list)
@@ -112,7 +113,9 @@ class OwnerResolver:
         """Return the key of the controller that replaces *pod*, in the input or not. None for bare and static pods."""
         if pod.static or self._is_one_off(pod):
             return None
-        return pod.owner_key or (self._adopting_workload(pod) if pod.node_name else None)
+        if key := pod.owner_key:
+            return self.stand_ins.get(key, key)
+        return self._adopting_workload(pod) if pod.node_name else None
 
     def _is_one_off(self, pod: Pod) -> bool:
         """Return True if *pod* runs to completion under an unknown controller, and so is not replaced.
@@ -177,7 +180,7 @@ class OwnerResolver:
         if workload.kind in ("StatefulSet", "DaemonSet"):
             self._name_revision(self.state.owners[row], self.pods[key])
         if workload.kind == "StatefulSet":
-            self.state.owners[row].role_labels = _role_labels(workload, self.pods[key])
+            self.state.owners[row].role_labels = _role_labels(self.state.owners[row], self.pods[key])
         elif workload.kind in REPLICATED:
             self.state.owners[row].role_templates = _role_templates(workload.template, self.pods[key])
         for child in self.children[key]:
@@ -361,7 +364,9 @@ def _current_template(controller: Owner, pods: Sequence[Pod]) -> PodTemplate | N
     for pod in sorted(pods, key=lambda pod: (len(pod.name), pod.name)):
         label = pod.template.labels.get(REVISION_LABEL, "")
         if label and label != updated and label == (current or label):
-            generated_pvcs = {f"{claim.name}-{pod.name}" for claim in controller.workload.claim_templates}
+            generated_pvcs = {
+                controller.workload.pvc_name(pvc, pod.name) for pvc in controller.workload.claim_templates
+            }
             return replace(
                 pod.template, claims=tuple(name for name in pod.template.claims if name not in generated_pvcs)
             )
@@ -425,20 +430,19 @@ def _shared_template(pods: Sequence[Pod]) -> PodTemplate:
     return template if labels == template.labels else replace(template, labels=labels)
 
 
-def _role_labels(workload: Workload, pods: Sequence[Pod]) -> dict[int, dict[str, str]]:
+def _role_labels(stateful_set: Owner, pods: Sequence[Pod]) -> dict[int, dict[str, str]]:
     """Return, by ordinal, the labels of a StatefulSet's *pods* that come from neither template nor controller."""
-    by_ordinal = {}
+    by_ordinal, workload = {}, stateful_set.workload
     expected = workload.template.labels.keys() | set(CONTROLLER_LABELS)
     for pod in pods:
         labels = {name: value for name, value in pod.template.labels.items() if name not in expected}
-        ordinal = pod.name.rpartition("-")[2]
-        if labels and ordinal.isdecimal():
-            by_ordinal[int(ordinal)] = labels
+        if labels and (ordinal := stateful_set.ordinal_of(pod.name)) >= 0:
+            by_ordinal[ordinal] = labels
     role = workload.template.managed and workload.template.managed.component.role
-    if role and not pods:  # the first pod to start becomes the leader
-        for number in range(workload.replicas):
+    if role:  # the first pod to start becomes the leader, and added ones join as standbys
+        for number in range(len(pods), workload.replicas):
             value = role.standby if number else role.leader[0]
-            by_ordinal[workload.first_ordinal + number] = dict.fromkeys(role.labels if value else (), value)
+            by_ordinal.setdefault(workload.first_ordinal + number, dict.fromkeys(role.labels if value else (), value))
     return by_ordinal
 
 

@@ -123,6 +123,12 @@ def test_only_the_last_copy_of_a_volume_blocks_a_drain(tmp_path, extra, copies, 
     assert "".join(node for node in "ab" if blockers(drain(case, node))) == blocked
 
 
+def test_the_assumed_node_of_a_single_copy_is_shown_beside_the_verdict(tmp_path):
+    volume = ops.csi_volume("shop/files", ops.LONGHORN, numberOfReplicas="1")
+    answer = gxsim.lose(load(tmp_path, *ops.longhorn(), *ops.app("shop/web", "a", "files"), *volume), "b", advise=False)
+    assert [note.subject for note in answer.beginning.notes if note.first] == ["the only copy of PVC shop/files"]
+
+
 def test_an_attached_volume_keeps_the_pdb(tmp_path):
     client = [*ops.app("shop/web", "a", "files"), b.pdb("shop/web", minAvailable=1)]
     case = load(tmp_path, *ops.longhorn(), *client, *ops.csi_volume("shop/files", ops.LONGHORN))

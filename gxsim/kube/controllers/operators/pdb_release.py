@@ -92,7 +92,7 @@ def find_last_copies(
         for provider in entries:
             if provider.group.key != group.key or provider.settings.layout != REPLICAS or node not in provider.domains:
                 continue
-            if provider.copies == 1 < len(provider.domains):
+            if provider.is_unlocated_copy:
                 consumers = consumers or first_consumer_nodes(state)
                 user = consumers.get(pvc)
                 if node == (user if user in provider.domains else min(provider.domains)):
