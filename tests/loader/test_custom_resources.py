@@ -99,3 +99,9 @@ def test_an_external_secret_that_only_merges_creates_none():
         "ExternalSecret", "shop/db", "external-secrets.io/v1", spec={"target": {"creationPolicy": "Merge"}}
     )
     assert not gxsim.load(write_yaml("apps.yaml", [CLIENT, merging])).cluster.configurations
+
+
+@pytest.mark.parametrize("secret", SECRETS)
+def test_a_new_workload_with_its_managed_secret_is_judged_in_full(secret):
+    result = review([service("shop/api")], [service("shop/api"), CLIENT, secret])
+    assert (result.unjudged, result.lacking) == ((), ())

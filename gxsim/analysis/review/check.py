@@ -14,7 +14,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table, build_restart_unknown_table
 from gxsim.analysis.rbac.add_ons import AddOn, classify_add_on
-from gxsim.analysis.review.base.assumed_cluster import on_assumed_nodes
+from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED, on_assumed_nodes, with_assumption
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.unrendered import demote_unrendered_notes, unrendered_findings, with_file_names
 from gxsim.analysis.review.check_rules import (
@@ -145,6 +145,7 @@ class CheckResult(CommandResult):
     ``unknown`` has a sentence for each check that the input does not support. ``obstacles`` pairs each workload whose
     pods could not restart with a short reason, worst first. ``unrendered`` are the releases whose pods are unknown,
     and ``is_unseen`` means that there is no other workload. ``is_capacity_judged`` requires all nodes in the input.
+    With ``has_assumed_nodes`` it has none, and resilience was judged on made-up ones.
     """
 
     verdict: Verdict
@@ -167,6 +168,7 @@ class CheckResult(CommandResult):
     unrendered: tuple[Unrendered, ...] = ()
     is_unseen: bool = False
     is_capacity_judged: bool = True
+    has_assumed_nodes: bool = False
     all_findings: tuple[Finding, ...] = field(default=(), repr=False)  # in the order of the table
 
     @property
@@ -246,6 +248,7 @@ def check(
             strict=strict,
             missing_nodes=MissingNodes.RESCHEDULE,
             allow_all_rejected=True,
+            allow_unrendered=True,
         )
     namespaces = frozenset(case.cluster.namespaces).union(entry.target_namespace for entry in case.unrendered) - {""}
     if namespace and (problem := unknown_namespace(namespace, namespaces)):
@@ -271,6 +274,7 @@ def check(
         *restart_rules.restart_notes(inspection),
         *exceptions.notes,
     ]
+    beginning = _summarise_input(inspection, findings).with_notes(notes)
     return CheckResult(
         verdict=max(worst_verdict(findings), Verdict.UNKNOWN if is_unseen else Verdict.OK),
         findings=findings_table(findings, by_rule=False),
@@ -286,6 +290,7 @@ def check(
         workloads=len(user_workloads),
         lone_replicas=tuple(filter(is_in_scope, single_point_rules.find_single_replicas(inspection))),
         unknown=(
+            *([CAPACITY_NOT_JUDGED] if assumed is not case else []),
             *single_point_rules.describe_node_gaps(scheduled),
             *access_rules.describe_access_gaps(inspection),
             *pod_security_rules.describe_pod_security_gaps(inspection),
@@ -295,10 +300,11 @@ def check(
         obstacles=_obstacles(findings),
         unrendered=unrendered,
         is_unseen=is_unseen,
+        has_assumed_nodes=assumed is not case,
         is_capacity_judged=inspection.has_all_nodes,
         fail_on=fail_on,
         namespace=namespace,
-        beginning=_summarise_input(inspection, findings).with_notes(notes),
+        beginning=beginning if assumed is case else replace(beginning, notes=with_assumption(beginning.notes)),
     )
 
 

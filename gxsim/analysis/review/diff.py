@@ -76,6 +76,7 @@ from gxsim.analysis.review.suite.suite import SuiteFile, read_suite_file
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
 from gxsim.loader.case import Case
 from gxsim.loader.custom_resources.argo_rollouts import ROLLOUT, rollout_strategy
+from gxsim.loader.custom_resources.managed_secrets import SECRET_CREATORS
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.model.base.notes import NO_EFFECT, Note, NoteCode
@@ -478,7 +479,7 @@ def _describe_unmodelled_edits(change: Change, causes: Collection[Key | None]) -
     gone = {(kind, name): reason.partition(":")[0] for kind, name, reason in sorted(old - new)}
     unrendered = {entry.key for case in sides for entry in case.unrendered}
     for key, edit in change.edits.items():
-        if key in unrendered:
+        if key in unrendered or (key[0] in SECRET_CREATORS and not all(edit)):  # its Secret is judged instead
             continue
         if all(strategies := [*map(rollout_strategy, edit)]) and strategies[0] != strategies[1]:
             yield f"{ROLLOUT} {qualified_name(key)} (strategy)"

@@ -16,7 +16,8 @@ NAME_PATHS = {
     ("cert-manager.io", "Certificate"): ("spec", "secretName"),
 }
 WITHOUT_CREATION = ("Merge", "None")  # values of an ExternalSecret's creationPolicy
-KINDS = frozenset({"Secret", *(kind for _, kind in NAME_PATHS)})
+SECRET_CREATORS = frozenset(kind for _, kind in NAME_PATHS)
+KINDS = SECRET_CREATORS | {"Secret"}
 
 
 def with_managed_secrets(documents: Sequence[Document]) -> list[Document]:

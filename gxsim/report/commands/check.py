@@ -5,6 +5,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from pathlib import PurePath
 
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED
 from gxsim.analysis.review.check import CheckResult
 from gxsim.analysis.review.check_rules.access_rules import ESCALATION
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, INFO, UNRENDERED, WARNING, Finding
@@ -51,17 +52,20 @@ def check_answer(checked: CheckResult) -> Answer:
     headline = _headline(problems[0], failure) if problems else f"No errors or warnings in {scope}."
     if checked.is_unseen and checked.verdict is Verdict.UNKNOWN:
         headline = f"No workload was checked: {name_releases(checked.unrendered)} could not be rendered."
+    facts = [f"{counts}.{_format_hidden(hidden)}"] if counts else []
+    facts += [f"{CAPACITY_NOT_JUDGED}."] if checked.has_assumed_nodes and checked.workloads else []
+    facts += idle_exceptions(checked.exceptions)
     is_gap_reported = any(finding.rule == UNRENDERED for finding in problems)
     return Answer(
         verdict=checked.verdict,
         headline=headline,
         table=_summary_grid(shown, is_snapshot=checked.beginning.running > 0),
-        facts=[*([f"{counts}.{_format_hidden(hidden)}"] if counts else []), *idle_exceptions(checked.exceptions)],
+        facts=facts,
         fixes=_fixes(checked, groups, failure),
         next_command=["lose", failure.failed_node] if failure else (),
         caveats=[
             *unrendered_caveat(() if is_gap_reported else checked.unrendered),
-            *(f"{text}." for text in checked.unknown),
+            *(f"{text}." for text in checked.unknown if text != CAPACITY_NOT_JUDGED),
         ],
         details=lambda: _detail_grids(checked),
         document=lambda: tables_document(

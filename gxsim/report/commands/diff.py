@@ -8,6 +8,7 @@ from typing import Any
 
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED
 from gxsim.analysis.review.base.edits import pod_spec_path
 from gxsim.analysis.review.base.object_changes import Action, FieldChange, ObjectChange
 from gxsim.analysis.review.diff import DiffResult
@@ -30,7 +31,6 @@ from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
 from gxsim.report.ci.findings import (
-    CAPACITY_NOT_JUDGED,
     LEVELS,
     MAX_HEADLINE_LENGTH,
     count_severities,
@@ -247,7 +247,7 @@ def _cost(review: DiffResult) -> list[str]:
     Assumed nodes have neither cost nor capacity, and the sentence says so.
     """
     if review.has_assumed_nodes:
-        return [CAPACITY_NOT_JUDGED]
+        return [f"{CAPACITY_NOT_JUDGED}."]
     return [] if "cost" in review.findings.columns["rule"] else cost_lines(review.cost, unknown=False)
 
 

@@ -21,7 +21,10 @@ COMMAND = "command"
 TELEMETRY_PORTS = frozenset({4317, 4318, 9411, 6831, 6832, 14250, 14268, 8125, 8126})
 _TELEMETRY_SETTING = re.compile(
     r"(?:^|_)(?:OTEL|OTLP|OPENTELEMETRY|ZIPKIN|JAEGER|TRACING|TRACES?|(?:DOG)?STATSD|SENTRY|APM|PUSHGATEWAY|DD_AGENT)_"
+    r"|^_*EVENTS_ADDR_$"  # Flux's controllers post only notifications there (fluxcd/pkg runtime/events/recorder.go)
 )
+# An entry in the routing table of a proxy, such as BACKEND_URL_frontend. The proxy still serves its other backends.
+_NAMED_BACKEND = re.compile(r"(?:^|_)(?:BACKEND|UPSTREAM)_(?:URL|HOST|ADDR)_\w")
 GOSSIP_SEED = "GOSSIP_BOOTSTRAP_"  # a Fabric peer uses it to discover peers, and serves without it (core.yaml)
 SCRAPERS = ("prometheus", "vmagent")  # images of programs that keep running when a target is down
 _API = ("default", "kubernetes")
@@ -115,10 +118,21 @@ class ReferenceFinder:
                 if group == "initContainers" and container.get("restartPolicy") != "Always":
                     yield from self._scan_init_container(settings, template, read.name, called)
                     continue
-                for reference in self._scan_container(settings, template):
+                for reference in self._with_optional_backends([*self._scan_container(settings, template)]):
                     called.add((reference.namespace, reference.name))
                     yield replace(reference, kind=TELEMETRY) if read.image_name in SCRAPERS else reference
                 yield from self._scan_probes(container, settings, template)
+
+    def _with_optional_backends(self, references: list[Reference]) -> list[Reference]:
+        """Return the *references* of one container. If it routes to several named backends, it outlives each."""
+        backends = [
+            reference
+            for reference in references
+            if reference.kind == ANSWER and _NAMED_BACKEND.search(self._normalized_name(reference.setting))
+        ]
+        if len({reference.name for reference in backends}) < 2:
+            return references
+        return [replace(reference, kind=DEGRADES) if reference in backends else reference for reference in references]
 
     def _scan_init_container(
         self, settings: ContainerSettings, template: PodTemplate, container: str, called: Collection[tuple[str, str]]

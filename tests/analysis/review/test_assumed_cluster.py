@@ -121,3 +121,14 @@ def test_the_answer_says_whether_capacity_was_judged(command, nodes):
     review([web()], [web(4)])
     text, data = (CliRunner().invoke(app, [*command, *nodes, *form]).stdout for form in ([], ["-o", "json"]))
     assert ("Capacity was not judged" not in text, json.loads(data)["capacityJudged"]) == (bool(nodes), bool(nodes))
+
+
+@pytest.mark.parametrize(("in_use", "expected"), [("settings", set()), ("other", {("not-ready", "warning")})])
+def test_a_config_map_that_other_workloads_use_is_assumed_to_exist(in_use, expected):
+    def reading(key, name):
+        return deployment(
+            key, 2, containers=[{"name": "a", "image": "a", "envFrom": [{"configMapRef": {"name": name}}]}]
+        )
+
+    result = review([reading("shop/web", in_use)], [reading("shop/web", in_use), reading("shop/api", "settings")])
+    assert (rules(result), result.lacking) == (expected, ())

@@ -1,5 +1,6 @@
 """Let ``check`` and ``diff`` judge the resilience of manifests that come without nodes."""
 
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
@@ -28,10 +29,15 @@ def on_assumed_nodes(*cases: Case) -> tuple[Case, ...]:
         replace(
             case,
             cluster=replace(with_working_storage(case.cluster), nodes=nodes),
-            notes=(*(note for note in case.notes if STORAGE_CLASS not in note.missing), NOTE),
+            notes=with_assumption(case.notes),
         )
         for case in cases
     )
+
+
+def with_assumption(notes: Iterable[Note]) -> tuple[Note, ...]:
+    """Return *notes* with one on the assumed cluster in place of those on missing StorageClasses."""
+    return *(note for note in notes if STORAGE_CLASS not in note.missing), NOTE
 
 
 def has_assumed_nodes(cluster: Cluster) -> bool:

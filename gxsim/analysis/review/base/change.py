@@ -22,7 +22,7 @@ from gxsim.analysis.review.base.edits import ObjectEdit, ObjectEdits, at_path
 from gxsim.analysis.review.base.selectable_pods import SelectablePods
 from gxsim.analysis.review.findings import Key, parse_key
 from gxsim.analysis.review.source.sides import ChangeInputs
-from gxsim.kube.apiserver.pod_references import find_absent_references
+from gxsim.kube.apiserver.pod_references import find_absent_references, is_missing
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import NO_OWNER, PENDING, Owner, pod_top_owner, pod_top_owners
@@ -189,6 +189,17 @@ class Change:
             _significant_fields(side.workloads[key].workload.template, selected) for side in (self.old, self.new)
         )
         return old == new and _is_equal_except_template(self.old, self.new, key)
+
+    @cached_property
+    def external_objects(self) -> set[Key]:
+        """The ServiceAccounts, ConfigMaps and Secrets that the input lacks and that unedited workloads already need.
+
+        They evidently exist in the cluster.
+        """
+        cluster = self.old.state.cluster
+        templates = (owner.workload.template for key, owner in self.old.workloads.items() if key not in self.edits)
+        absent = (required for template in templates for required in find_absent_references(cluster, template))
+        return {required[:3] for required in absent if not required.key and not is_missing(cluster, required)}
 
     @cached_property
     def workloads_without_pods(self) -> dict[Key, tuple[str, str]]:

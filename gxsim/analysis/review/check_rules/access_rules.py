@@ -79,11 +79,20 @@ def privilege_findings(inspection: Inspection) -> Iterator[Finding]:
     worst = {subject: min(map(_risk_rank, GrantIndex(grants).privileges()), default=()) for subject, grants in subjects}
     for subject, grants in sorted(subjects, key=lambda pair: worst[pair[0]]):
         add_ons = {classify_add_on(group) for group in inspection.account_users.get(subject, ())}
+        if not add_ons and all(_is_gitops_binding(inspection, grant.binding) for grant in grants):
+            add_ons = {AddOn.GITOPS}  # Flux also binds the ServiceAccounts of controllers that are not installed
         needs_access = bool(add_ons) and all(add_on and add_on.needs_api_access for add_on in add_ons)
         for finding in grant_findings(inspection, subject, grants):
             is_cluster_admin = finding.severity == ERROR
             is_expected = add_ons == {AddOn.GITOPS} if is_cluster_admin else needs_access
             yield replace(finding, severity=INFO) if is_expected else finding
+
+
+def _is_gitops_binding(inspection: Inspection, binding: Binding) -> bool:
+    """Return True if *binding* is for a GitOps controller, and all its subjects are in that controller's namespace."""
+    users = (group for subject in binding.subjects for group in inspection.account_users.get(subject, ()))
+    is_confined = len({subject.namespace for subject in binding.subjects}) == 1
+    return is_confined and {classify_add_on(group) for group in users} == {AddOn.GITOPS}
 
 
 def escalation_findings(inspection: Inspection) -> Iterator[Finding]:

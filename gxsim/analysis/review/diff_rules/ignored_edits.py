@@ -1,17 +1,19 @@
 """Report edits that have no effect: unknown fields and apiVersions, and overridden definitions."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from gxsim.analysis.review.base.change import Change
 from gxsim.analysis.review.base.edits import differing_path
 from gxsim.analysis.review.check_rules.manifest_rules import api_version_findings, unknown_field_finding, unknown_fields
 from gxsim.analysis.review.findings import WARNING, Finding, Key, qualified_name
 from gxsim.analysis.review.source.sides import ChangeInputs
+from gxsim.loader.apply.hooks import HOOKS
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import Document, describe_document
+from gxsim.loader.files.documents import Document, describe_document, value_at
 from gxsim.loader.objects.precedence import identity_of
-from gxsim.model.base.notes import NoteCode
+from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note, NoteCode
 
 
 def schema_findings(change: Change) -> Iterator[Finding]:
@@ -57,6 +59,23 @@ def duplicate_findings(sides: ChangeInputs) -> Iterator[Finding]:
                 file=file,
                 line=line,
             )
+
+
+def demote_unedited_hooks(change: Change, notes: Iterable[Note]) -> tuple[Note, ...]:
+    """Return *notes* with those on skipped hooks that the change leaves alone as assumptions, which do not lead."""
+    hooks = {
+        describe_document(document)
+        for document in change.sides.new.objects
+        if document.kind in ("Job", "Pod")
+        and not document.is_live
+        and any(value_at(document.value, ("metadata", "annotations", name)) for name in HOOKS)
+        and document.identity
+        and document.identity[1:] not in change.edits
+    }
+    return tuple(
+        replace(note, category=ASSUMED) if note.category == LEFT_OUT and note.subject in hooks else note
+        for note in notes
+    )
 
 
 def _definitions(case: Case) -> dict[Key, list[Document]]:

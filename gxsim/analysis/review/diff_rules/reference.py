@@ -157,4 +157,5 @@ class ReferenceChanges:
             owner = side.workloads.get(side_key)
             lacking = find_absent_references(change.new.state.cluster, owner.workload.template) if owner else ()
             required_by_side.append({required[:3] for required in lacking if not required.key})
-        return sorted(target for target in required_by_side[0] ^ required_by_side[1] if self.lacks(target))
+        lacking_targets = filter(self.lacks, required_by_side[0] ^ required_by_side[1])
+        return sorted(target for target in lacking_targets if target not in change.external_objects)

@@ -109,7 +109,7 @@ def _missing_object_findings(change: Change, key: Key) -> Iterator[Finding]:
             change.old.state.cluster, template
         )
         is_sure = bool(required.key) or is_removed
-        if is_secret and not is_sure:
+        if not is_sure and (is_secret or source in change.external_objects):
             continue
         what = f"{f'key {required.key} of ' if required.key else ''}{required.kind} {required.name}"
         is_error = is_sure and not is_secret

@@ -1,6 +1,7 @@
 """Load the old and new side of a change as Cases, from named inputs or from git."""
 
 import re
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
@@ -9,17 +10,8 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from gxsim.analysis.core.case import Input
-from gxsim.analysis.review.findings import FieldPath
+from gxsim.analysis.review.findings import FieldPath, Key
 from gxsim.analysis.review.source.chart_dependencies import resolve_dependencies
-from gxsim.analysis.review.source.chart_releases import (
-    ReleaseOptions,
-    check_releases,
-    infer_namespace,
-    notes_on_namespaces,
-    parse_release,
-    resolve_releases,
-)
-from gxsim.analysis.review.source.deterministic_charts import make_deterministic
 from gxsim.analysis.review.source.drift import Drift, align_redactions, reconcile_with_snapshot
 from gxsim.analysis.review.source.repository import BaseTree, checkout_base, share_ignored, with_inputs
 from gxsim.analysis.review.source.source_lines import RenderedSources
@@ -35,24 +27,34 @@ from gxsim.loader.files.documents import Document, read_documents
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.file_names import portable_names
 from gxsim.loader.files.files import KUSTOMIZATIONS, FolderOverride, nearest_file, override_folders
+from gxsim.loader.render.chart_releases import (
+    ReleaseOptions,
+    check_releases,
+    infer_namespace,
+    notes_on_namespaces,
+    parse_release,
+    resolve_releases,
+)
 from gxsim.loader.render.checkout import as_checkout_of
 from gxsim.loader.render.helm_capabilities import HelmCapabilities, detect_capabilities, parse_api_versions
+from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.placeholders import (
     ABOUT_PLACEHOLDERS,
     missing_variables,
     placeholder_note,
     prominent_assumption,
 )
+from gxsim.loader.render.random_values import make_deterministic, mask_random_values
 from gxsim.loader.render.rendering import (
     Rendering,
     check_tools,
     files_to_render,
     folder_override,
-    mask_random_values,
     render_all,
     to_render_folder,
 )
 from gxsim.loader.render.subcharts import CHART, read_entries
+from gxsim.loader.render.unrendered import Unrendered, UnrenderedCause
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
 
@@ -303,15 +305,17 @@ def _load_both(
     """Load both sides, and return them with notes on how they were read.
 
     Unset variables that an object needs get placeholder values. Manifests without a namespace get the one that a
-    snapshot shows, or else *asked*.
+    snapshot shows, or else *asked*. A release that one side cannot render is left unrendered on the other too, so that
+    its objects do not appear to be removed.
     """
+    old_skipped = new_skipped = frozenset[Key]()
 
     def old_case(given: Variables) -> Case:
-        with naming_old(), override_folders(folder_override(sources.old)):
+        with naming_old(), override_folders(folder_override(sources.old)), use_render_options(skip=old_skipped):
             return load(old, variables=given)
 
     def new_case(given: Variables, former_nodes: Collection[str] = ()) -> Case:
-        with override_folders(folder_override(sources.new)):
+        with override_folders(folder_override(sources.new)), use_render_options(skip=new_skipped):
             return load(new, variables=given, former_nodes=former_nodes, rolls_out=False)
 
     def both(given: Variables) -> tuple[Case, Case]:
@@ -331,19 +335,38 @@ def _load_both(
                 return before, new_case(given, [node.name for node in before.cluster.nodes])
 
     before, after = both(variables)
+    old_gaps, notes_on_broken = _without_repaired(before.unrendered, after.unrendered)
+    new_gaps = after.unrendered
+    counts = [Counter(entry.key for entry in gaps) for gaps in (old_gaps, new_gaps)]
+    new_skipped = frozenset(counts[0] - counts[1])
+    old_skipped = new_skipped.union(counts[1] - counts[0])
     missing, applied = dict[str, str](), None
     if not isinstance(old, Case) and not isinstance(new, Case):
         missing = missing_variables(before.objects, before.notes, after.objects)
         missing |= missing_variables(after.objects, after.notes, before.objects)
         applied = infer_namespace([*before.objects, *after.objects], asked)
     namespace, *notes = applied or ("",)
-    if missing or namespace:
+    if missing or namespace or old_skipped:
         with use_default_namespace(namespace):
             before, after = both({**missing, **(variables or {})})
     notes += [note for rendering in (*sources.new, *sources.old) for note in rendering.notes]
     notes += [placeholder_note(f"${{{name}}}", text, "--set-var") for name, text in missing.items()]
-    notes += notes_on_namespaces(after.objects)
-    return before, after, tuple(dict.fromkeys(notes))
+    notes += [*notes_on_namespaces(after.objects), *notes_on_broken]
+    return replace(before, unrendered=old_gaps), replace(after, unrendered=new_gaps), tuple(dict.fromkeys(notes))
+
+
+def _without_repaired(
+    old: Sequence[Unrendered], new: Sequence[Unrendered]
+) -> tuple[tuple[Unrendered, ...], list[Note]]:
+    """Return the *old* entries without the broken releases that the change repairs or removes, and a note on each.
+
+    Otherwise the gate would block the repair.
+    """
+    remaining = {entry.key for entry in new}
+    repaired = [entry for entry in old if entry.cause is UnrenderedCause.RENDER_FAILED and entry.key not in remaining]
+    reason = "the old version cannot be rendered, so its objects count as new"
+    notes = [prominent_assumption(entry.subject, reason) for entry in repaired]
+    return tuple(entry for entry in old if entry not in repaired), notes
 
 
 def _files(sources: RenderedSources) -> list[str]:

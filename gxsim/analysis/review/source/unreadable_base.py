@@ -9,7 +9,7 @@ from textwrap import shorten
 from gxsim.analysis.review.source.repository import BaseTree
 from gxsim.errors import ScenarioError
 from gxsim.loader.render.placeholders import prominent_assumption
-from gxsim.loader.render.rendering import MISSING_TOOL
+from gxsim.loader.render.tools import MISSING_TOOL
 from gxsim.model.base.notes import Note
 
 MAX_SINGLE_ATTEMPTS = 8  # files tried singly per error; each attempt renders the old side

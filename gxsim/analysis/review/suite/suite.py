@@ -15,7 +15,6 @@ from gxsim.analysis.edits.keep_placement import roll_out_change
 from gxsim.analysis.edits.rebuild import build_edited_cluster
 from gxsim.analysis.headroom.quality import HIGHER, METRICS, OPTIMALITY_METRICS, SIMULATED_METRICS
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.review.source.chart_releases import ReleaseOptions, parse_release
 from gxsim.analysis.review.source.sides import load_rendered_case
 from gxsim.analysis.review.suite.detection import KIND
 from gxsim.analysis.review.suite.exceptions import Accepted
@@ -29,6 +28,7 @@ from gxsim.loader.files.fields import read_fields, suggest_name
 from gxsim.loader.files.files import nearest_file
 from gxsim.loader.files.size_limits import check_growth
 from gxsim.loader.files.typed_values import read_typed
+from gxsim.loader.render.chart_releases import ReleaseOptions, parse_release
 from gxsim.loader.scenario.kinds import check_header
 from gxsim.model.base.fields import spec
 from gxsim.model.base.notes import UNKNOWN, Note

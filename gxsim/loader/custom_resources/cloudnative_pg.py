@@ -1,0 +1,324 @@
+"""Add the objects that the CloudNativePG operator creates for the manifest of a Cluster.
+
+The instances are simulated as a StatefulSet that the Cluster owns, with the operator's names for pods and PVCs.
+Sources in github.com/cloudnative-pg/cloudnative-pg: pods.go, services.go and poddisruptionbudget.go in pkg/specs,
+api/v1/cluster_defaults.go, and reconcilePodDisruptionBudget in internal/controller/cluster_create.go.
+"""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.loader.files.documents import Document, value_at
+from gxsim.loader.objects.precedence import in_apply_order
+from gxsim.loader.scenario.strategic_patch import PatchedDocument
+from gxsim.loader.snapshot.outdated import is_active
+from gxsim.model.k8s.cluster import STAND_IN
+
+Object = dict[str, Any]
+FieldPath = tuple[str | int, ...]
+
+GROUP, CLUSTER = "postgresql.cnpg.io", "Cluster"
+CLUSTER_LABEL, POD_ROLE_LABEL, ROLE_LABEL = "cnpg.io/cluster", "cnpg.io/podRole", "cnpg.io/instanceRole"
+OLD_ROLE_LABEL = "role"  # deprecated, but still set
+HIBERNATION = "cnpg.io/hibernation"  # "on" deletes the pods and keeps the PVCs
+CONTAINER, DATA_DIRECTORY = "postgres", "/var/lib/postgresql"
+DEFAULT_IMAGE = "ghcr.io/cloudnative-pg/postgresql"  # the tag depends on the operator's release
+DEFAULT_STOP_DELAY_S, DEFAULT_START_DELAY_S, PROBE_PERIOD_S = 1800, 3600, 10
+PORTS = {"postgresql": 5432, "metrics": 9187, "status": 8000}
+SERVICE_SELECTORS = {"rw": {ROLE_LABEL: "primary"}, "ro": {ROLE_LABEL: "replica"}, "r": {POD_ROLE_LABEL: "instance"}}
+ASSUMED_SIZE = "1Gi"  # for a partial manifest; the operator requires a size
+MIN_INSTANCES_FOR_REPLICA_PDB = 3
+SIDECAR_FIELDS = ("name", "image", "resources", "restartPolicy", "securityContext")
+GENERATED_KINDS = ("StatefulSet", "Service", "PodDisruptionBudget")
+
+_POD: FieldPath = ("spec", "template", "spec")
+# The field of a Cluster's spec that each field of the StatefulSet comes from.
+FIELD_SOURCES: Mapping[FieldPath, FieldPath] = {
+    ("spec", "replicas"): ("instances",),
+    ("spec", "volumeClaimTemplates"): ("storage",),
+    ("spec", "volumeClaimTemplates", 0, "spec", "storageClassName"): ("storage", "storageClass"),
+    ("spec", "volumeClaimTemplates", 0, "spec", "resources"): ("storage", "size"),
+    (*_POD, "affinity"): ("affinity",),
+    (*_POD, "affinity", "nodeAffinity"): ("affinity", "nodeAffinity"),
+    (*_POD, "nodeSelector"): ("affinity", "nodeSelector"),
+    (*_POD, "tolerations"): ("affinity", "tolerations"),
+    (*_POD, "topologySpreadConstraints"): ("topologySpreadConstraints",),
+    (*_POD, "priorityClassName"): ("priorityClassName",),
+    (*_POD, "schedulerName"): ("schedulerName",),
+    (*_POD, "terminationGracePeriodSeconds"): ("stopDelay",),
+    (*_POD, "containers", 0, "image"): ("imageName",),
+    (*_POD, "containers", 0, "resources"): ("resources",),
+}
+# The fields of a Cluster's spec whose edits are simulated.
+READ_FIELDS = frozenset(
+    {path[0] for path in FIELD_SOURCES.values()}
+    | {"walStorage", "enablePDB", "nodeMaintenanceWindow", "inheritedMetadata", "startDelay", "failoverDelay"}
+)
+
+
+def with_postgres_clusters(documents: Sequence[Document], added: Sequence[Document] | None = None) -> list[Document]:
+    """Return *documents* with the objects for each Cluster manifest among them, or only for those in *added*.
+
+    The pods, PVCs and Services of a snapshot are adopted. Its PDBs are updated or removed.
+    """
+    candidates = set(filter(is_postgres_cluster, documents if added is None else added))
+    if not candidates:
+        return list(documents)
+    names = {document.identity for document in candidates}
+    latest = {document.identity: document for document in in_apply_order(documents) if document.kind == CLUSTER}
+    owned = dict[tuple[str, str], list[Document]]()
+    for document in documents:
+        if document.kind in ("Pod", *GENERATED_KINDS) and (owner := _owning_cluster(document)):
+            owned.setdefault((object_namespace(document.value), owner), []).append(document)
+    generated, replaced = list[Document](), set[Document]()
+    for manifest in (manifest for key, manifest in latest.items() if key in names and not manifest.is_live):
+        existing = owned.get((object_namespace(manifest.value), object_name(manifest.value)), [])
+        if not _is_complete(manifest) or any(pod.kind == "Pod" and not pod.is_live for pod in existing):
+            continue  # it only holds settings for the profile, or its pods are manifests too
+        objects = list(_PostgresCluster(manifest, [document for document in existing if document.is_live]).objects())
+        wanted = {document.identity for document in objects}
+        replaced.update(
+            document
+            for document in existing
+            if (document.kind in GENERATED_KINDS and not document.is_live)
+            or (document.kind == "PodDisruptionBudget" and document.identity not in wanted)
+        )
+        generated += objects
+    return [*(document for document in documents if document not in replaced), *generated]
+
+
+def is_postgres_cluster(document: Document) -> bool:
+    identity = document.identity if document.kind == CLUSTER else None
+    return identity is not None and identity[0] == GROUP and bool(identity[3])
+
+
+def find_unread_edits(old: Document, new: Document) -> list[str]:
+    """Return the fields of a Cluster's spec that differ between two manifests and are not simulated."""
+    if not is_postgres_cluster(new) or old.is_live != new.is_live:
+        return []
+    before, after = _mapping_at(old.value, "spec"), _mapping_at(new.value, "spec")
+    return sorted(str(name) for name in {*before, *after} - READ_FIELDS if before.get(name) != after.get(name))
+
+
+def _is_complete(manifest: Document) -> bool:
+    return not _mapping_at(manifest.value, "spec").keys().isdisjoint(("instances", "storage"))
+
+
+def _owning_cluster(document: Document) -> str:
+    """Return the name of the Cluster that controls *document*, or ""."""
+    owner = ("metadata", "ownerReferences", 0)
+    group, kind, name = (value_at(document.value, (*owner, field)) for field in ("apiVersion", "kind", "name"))
+    return name if kind == CLUSTER and group.startswith(f"{GROUP}/") else ""
+
+
+def _mapping_at(value: Any, *path: str) -> Mapping[str, Any]:
+    for step in path:
+        value = value.get(step) if isinstance(value, dict) else None
+    return value if isinstance(value, dict) else {}
+
+
+def _list_at(value: Mapping[str, Any], name: str) -> list[Any]:
+    return value[name] if isinstance(value.get(name), list) else []
+
+
+def _without_none(fields: Mapping[str, Any]) -> Object:
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def _serial(pod: Object) -> int:
+    """Return the number at the end of an instance's name, or 0 for another pod."""
+    suffix = object_name(pod).rpartition("-")[2]
+    return int(suffix) if suffix.isdecimal() else 0
+
+
+def _is_primary(pod: Object) -> bool:
+    labels = _mapping_at(pod, "metadata", "labels")
+    return "primary" in (labels.get(ROLE_LABEL), labels.get(OLD_ROLE_LABEL))
+
+
+class _PostgresCluster:
+    """Builds the objects for the Cluster in *manifest*. *live* are those that it already owns in a snapshot.
+
+    Values are copied unchecked, so that validation of the built objects reports them with the Cluster's lines.
+    """
+
+    def __init__(self, manifest: Document, live: Sequence[Document]):
+        self.manifest, self.name, self.spec = manifest, object_name(manifest.value), _mapping_at(manifest.value, "spec")
+        self.live = {(document.kind, object_name(document.value)): document.value for document in live}
+        pods = (pod for (kind, _), pod in self.live.items() if kind == "Pod" and _serial(pod) and is_active(pod))
+        # A StatefulSet removes and updates its last pod first. The operator starts with the newest replica, and ends
+        # with the primary (findDeletableInstance in internal/controller/replicas.go).
+        self.pods = sorted(pods, key=lambda pod: (not _is_primary(pod), _serial(pod)))
+        self.instances = self.spec.get("instances", len(self.pods) or 1)
+        self.labels = {CLUSTER_LABEL: self.name, POD_ROLE_LABEL: "instance"}
+
+    def objects(self) -> Iterator[Document]:
+        """Yield the StatefulSet, the PDBs, and the Services that do not exist yet."""
+        yield self._stateful_set()
+        yield from self._pdbs()
+        yield from (service for service in self._services() if ("Service", object_name(service.value)) not in self.live)
+
+    def _document(
+        self, header: tuple[str, str], metadata: Object, spec: Object, sources: Mapping[FieldPath, FieldPath]
+    ) -> Document:
+        """Build an object that the Cluster owns. *sources* maps its fields to those in the Cluster's spec."""
+        owner = {"apiVersion": f"{GROUP}/v1", "kind": CLUSTER, "name": self.name, "uid": self.name, "controller": True}
+        live = _mapping_at(self.live.get((header[1], metadata["name"])), "metadata")
+        inherited = {
+            "namespace": self.manifest.value["metadata"].get("namespace"),
+            "labels": {CLUSTER_LABEL: self.name},
+            "ownerReferences": live.get("ownerReferences", [owner]),
+        }
+        value = {"apiVersion": header[0], "kind": header[1], "metadata": _without_none(inherited) | metadata}
+        places = {path: (self.manifest, ("spec", *source)) for path, source in sources.items()}
+        return PatchedDocument(value | {"spec": spec}, self.manifest, {(): (self.manifest, ()), **places})
+
+    # ---- instances
+
+    def _stateful_set(self) -> Document:
+        volumes = list(self._volumes())
+        stand_in = {
+            "podNames": [object_name(pod) for pod in self.pods],
+            "pvcSuffixes": {name: suffix for name, suffix, _, _ in volumes},
+        }
+        inherited = _mapping_at(self.spec, "inheritedMetadata")
+        metadata = {
+            "labels": {**_mapping_at(inherited, "labels"), **self.labels},
+            "annotations": inherited.get("annotations"),
+        }
+        mounts = [{"name": name, "mountPath": f"{DATA_DIRECTORY}/{directory}"} for name, _, directory, _ in volumes]
+        is_hibernated = value_at(self.manifest.value, ("metadata", "annotations", HIBERNATION)) == "on"
+        spec = {
+            "replicas": 0 if is_hibernated else self.instances,
+            "serviceName": self.name,
+            "podManagementPolicy": "Parallel",
+            # New instances continue after the highest number in use.
+            "ordinals": {"start": max(map(_serial, self.pods), default=0) - len(self.pods) + 1},
+            "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Retain" if is_hibernated else "Delete"},
+            "selector": {"matchLabels": self.labels},
+            "template": {"metadata": _without_none(metadata), "spec": self._pod_spec(mounts)},
+            "volumeClaimTemplates": [_claim_template(name, storage) for name, _, _, storage in volumes],
+        }
+        annotations = {STAND_IN: json.dumps(stand_in)}
+        return self._document(
+            ("apps/v1", "StatefulSet"), {"name": self.name, "annotations": annotations}, spec, FIELD_SOURCES
+        )
+
+    def _volumes(self) -> Iterator[tuple[str, str, str, Mapping[str, Any]]]:
+        """Yield the name, PVC suffix, directory and storage configuration of each volume of an instance."""
+        yield "pgdata", "", "data", _mapping_at(self.spec, "storage")
+        if wal := _mapping_at(self.spec, "walStorage"):
+            yield "pg-wal", "-wal", "wal", wal
+        for tablespace in _list_at(self.spec, "tablespaces"):
+            name = value_at(tablespace, ("name",)).lower().replace("_", "-")
+            yield f"tbs-{name}", f"-tbs-{name}", f"tablespaces/{name}", _mapping_at(tablespace, "storage")
+
+    def _pod_spec(self, mounts: list[Object]) -> Object:
+        """Build the spec of an instance. The default image and the sidecars of plugins come from a running one."""
+        spec, affinity = self.spec, _mapping_at(self.spec, "affinity")
+        running = _mapping_at(self.pods[-1], "spec") if self.pods else {}
+        images = {container["name"]: container.get("image") for container in _list_at(running, "containers")}
+        start_delay_s = spec["startDelay"] if isinstance(spec.get("startDelay"), int) else DEFAULT_START_DELAY_S
+        container = {
+            "name": CONTAINER,
+            "image": spec.get("imageName") or images.get(CONTAINER) or DEFAULT_IMAGE,
+            "imagePullPolicy": spec.get("imagePullPolicy") or "IfNotPresent",
+            "resources": spec.get("resources"),
+            "ports": [{"name": name, "containerPort": port} for name, port in PORTS.items()],
+            "startupProbe": _probe("/startupz") | {"failureThreshold": max(1, -(-start_delay_s // PROBE_PERIOD_S))},
+            "readinessProbe": _probe("/readyz"),
+            "livenessProbe": _probe("/healthz"),
+            "volumeMounts": mounts,
+            "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+        }
+        sidecars = [
+            {name: sidecar[name] for name in SIDECAR_FIELDS if name in sidecar}
+            for sidecar in _list_at(running, "initContainers")
+            if sidecar.get("restartPolicy") == "Always"
+        ]
+        return _without_none(
+            {
+                "containers": [_without_none(container)],
+                "initContainers": sidecars or None,
+                "affinity": self._affinity(affinity) or None,
+                "nodeSelector": affinity.get("nodeSelector"),
+                "tolerations": affinity.get("tolerations"),
+                "topologySpreadConstraints": spec.get("topologySpreadConstraints"),
+                "priorityClassName": spec.get("priorityClassName"),
+                "schedulerName": spec.get("schedulerName"),
+                "terminationGracePeriodSeconds": spec.get("stopDelay") or DEFAULT_STOP_DELAY_S,
+                "automountServiceAccountToken": False,
+                "securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
+            }
+        )
+
+    def _affinity(self, config: Mapping[str, Any]) -> Object:
+        """Combine the generated anti-affinity between instances with the additional rules (CreateAffinitySection)."""
+        anti_affinity = dict(_mapping_at(config, "additionalPodAntiAffinity"))
+        strength = config.get("podAntiAffinityType") or "preferred"
+        if config.get("enablePodAntiAffinity") is not False and strength in ("required", "preferred"):
+            expressions = [{"key": key, "operator": "In", "values": [value]} for key, value in self.labels.items()]
+            term: Object = {
+                "labelSelector": {"matchExpressions": expressions},
+                "topologyKey": config.get("topologyKey") or "kubernetes.io/hostname",
+            }
+            rule = term if strength == "required" else {"weight": 100, "podAffinityTerm": term}
+            field = f"{strength}DuringSchedulingIgnoredDuringExecution"
+            anti_affinity[field] = [rule, *_list_at(anti_affinity, field)]
+        return _without_none(
+            {
+                "podAntiAffinity": anti_affinity or None,
+                "podAffinity": config.get("additionalPodAffinity"),
+                "nodeAffinity": config.get("nodeAffinity"),
+            }
+        )
+
+    # ---- Services and PDBs
+
+    def _services(self) -> Iterator[Document]:
+        """Yield the default Services that are not disabled, and the additional ones."""
+        managed = _mapping_at(self.spec, "managed", "services")
+        disabled = _list_at(managed, "disabledDefaultServices")
+        entries = [(f"{self.name}-{role}", role, _mapping_at({})) for role in SERVICE_SELECTORS if role not in disabled]
+        for entry in _list_at(managed, "additional"):
+            name, role = value_at(entry, ("serviceTemplate", "metadata", "name")), value_at(entry, ("selectorType",))
+            if name and role in SERVICE_SELECTORS:
+                entries.append((name, role, _mapping_at(entry, "serviceTemplate", "spec")))
+        ports = [{"name": "postgres", "port": PORTS["postgresql"], "targetPort": PORTS["postgresql"]}]
+        for name, role, template in entries:
+            spec = {"ports": ports, **template, "selector": {CLUSTER_LABEL: self.name, **SERVICE_SELECTORS[role]}}
+            yield self._document(("v1", "Service"), {"name": name}, spec, {(): ("managed", "services")})
+
+    def _pdbs(self) -> Iterator[Document]:
+        """Yield the PDB of the primary and, from three instances on, one that lets one replica go at a time."""
+        if self.spec.get("enablePDB") is False:
+            return
+        window = _mapping_at(self.spec, "nodeMaintenanceWindow")
+        is_relaxed = window.get("inProgress") is True and window.get("reusePVC") is not False
+        if not (is_relaxed and self.instances == 1):
+            yield self._pdb(f"{self.name}-primary", "primary", 1)
+        if not is_relaxed and isinstance(self.instances, int) and self.instances >= MIN_INSTANCES_FOR_REPLICA_PDB:
+            yield self._pdb(self.name, "replica", self.instances - 2)
+
+    def _pdb(self, name: str, role: str, min_available: int) -> Document:
+        live_selector = _mapping_at(self.live.get(("PodDisruptionBudget", name)), "spec", "selector")
+        selector = live_selector or {"matchLabels": {CLUSTER_LABEL: self.name, ROLE_LABEL: role}}
+        spec = {"minAvailable": min_available, "selector": selector}
+        return self._document(("policy/v1", "PodDisruptionBudget"), {"name": name}, spec, {(): ("instances",)})
+
+
+def _probe(path: str) -> Object:
+    return {"httpGet": {"path": path, "port": PORTS["status"]}, "periodSeconds": PROBE_PERIOD_S, "timeoutSeconds": 5}
+
+
+def _claim_template(name: str, storage: Mapping[str, Any]) -> Object:
+    """Build a volumeClaimTemplate from a StorageConfiguration (pkg/reconciler/persistentvolumeclaim/build.go)."""
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": ASSUMED_SIZE}}}
+    spec |= _mapping_at(storage, "pvcTemplate")
+    if storage.get("storageClass") is not None:
+        spec["storageClassName"] = storage["storageClass"]
+    if storage.get("size"):
+        spec["resources"] = {"requests": {"storage": storage["size"]}}
+    return {"metadata": {"name": name}, "spec": spec}

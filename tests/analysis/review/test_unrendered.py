@@ -1,0 +1,143 @@
+"""``check`` and ``diff`` never pass a release that they could not render."""
+
+import json
+import xml.etree.ElementTree as ET
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.cli import app
+from tests.support.builders import deployment, dump_yaml, resource, service, write_files, write_yaml
+
+WEB = deployment("shop/web", 3)
+CHARTS = resource(
+    "HelmRepository", "flux/charts", "source.toolkit.fluxcd.io/v1", spec={"url": "https://charts.example.com"}
+)
+DIFF = ["diff", "old.yaml", "new.yaml"]
+
+
+@pytest.fixture(autouse=True)
+def _empty_chart_cache(workdir, tmp_path, monkeypatch):
+    monkeypatch.setenv("GXSIM_CHART_CACHE", str(tmp_path / "cache"))
+
+
+def release(version="1.0.0", **spec):
+    source = {"kind": "HelmRepository", "name": "charts", "namespace": "flux"}
+    chart = {"spec": {"chart": "queue", "version": version, "sourceRef": source}}
+    return resource("HelmRelease", "shop/queue", "helm.toolkit.fluxcd.io/v2", spec={"chart": chart, **spec})
+
+
+def review(old, new, **options):
+    return gxsim.diff(write_yaml("old.yaml", [*old, CHARTS]), write_yaml("new.yaml", [*new, CHARTS]), **options)
+
+
+def run(*words):
+    return CliRunner().invoke(app, words, catch_exceptions=False)
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ([], [release()]),
+        ([release()], []),
+        ([release()], [release("2.0.0")]),
+        ([release()], [release(values={"a": 1})]),
+    ],
+    ids=["added", "removed", "upgraded", "configured"],
+)
+@pytest.mark.parametrize("allowed", [False, True])
+def test_a_changed_release_is_unknown(old, new, allowed):
+    result = review([*old, WEB], [*new, WEB], allow_unrendered=allowed)
+    assert (result.verdict, result.fails) == (Verdict.UNKNOWN, not allowed)
+    assert not any("HelmRelease" in name for name in result.unjudged)
+    assert [(finding.object, finding.line) for finding in result.all_findings] == [("shop/queue", 1)] * (not allowed)
+
+
+def test_an_unchanged_release_is_only_a_caveat():
+    result = review([release(), WEB], [release(), deployment("shop/web", 4)])
+    assert (result.verdict, result.fails, len(result.unrendered)) == (Verdict.OK, False, 1)
+    for new in ("old.yaml", "new.yaml"):
+        assert "1 unchanged release" in run("diff", "old.yaml", new).stdout
+
+
+@pytest.mark.parametrize("command", [DIFF, ["check", "-f", "new.yaml"]], ids=["diff", "check"])
+def test_every_format_fails_with_exit_code_2(command):
+    review([release()], [release("2.0.0")])
+    for form in ([], ["-q"], ["-v"], ["-o", "markdown"]):
+        result = run(*command, *form)
+        assert (result.exit_code, "UNKNOWN" in result.stdout, "HelmRelease shop/queue" in result.stdout) == (
+            2,
+            True,
+            True,
+        )
+    files = ["--junit", "junit.xml", "--sarif", "sarif.json", "--code-quality", "quality.json"]
+    result = run(*command, "-o", "json", "--fail-on", "never", *files)
+    document = json.loads(result.stdout)
+    assert (result.exit_code, document["verdict"], document["passed"]) == (2, "unknown", False)
+    assert [(entry["chart"], entry["version"]) for entry in document["unrendered"]] == [("queue", "2.0.0")]
+    assert "--fetch-charts" in ET.parse("junit.xml").find(".//failure").get("message")
+    assert json.loads(Path("sarif.json").read_text())["runs"][0]["results"][0]["level"] == "error"
+    assert json.loads(Path("quality.json").read_text())[0]["check_name"] == "unrendered"
+    result = run(*command, "--allow-unrendered")
+    assert (result.exit_code, result.stdout.split()[0]) == (0, "UNKNOWN")
+
+
+def test_an_error_elsewhere_keeps_exit_code_1():
+    review([release(), WEB], [release("2.0.0"), deployment("shop/web", 1)])
+    result = run(*DIFF)
+    assert (result.exit_code, result.stdout.split()[0], "shop/queue" in result.stdout) == (1, "UNSAFE", True)
+
+
+@pytest.mark.parametrize(("namespace", "code"), [("jobs", 2), ("shop", 0)])
+def test_a_release_belongs_to_the_namespace_of_its_pods(namespace, code):
+    review([release(targetNamespace="jobs"), WEB], [release("2.0.0", targetNamespace="jobs"), WEB])
+    assert [run(*words, "-n", namespace).exit_code for words in (DIFF, ["check", "-f", "new.yaml"])] == [code, code]
+
+
+@pytest.mark.parametrize(("image", "fails"), [("web:1", False), ("ghcr.io/fluxcd/helm-controller:v1.2.0", True)])
+def test_check_passes_only_if_it_saw_a_workload_besides_flux(image, fails):
+    workload = deployment("flux/app", containers=[{"name": "app", "image": image}])
+    result = gxsim.check(write_yaml("apps.yaml", [release(), CHARTS, workload]))
+    assert (result.fails, len(result.unrendered)) == (fails, 1)
+
+
+def test_a_release_may_create_the_service_of_a_route():
+    route = resource(
+        "HTTPRoute",
+        "shop/queue",
+        "gateway.networking.k8s.io/v1",
+        spec={"rules": [{"backendRefs": [{"name": "queue"}]}]},
+    )
+    assert review([WEB], [WEB, route]).findings.columns["rule"] == ["no-endpoint"]
+    assert len(review([WEB, release()], [WEB, release(), route]).findings) == 0
+    assert len(gxsim.check("new.yaml").findings) == 0
+
+
+def review_application(old_template, new_template, new_source=None):
+    for side, template, source in (("old", old_template, None), ("new", new_template, new_source)):
+        spec = {
+            "source": source or {"repoURL": "https://git.example.com/platform.git", "path": "chart"},
+            "destination": {"server": "https://kubernetes.default.svc", "namespace": "shop"},
+        }
+        files = {
+            "argo/web.yaml": dump_yaml([resource("Application", "argocd/web", "argoproj.io/v1alpha1", spec=spec)]),
+            "chart/Chart.yaml": "{apiVersion: v2, name: web, version: 1.0.0}",
+            "chart/templates/web.yaml": template,
+        }
+        write_files(files, side)
+    return gxsim.diff("old/argo", "new/argo")
+
+
+def test_the_objects_of_a_release_that_no_longer_renders_are_not_called_removed(helm):
+    template = dump_yaml([WEB, service("shop/web")])
+    remote = {"repoURL": "https://charts.example.com", "chart": "web", "targetRevision": "2.0.0"}
+    result = review_application(template, template, remote)
+    assert (result.verdict, result.findings.columns["rule"], len(result.moves)) == (Verdict.UNKNOWN, ["unrendered"], 0)
+
+
+def test_the_repair_of_a_broken_release_passes(helm):
+    result = review_application("{{ broken", dump_yaml([WEB]))
+    assert (result.fails, sum(result.moves.columns["pods"])) == (False, 3)
