@@ -25,7 +25,13 @@ from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState, pod_top_owner
 from gxsim.kube.state.columns import NOT_CREATED, ORIGIN_PLACEMENT, ORIGIN_SNAPSHOT
 from gxsim.kube.state.label_index import LabelIndex, pod_index_keys
 from gxsim.kube.state.pod_addresses import pod_addresses
-from gxsim.kube.state.selection import NO_ENDPOINTS, pods_on_unknown_nodes, service_pod_mask, services_with_unknown_pods
+from gxsim.kube.state.selection import (
+    NO_ENDPOINTS,
+    idle_services,
+    pods_on_unknown_nodes,
+    service_pod_mask,
+    services_with_unknown_pods,
+)
 from gxsim.loader.apply.storage_classes import note_on_class
 from gxsim.loader.case import Case, partial_snapshot_namespaces
 from gxsim.loader.files.documents import value_at
@@ -457,10 +463,10 @@ def rejected_pods_table(state: ClusterState) -> Table:
 
 
 def find_unready_services(state: ClusterState) -> Iterator[str]:
-    """Yield the key of each Service that has a selector or named pods, but no ready endpoint."""
+    """Yield the key of each Service that has a selector or named pods, but no ready endpoint, and is not idle."""
     ready = _TemplateIndex(state, state.pod_active & state.pod_ready)
-    existing = _TemplateIndex(state, state.pod_active)
-    for service in state.cluster.services:
+    existing, idle = _TemplateIndex(state, state.pod_active), idle_services(state)
+    for service in (service for service in state.cluster.services if service.key not in idle):
         if service.selector is None:
             pods = service_pod_mask(state, service)
             if pods.any() and not service.outside_endpoints and not (pods & state.pod_active & state.pod_ready).any():

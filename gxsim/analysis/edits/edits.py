@@ -14,7 +14,8 @@ from typing import Any, TypedDict
 from gxsim.analysis.core.edit import Documents, Edit
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.manifests import check_change
-from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.custom_resources.cloudnative_pg import with_postgres_clusters
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list, nearest_name, suggest_name
 from gxsim.loader.nodes.cloned_nodes import (
     clone_node_documents,
@@ -24,6 +25,7 @@ from gxsim.loader.nodes.cloned_nodes import (
     resolve_shape,
 )
 from gxsim.loader.nodes.node_shape import SOURCE, build_nodes
+from gxsim.loader.scenario.inputs import read_additions
 from gxsim.loader.scenario.targets import ObjectTarget, match_one
 from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.base.notes import NO_EFFECT, Note
@@ -160,10 +162,10 @@ def _apply(variables: Mapping[str, str] | None, path: str, documents: Documents)
 
     Workloads may come from another cluster, but Nodes may not.
     """
-    added = read_documents([path], variables=variables)
+    added = read_additions([path], variables, documents, [])
     if any(document.is_live and document.value["kind"] == "Node" for document in added):
         check_same_cluster([*documents, *added], [])
-    return [*documents, *added]
+    return with_postgres_clusters([*documents, *added], added)
 
 
 def _add_nodes(shape: str, documents: Documents) -> Documents:

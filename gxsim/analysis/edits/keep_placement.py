@@ -25,6 +25,7 @@ from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owners
 from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.apply.feature_gates import drop_gated_fields
+from gxsim.loader.apply.inferred_workloads import infer_running_stand_in
 from gxsim.loader.case import Case
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
 from gxsim.loader.files.documents import value_at
@@ -264,7 +265,7 @@ def _link_live_workloads(cluster: Cluster, state: ClusterState) -> Iterator[Work
     """
     current = _workloads_by_key(state.cluster)
     for workload in cluster.workloads:
-        live = current.get(workload.full_key)
+        live = current.get(workload.full_key) or infer_running_stand_in(workload, state.cluster)
         if live is None:
             yield replace(workload, added=True)
             continue

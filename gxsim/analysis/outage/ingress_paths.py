@@ -1,7 +1,7 @@
 """Find the Services that users cannot reach even without a failure, because of a route or a NetworkPolicy."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
@@ -29,6 +29,13 @@ class BlockedIngress(NamedTuple):
     @property
     def text(self) -> str:
         return f"users {'cannot' if self.is_certain else 'may not'} reach {self.service}, because {self.why}"
+
+
+def find_routes_behind(case: Case, state: ClusterState, services: Collection[str]) -> list[EntryPoint]:
+    """Return one entry point for each Ingress and HTTPRoute whose proxy is one of the *services*."""
+    backends = find_backends(case.objects) if services else []
+    entries = EntryPointFinder(state, get_graph(state, case.model), backends).routed_entries() if backends else []
+    return list({entry.why: entry for entry in entries if entry.proxy in services}.values())
 
 
 def describe_blocked_ingress(blocked: Sequence[BlockedIngress]) -> str:

@@ -13,6 +13,7 @@ from typing import Any
 from msgspec.json import decode, encode
 
 from gxsim.analysis.rbac.resources import URL_VERBS, VERBS, list_resources, list_subresources
+from gxsim.analysis.snapshot.custom_resources import built_in_resources
 from gxsim.analysis.snapshot.kept_fields import KINDS, structs
 from gxsim.analysis.snapshot.node_pools import anonymise_status, with_saved_settings
 from gxsim.analysis.snapshot.replacement import NameMarker, assign_pseudonyms, substitute_pseudonyms
@@ -27,6 +28,7 @@ from gxsim.loader.objects.cni_policies import minimal_spec
 from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
 from gxsim.loader.objects.objects import PASSIVE_KINDS, POLICIES, READ_ERRORS
 from gxsim.loader.objects.rbac import bootstrap_policy
+from gxsim.loader.operators.documents import resource_name
 from gxsim.model.k8s.rbac import ACCOUNT_PREFIX, ACCOUNTS, ANONYMOUS, ANY, NODE_PREFIX, NODES, Binding, RbacRule, Role
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 
@@ -184,6 +186,8 @@ def _anonymise_object(obj: Object, context: Context, revisions: "RevisionMarker"
         kept = _apply_action(obj, "NodeClass" if obj["kind"].endswith("NodeClass") else obj["kind"], context)
         return {"apiVersion": f"{KARPENTER_KINDS[obj['kind']]}/v1", "kind": obj["kind"], **kept}
     known = is_supported_kind(obj)
+    if not known and built_in_resources().is_read(obj):
+        return _anonymise_operator_resource(obj, context)
     if not known and is_network_policy(obj):
         kept = _apply_action({"metadata": obj["metadata"], "spec": minimal_spec(obj)}, "PluginPolicy", context)
         return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **kept}
@@ -197,6 +201,16 @@ def _anonymise_object(obj: Object, context: Context, revisions: "RevisionMarker"
     if known and spec.get("template"):
         revisions.mark(spec["template"], kept_spec["template"])
     return {"apiVersion": f"{new_group}{slash}{version}", "kind": new_kind, **kept}
+
+
+def _anonymise_operator_resource(obj: Object, context: Context) -> dict[str, Any]:
+    """Anonymise a custom resource that a built-in profile reads. It keeps its name if the profile asks for it."""
+    fields = built_in_resources().reduce(obj)
+    header = {field: fields.pop(field) for field in ("apiVersion", "kind")}
+    metadata = _apply_action(fields.pop("metadata"), "ObjectMeta", context)
+    if resource_name(obj) in built_in_resources().names:
+        metadata["name"] = obj["metadata"]["name"]
+    return {**header, "metadata": metadata, **_apply_action(fields, "operator_setting", context)}
 
 
 def is_supported_kind(obj: Object) -> bool:

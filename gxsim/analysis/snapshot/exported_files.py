@@ -5,10 +5,12 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.snapshot.anonymise import is_supported_kind
+from gxsim.analysis.snapshot.custom_resources import SavedResources
 from gxsim.analysis.snapshot.node_pools import is_pool_object, reduce_pool_object
 from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.errors import ScenarioError
 from gxsim.loader.objects.ingress_annotations import strip_ingress_annotations
+from gxsim.loader.operators.documents import is_operator_profile, read_profiles
 from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS
@@ -19,11 +21,14 @@ def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[li
     """Read the objects in *paths*, and the header of any snapshot among them.
 
     Unless *anonymise* will follow, ConfigMaps and Secrets are reduced to the Services that they name. Kinds that gxsim
-    does not read are reduced to their metadata, as custom resources may hold passwords. Raise ScenarioError for
-    anything that is not an object, and for files from two clusters.
+    does not read are reduced to their metadata, as custom resources may hold passwords. An OperatorProfile is not
+    saved, but the fields that it reads are. Raise ScenarioError for anything that is not an object, and for files from
+    two clusters.
     """
     inputs = InputDocuments({}, whole=True)
     inputs.add(paths)
+    resources = SavedResources.for_profiles(read_profiles(inputs.objects))
+    inputs.objects = [document for document in inputs.objects if not is_operator_profile(document)]
     if not inputs.objects:
         raise ScenarioError(", ".join(map(str, paths)), "no Kubernetes objects found; expected a cluster export")
     for document in inputs.objects:
@@ -34,11 +39,11 @@ def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[li
     check_same_cluster(inputs.objects, inputs.notes)
     origin = next((document.origin for document in inputs.objects if document.origin), SnapshotHeader())
     objects = [document.value for document in inputs.objects]
+    objects = [obj for obj in objects if resources.is_read(obj) or not resources.has_kind(obj)]
     if not anonymise:
         objects = annotate_dependencies(objects, complete=False)
-        objects = [
-            _strip_unread_content(obj) for obj in objects if obj["kind"] not in CONFIGURING_KINDS or is_pool_object(obj)
-        ]
+        objects = [obj for obj in objects if obj["kind"] not in CONFIGURING_KINDS or is_pool_object(obj)]
+        objects = [resources.reduce(obj) if resources.is_read(obj) else _strip_unread_content(obj) for obj in objects]
     return objects, origin
 
 

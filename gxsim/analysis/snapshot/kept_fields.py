@@ -68,7 +68,7 @@ Sleep: seconds
 Exec: command:pause
 
 Volume: name:name persistentVolumeClaim:ClaimSource hostPath:HostPath emptyDir:EmptyDir ephemeral:Ephemeral
-  configMap:Named secret:present projected:present downwardAPI:present csi:CSI nfs:present image:present
+  configMap:Named secret:present projected:present downwardAPI:present csi:csi nfs:present image:present
   gitRepo:present awsElasticBlockStore:Disk azureDisk:present azureFile:present cephfs:present cinder:present
   fc:present flexVolume:present gcePersistentDisk:Disk glusterfs:present iscsi:Disk rbd:Disk
   vsphereVolume:present portworxVolume:present local:present flocker:present quobyte:present
@@ -78,7 +78,6 @@ ClaimSource: claimName:name readOnly
 HostPath: path:path type
 EmptyDir: medium sizeLimit
 Ephemeral: volumeClaimTemplate:PersistentVolumeClaim
-CSI: driver:driver volumeHandle:word volumeAttributes:parameters
 
 PodStatus: phase podIP:address podIPs:[IP] hostIP:address conditions:[Condition] startTime nominatedNodeName:name resize
   containerStatuses:[ContainerStatus] initContainerStatuses:[ContainerStatus]
@@ -126,7 +125,7 @@ ClaimSpec: storageClassName:storage_class resources:Resources accessModes:[text]
 Phase: phase
 PersistentVolume: metadata:ObjectMeta spec:VolumeSpec status:Phase
 VolumeSpec: storageClassName:storage_class capacity:amounts accessModes:[text] nodeAffinity:VolumeAffinity
-  claimRef:Reference volumeMode persistentVolumeReclaimPolicy csi:CSI hostPath:HostPath local:present nfs:present
+  claimRef:Reference volumeMode persistentVolumeReclaimPolicy csi:csi hostPath:HostPath local:present nfs:present
   awsElasticBlockStore:present azureDisk:present azureFile:present cephfs:present cinder:present fc:present
   flexVolume:present gcePersistentDisk:present glusterfs:present iscsi:present rbd:present vsphereVolume:present
   portworxVolume:present
@@ -168,7 +167,17 @@ BackendPort: name:name number
 IngressClass: metadata:IngressClassMeta spec:IngressClassSpec
 IngressClassMeta: name:ingress_class uid:uid creationTimestamp annotations:annotations
 IngressClassSpec: controller:ingress_class
-PodDisruptionBudget: metadata:ObjectMeta spec:BudgetSpec status:BudgetStatus
+HTTPRoute: metadata:ObjectMeta spec:RouteSpec
+RouteSpec: parentRefs:[RouteReference] rules:[RouteRule]
+RouteRule: backendRefs:[RouteReference]
+RouteReference: group:name kind:kind namespace:name name:name port weight
+Gateway: metadata:ObjectMeta spec:GatewaySpec
+GatewaySpec: gatewayClassName:ingress_class
+GatewayClass: metadata:IngressClassMeta spec:GatewayClassSpec
+GatewayClassSpec: controllerName:ingress_class
+PodDisruptionBudget: metadata:BudgetMeta spec:BudgetSpec status:BudgetStatus
+BudgetMeta: name:pdb_name namespace:name uid:uid creationTimestamp deletionTimestamp labels:labels
+  annotations:annotations ownerReferences:[OwnerReference]
 BudgetSpec: selector:LabelSelector minAvailable maxUnavailable unhealthyPodEvictionPolicy
 BudgetStatus: disruptionsAllowed
 NetworkPolicy: metadata:ObjectMeta spec:PolicySpec
@@ -266,7 +275,7 @@ KINDS = frozenset(  # the kinds that gxsim reads; the other structs are not kind
     Pod Node Deployment ReplicaSet ReplicationController StatefulSet DaemonSet Job CronJob PersistentVolumeClaim
     PersistentVolume StorageClass CSINode CSIDriver CSIStorageCapacity Service Endpoints EndpointSlice
     PodDisruptionBudget NetworkPolicy PriorityClass RuntimeClass ResourceQuota LimitRange HorizontalPodAutoscaler
-    MutatingWebhookConfiguration ValidatingWebhookConfiguration Ingress IngressClass
+    MutatingWebhookConfiguration ValidatingWebhookConfiguration Ingress IngressClass HTTPRoute Gateway GatewayClass
     ServiceAccount Role ClusterRole RoleBinding ClusterRoleBinding
     ClusterNetworkPolicy AdminNetworkPolicy BaselineAdminNetworkPolicy
     Namespace Lease Event ConfigMap NodeMetrics PodMetrics

@@ -5,6 +5,7 @@ from typing import Any
 
 from msgspec.json import encode
 
+from gxsim.analysis.snapshot.custom_resources import select_fields
 from gxsim.analysis.snapshot.values import Context, labels, name
 from gxsim.loader.node_pools.autoscalers import SAVED_SETTINGS, identify_autoscaler
 from gxsim.loader.node_pools.karpenter import is_karpenter_object
@@ -54,16 +55,8 @@ def is_pool_object(obj: Object) -> bool:
 def reduce_pool_object(obj: Object) -> dict[str, Any]:
     """Return the fields of a pool object that gxsim reads."""
     fields = {"apiVersion": None, "kind": None, "metadata": _METADATA, **_SAVED_FIELDS[obj["kind"]]}
-    reduced: dict[str, Any] = _select(obj, fields)
+    reduced: dict[str, Any] = select_fields(obj, fields)
     return reduced
-
-
-def _select(value: Any, fields: Mapping[str, Any] | None) -> Any:
-    if isinstance(value, list):
-        return [_select(element, fields) for element in value]
-    if fields is None or not isinstance(value, dict):
-        return value
-    return {field: _select(value[field], inner) for field, inner in fields.items() if field in value}
 
 
 # ---- anonymised snapshots

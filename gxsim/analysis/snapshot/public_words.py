@@ -5,7 +5,7 @@ Results depend on them. Most are imported from the modules that interpret them; 
 
 import re
 
-from gxsim.analysis.placement.scale_down import DO_NOT_DISRUPT, SAFE_TO_EVICT, SCALE_DOWN_DISABLED
+from gxsim.analysis.snapshot.custom_resources import profile_words
 from gxsim.kube.apiserver.kinds import KINDS
 from gxsim.kube.apiserver.pod_security import LATEST, LEVELS, MODES, NEWEST_MINOR, PREFIX
 from gxsim.kube.apiserver.pod_security_checks import DEFAULT_CAPABILITIES
@@ -19,7 +19,9 @@ from gxsim.kube.kubelet.node_local_data import (
     STATE_DIRECTORY,
     SYSTEM_DIRECTORIES,
 )
+from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
 from gxsim.kube.node_pools.controller import TERMINATION_HANDLER
+from gxsim.kube.node_pools.group_scale_down import SAFE_TO_EVICT, SCALE_DOWN_DISABLED
 from gxsim.loader.control_plane.flags import PROCESSES
 from gxsim.loader.control_plane.nodes import API_SERVER, CONTROL_PLANE_ROLE_LABELS, CONTROLLERS, ETCD_PROGRAMS
 from gxsim.loader.node_pools.autoscalers import FLAG_FIELDS, KARPENTER_FLAGS
@@ -28,7 +30,6 @@ from gxsim.loader.node_pools.karpenter import KINDS as KARPENTER_KINDS
 from gxsim.loader.node_pools.node_groups import GROUP_LABELS, LEFT_OUT_FLAGS
 from gxsim.loader.node_pools.offerings import aws_instance
 from gxsim.loader.nodes.machine_types import TYPE_LABELS, machine_types
-from gxsim.loader.operators.documents import read_profiles
 from gxsim.loader.objects.endpoints import LEADER, MANAGED_BY, MIRRORING, SERVICE_NAME, SKIP_MIRROR
 from gxsim.loader.objects.ingresses import DEFAULT_CLASS
 from gxsim.loader.objects.node_autoscalers import (
@@ -43,6 +44,7 @@ from gxsim.loader.objects.not_modelled import TOPOLOGY_MODES
 from gxsim.loader.objects.objects import PASSIVE_KINDS, READERS
 from gxsim.loader.scenario.targets import HASHES, LABELS, SHORT_NAMES
 from gxsim.loader.scenario.targets import KINDS as TARGETS
+from gxsim.model.k8s.hpa import SCALED_OBJECT
 from gxsim.model.k8s.job import COMPLETION_INDEX, INDEX_FAILURES
 from gxsim.model.k8s.network_policy import CLUSTER_KINDS
 from gxsim.model.k8s.node import SPOT
@@ -52,9 +54,10 @@ from gxsim.model.k8s.release import AKS_LABEL
 from gxsim.model.k8s.volume_drivers import DRIVERS, SYSTEMS
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
 from gxsim.simulation.dependencies.build import DNS_SERVICES
+from gxsim.simulation.dependencies.entry_points import GATEWAY_LABELS, GATEWAY_NAMESPACE_LABEL
 from gxsim.simulation.dependencies.inferred import SELF_CONTAINED_IMAGES
 
-_MATCHES = [component.match for profile in read_profiles(()) for component in profile.components]
+OPERATORS = profile_words()
 _QUORUMS = [datastore.quorum for datastore in DATASTORES if datastore.quorum]
 
 # Kept wherever they occur in a name: names from Kubernetes, and pod names by which gxsim recognises a program.
@@ -82,7 +85,7 @@ PROGRAMS = frozenset((API_SERVER, *CONTROLLERS, *ETCD_PROGRAMS, *PROCESSES))  # 
 
 BUILTIN_KINDS = frozenset(
     (*KINDS, *CLUSTER_KINDS, *READERS, *PASSIVE_KINDS, *WEBHOOK_KINDS, *TARGETS, *SHORT_NAMES, *KARPENTER_KINDS)
-)
+).union(OPERATORS.kinds, [SCALED_OBJECT])
 
 # ---- labels ---------------------------------------------------------------------------------------------------------
 
@@ -102,7 +105,7 @@ LABEL_VALUES = frozenset(  # (key, value) pairs that classify a pod, node, names
         *((f"{PREFIX}{mode}", level) for mode in MODES for level in LEVELS),
         *((f"{PREFIX}{mode}-version", version) for mode in MODES for version in _POLICY_VERSIONS),
         *((MANAGED_BY, name) for name in (MIRRORING, "endpointslice-controller.k8s.io")),
-        *(pair for match in _MATCHES for pair in (*match.labels.items(), *match.without_labels.items())),
+        *OPERATORS.labels,
         *(pair for quorum in _QUORUMS for pair in (*quorum.labels, *quorum.other_labels)),
         *((key, value) for key, value, _ in AUTOSCALER_LABELS if value),
         *((key, spelling) for key, value in SPOT_LABELS.items() for spelling in (value, value.upper())),
@@ -116,6 +119,7 @@ LABEL_VALUES = frozenset(  # (key, value) pairs that classify a pod, node, names
         ),
     )
 )
+LABEL_PATTERNS = {key: value for key, value in sorted(OPERATORS.labels) if "*" in value and value != "*"}
 POD_INDEX = "apps.kubernetes.io/pod-index"
 # Taints for node conditions: kubernetes.io/docs/reference/labels-annotations-taints
 _CONDITIONS = "not-ready unreachable unschedulable memory-pressure disk-pressure pid-pressure network-unavailable"
@@ -131,7 +135,7 @@ KEYS = frozenset(
         *(driver.topology for driver in DRIVERS.values() if driver.topology),
         *(*CONTROLLER_LABELS, *HASHES, *CONTROL_PLANE_ROLE_LABELS, *TAINTS, *_TAINTS, *SPOT, AKS_LABEL),
         *(*GROUP_LABELS, EBS_ZONE, "topology.k8s.aws/zone-id", "karpenter.sh/initialized", "karpenter.sh/registered"),
-        *(POD_INDEX, NAMESPACE_LABEL, SERVICE_NAME, SKIP_MIRROR),
+        *(POD_INDEX, NAMESPACE_LABEL, SERVICE_NAME, SKIP_MIRROR, *GATEWAY_LABELS, GATEWAY_NAMESPACE_LABEL),
         *(
             "metadata.name",
             "node.kubernetes.io/instance-type",
@@ -173,7 +177,7 @@ DIRECTORIES = SCRATCH_NAMES | {
 
 IMAGES = sorted(  # shell patterns, the longest and most specific first
     {pattern for datastore in DATASTORES for pattern in datastore.images}
-    | {"local-path-provisioner", *SELF_CONTAINED_IMAGES},
+    | {"local-path-provisioner", *SELF_CONTAINED_IMAGES, *OPERATORS.images},
     key=len,
     reverse=True,
 )

@@ -11,6 +11,7 @@ from typing import Any
 
 import msgspec
 
+from gxsim.analysis.snapshot.custom_resources import built_in_resources
 from gxsim.analysis.snapshot.kubectl import Connection, Kubectl, KubectlError
 from gxsim.analysis.snapshot.node_pools import reduce_pool_object
 from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
@@ -19,6 +20,7 @@ from gxsim.kube.apiserver.syntax import dns_label
 from gxsim.loader.node_pools.karpenter import KINDS as KARPENTER_KINDS
 from gxsim.loader.node_pools.node_groups import GROUP_LABELS, STATUS_NAME, is_status
 from gxsim.loader.objects.ingress_annotations import strip_ingress_annotations
+from gxsim.loader.objects.ingresses import GATEWAY_GROUP
 from gxsim.loader.objects.node_autoscalers import CLUSTER_AUTOSCALER
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.snapshot.outdated import is_active
@@ -92,6 +94,7 @@ def list_objects(
         policies = lister.list_cluster_network_policies()
         config_maps = lister.list_config_maps() if _uses_config_maps(listings) else []
         api_versions = lister.list_api_versions()
+        custom = lister.list_custom_resources(api_versions)
         pools = [*lister.list_karpenter_objects(api_versions), *lister.list_autoscaler_status(listings)]
     if orphans := _find_orphaned_pods(listings):
         nodes = listed(sorted({pod["spec"]["nodeName"] for pod in orphans}), 3)
@@ -109,7 +112,8 @@ def list_objects(
     )
     objects = [obj for kind in EXPORTED_KINDS for obj in sorted(listings[kind].objects, key=_sort_key)]
     objects = annotate_dependencies([*objects, *config_maps], complete=False)[: len(objects)]
-    return [*map(strip_ingress_annotations, objects), *policies, *map(reduce_pool_object, pools), *metrics], origin
+    optional = [*policies, *map(reduce_pool_object, pools), *custom, *metrics]
+    return [*map(strip_ingress_annotations, objects), *optional], origin
 
 
 @dataclass(frozen=True, slots=True)
@@ -224,6 +228,22 @@ class _Lister:
                 if not any(message in error.problem for message in _UNKNOWN):
                     self.warn(f"Skipped: {resource} ({_skip_reason(error)}). Node pools are not fully known.")
         return objects
+
+    def list_custom_resources(self, api_versions: Sequence[str]) -> list[Object]:
+        """List the custom resources of operators and the Gateway API that the server has, reduced to what is read."""
+        saved, groups = built_in_resources(), {version.partition("/")[0] for version in api_versions}
+        objects = list[Object]()
+        for kind, _, group in (resource.partition(".") for resource in saved.paths):
+            if group not in groups:
+                continue
+            resource = f"{kind.lower()}{'es' if kind.endswith('s') else 's'}.{group}"
+            try:
+                objects += sorted(_decode_items(self.kubectl.get(resource, self._scope()), resource), key=_sort_key)
+            except KubectlError as error:
+                if not any(message in error.problem for message in _UNKNOWN):
+                    effect = "Routes are not fully known" if group == GATEWAY_GROUP else "Defaults are assumed"
+                    self.warn(f"Skipped: {resource} ({_skip_reason(error)}). {effect}.")
+        return [saved.reduce(obj) for obj in objects if saved.is_read(obj)]
 
     def list_autoscaler_status(self, listings: Mapping[ExportedKind, _Listing]) -> list[Object]:
         """Get cluster-autoscaler's status ConfigMap, if the cluster has node groups or runs the autoscaler."""

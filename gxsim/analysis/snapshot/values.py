@@ -5,20 +5,21 @@ to actions by their function names, which is why they are named after the kind o
 """
 
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit
 
 from msgspec.json import decode, encode
 
-from gxsim.analysis.placement.scale_down import SAFE_TO_EVICT_VOLUMES
 from gxsim.analysis.snapshot import public_words as public
+from gxsim.analysis.snapshot.custom_resources import is_public_setting, reduce_variable
 from gxsim.analysis.snapshot.replacement import NameMarker, mark_address, mark_network, mark_word
 from gxsim.kube.apiserver import pod_security_checks as checks
 from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.kube.datastores.catalog import NO_SAVE
 from gxsim.kube.decode.pods import MIRROR, parse_pre_stop
+from gxsim.kube.node_pools.group_scale_down import SAFE_TO_EVICT_VOLUMES
 from gxsim.loader.apply.storage_classes import PROVISIONER_ANNOTATIONS
 from gxsim.loader.control_plane.flags import FIELDS, K3S_FLAG, NOT_READY, NUMBER, UNREACHABLE
 from gxsim.loader.control_plane.nodes import ETCD_SERVERS
@@ -82,6 +83,34 @@ def name(value: Any, context: Context) -> Any:
 def word(value: Any, context: Context) -> Any:
     """Replace the whole value with a single pseudonym."""
     return mark_word(str(value))
+
+
+def _name_like(value: str, patterns: Iterable[str], context: Context) -> str:
+    """Replace a name so that it still matches the first of the shell *patterns* that it matches."""
+    for literals in (pattern.split("*") for pattern in patterns if pattern != "*"):
+        if match := re.fullmatch("(.*)".join(map(re.escape, literals)), value):
+            replaced = (*(name(part, context) for part in match.groups()), "")
+            return "".join(literal + part for literal, part in zip(literals, replaced, strict=True))
+    return str(name(value, context))
+
+
+def pdb_name(value: Any, context: Context) -> Any:
+    """Replace the name of a PDB, keeping the part by which a profile recognises an operator's."""
+    return _name_like(value, public.OPERATORS.pdb_names, context)
+
+
+def operator_setting(value: Any, context: Context) -> Any:
+    """Replace the names in the fields of a custom resource that a profile reads."""
+    if isinstance(value, dict):
+        return {field: operator_setting(inner, context) for field, inner in value.items()}
+    return value if value is None or is_public_setting(value) else name(str(value), context)
+
+
+def csi(value: Any, context: Context) -> Any:
+    """Replace a CSI volume source. A handle that other objects refer to is replaced like a name."""
+    handle = name if value.get("driver") in public.OPERATORS.handle_drivers else word
+    actions = {"driver": driver, "volumeHandle": handle, "volumeAttributes": parameters}
+    return {field: act(value[field], context) for field, act in actions.items() if value.get(field) is not None}
 
 
 def pool(value: Any, context: Context) -> Any:
@@ -219,7 +248,8 @@ def root(value: Any, context: Context) -> Any:
 
 def parameters(value: Any, context: Context) -> Any:
     """Keep only the StorageClass or volume parameters that determine the number and placement of replicas."""
-    return {key: number for key, number in value.items() if key in PARAMETERS}
+    names = {key: name(other, context) for key, other in value.items() if key in public.OPERATORS.named_attributes}
+    return {key: number for key, number in value.items() if key in PARAMETERS} | names
 
 
 # ---- labels, annotations, resources ---------------------------------------------------------------------------------
@@ -237,6 +267,8 @@ def _label_value(label: str, value: Any, context: Context) -> Any:
     """Replace the value of *label*, unless it is a boolean, well known, or a number that is compared."""
     if value in ("", "true", "false") or (label, value) in public.LABEL_VALUES:
         return value
+    if label in public.LABEL_PATTERNS:
+        return _name_like(str(value), [public.LABEL_PATTERNS[label]], context)
     is_numeric = label in context.compared or label == public.POD_INDEX or public.INSTANCE_KEY.fullmatch(label)
     is_number = is_numeric and str(value).isdecimal()
     return value if is_number else name(value, context)
@@ -415,13 +447,15 @@ def _is_service(parts: Sequence[str], context: Context) -> bool:
 
 
 def variables(value: Any, context: Context) -> Any:
-    """Reduce environment variables to Service host names and the roles of datastore members."""
+    """Reduce environment variables to Service host names, the roles of datastore members and operators' settings."""
     result = []
     for variable in value:
         label, raw = variable.get("name", ""), str(variable.get("value") or "")
         if label in public.ROLE_VARIABLES:
             role = public.ROLE_VARIABLES[label]
             result.append({"name": label, "value": role if role in re.split(r"[\s,]+", raw) else "other"})
+        elif settings := reduce_variable(label, raw):
+            result.append({"name": label, "value": settings})
         elif service_hosts := list(find_service_hosts(raw, context, label)):
             result.append({"name": name(label, context), "value": ",".join(service_hosts)})
     return result or None
@@ -530,6 +564,7 @@ ACTIONS: Mapping[str, Action] = {
         *(name, word, uid, text, version, cloud, present),
         *(address, cluster_ip, network, pod_networks, constant, kind, container, image),
         *(path, driver, storage_class, parameters, key, labels, requirement, selector, annotations, amounts),
+        *(pdb_name, operator_setting, csi),
         *(variables, arguments, pool, pause, texts, refusal, rule_word, sysctl, active),
         *(ingress_class, ingress_annotations, root, user, capability, se_linux_type, probed_host, handler),
     )

@@ -320,9 +320,9 @@ class Owner(NamespacedName):
 
     def ordinal_of(self, pod_name: str) -> int:
         """Return the ordinal of the StatefulSet's pod named *pod_name*, or -1 if the name has none."""
-        if self.pod_names:
+        stem, _, suffix = pod_name.rpartition("-")
+        if self.pod_names and (stem != self.name or pod_name in self.pod_names.values()):
             return next((ordinal for ordinal, name in self.pod_names.items() if name == pod_name), -1)
-        suffix = pod_name.rpartition("-")[2]
         return int(suffix) if suffix.isdecimal() else -1
 
     def name_revision(self, name: str) -> None:
@@ -339,6 +339,7 @@ class Owner(NamespacedName):
             workload=workload,
             template=workload.template,
             replicas=workload.replicas,
+            pod_names=dict(enumerate(workload.stand_in.pod_names, workload.first_ordinal)) if workload.stand_in else {},
             parent=parent,
             created_s=created_s,
         )

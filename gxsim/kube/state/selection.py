@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.state.applied_objects import AppliedObjects, service_versions
 from gxsim.kube.state.cluster_state import ClusterState
-from gxsim.kube.state.columns import NO_OWNER, ORIGIN_SCHEDULER
+from gxsim.kube.state.columns import NO_OWNER, ORIGIN_SCHEDULER, Owner
 from gxsim.kube.state.label_index import LabelIndex, build_selector_index, pod_index_keys
 from gxsim.kube.state.operators import internal_pods
 from gxsim.kube.state.ownership import pod_top_owners, pods_by_top_owner
@@ -235,6 +235,23 @@ def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
 
 def _has_local_volume(state: ClusterState, pod: int) -> bool:
     return any(len(disk_nodes(state, volume)) == 1 for volume in pinning_volumes(state, pod))
+
+
+def idle_workloads(state: ClusterState) -> list[Owner]:
+    """Return the workloads at zero replicas that an autoscaler starts on demand. They are not down."""
+    targets = {hpa.target for hpa in state.cluster.autoscalers if hpa.wakes_from_zero}
+    owners = (owner for owner in (state.owners if targets else ()) if not (owner.replicas or owner.deleted))
+    return [owner for owner in owners if owner.full_key in targets]
+
+
+def idle_services(state: ClusterState) -> set[str]:
+    """Return the keys of the Services that select an idle workload."""
+    return {
+        service.key
+        for owner in idle_workloads(state)
+        for service in service_index(state).in_namespace.get(owner.namespace, {}).values()
+        if service.selects(owner.template)
+    }
 
 
 def long_running_services(state: ClusterState) -> dict[str, MemberPeriods]:

@@ -29,7 +29,7 @@ from gxsim.loader.files.documents import Document, describe_document, split_path
 from gxsim.loader.objects.objects import READ_ERRORS
 from gxsim.loader.objects.precedence import is_live
 from gxsim.model.base.notes import LEFT_OUT, Note
-from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, STAND_IN
 
 Object = dict[str, Any]
 Key = tuple[str, str, str]  # kind, namespace, name
@@ -55,12 +55,13 @@ class RejectedUpdate(NamedTuple):
 def find_rejected_updates(before: Sequence[Document], after: Sequence[Document]) -> dict[Key, RejectedUpdate]:
     """Return the updates from *before* to *after* that the API server would reject, by object key.
 
-    Objects that a deployment tool deletes and recreates are left out.
+    Objects that a deployment tool deletes and recreates are left out, and so are stand-ins for custom resources.
     """
     return {
         key: update
         for key, update in _iter_rejected_updates(before, after)
         if not recreating_tool(update.document.value)
+        and not value_at(update.document.value, ("metadata", "annotations", STAND_IN))
     }
 
 

@@ -71,6 +71,15 @@ def infer_live_workloads(cluster: Cluster, without_replicas: Collection[Key]) ->
     return replace(cluster, workloads=tuple(workloads))
 
 
+def infer_running_stand_in(workload: Workload, cluster: Cluster) -> Workload | None:
+    """Return a stand-in *workload* as its custom resource's pods in *cluster* imply it; None if there are none."""
+    pods = _pods_by_workload(cluster, [workload]).get(workload.full_key) if workload.stand_in else None
+    if not pods:
+        return None
+    linked = _with_live(replace(workload, live=None), pods)
+    return linked.live or linked
+
+
 def _with_live(workload: Workload, pods: Sequence[Pod]) -> Workload:
     """Return *workload* with ``live``, its version in the cluster, inferred from its running *pods*.
 
@@ -125,12 +134,13 @@ def _pods_by_workload(cluster: Cluster, workloads: Sequence[Workload]) -> dict[K
     Finished and terminating pods are skipped.
     """
     known = {workload.full_key for workload in workloads}
+    stand_ins = {workload.owner_key: workload.full_key for workload in workloads if workload.stand_in}
     parents = _deployments_by_replica_set(cluster)
     by_workload = defaultdict[Key, list[Pod]](list)
     for pod in cluster.pods:
         if not pod.uid or pod.phase in TERMINAL_PHASES or pod.terminating:
             continue
-        key = pod.owner_key if pod.owner_key in known else _workload_key(pod, parents)
+        key = pod.owner_key if pod.owner_key in known else stand_ins.get(pod.owner_key) or _workload_key(pod, parents)
         if key in known:
             by_workload[key].append(pod)
     return by_workload

@@ -1,1 +1,1 @@
-"""Translate custom resources that stand for built-in objects: Argo Rollouts, and encrypted or external Secrets."""
+"""Translate custom resources that stand for built-in objects, such as Argo Rollouts and external Secrets."""

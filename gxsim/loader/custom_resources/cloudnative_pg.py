@@ -261,7 +261,7 @@ class _PostgresCluster:
         if config.get("enablePodAntiAffinity") is not False and strength in ("required", "preferred"):
             expressions = [{"key": key, "operator": "In", "values": [value]} for key, value in self.labels.items()]
             term: Object = {
-                "labelSelector": {"matchExpressions": expressions},
+                "labelSelector": self._running_selector() or {"matchExpressions": expressions},
                 "topologyKey": config.get("topologyKey") or "kubernetes.io/hostname",
             }
             rule = term if strength == "required" else {"weight": 100, "podAffinityTerm": term}
@@ -274,6 +274,14 @@ class _PostgresCluster:
                 "nodeAffinity": config.get("nodeAffinity"),
             }
         )
+
+    def _running_selector(self) -> Mapping[str, Any]:
+        """Return the selector of the generated anti-affinity in a running pod. It differs between releases."""
+        rules = _mapping_at(self.pods[-1] if self.pods else None, "spec", "affinity", "podAntiAffinity").values()
+        terms = (term.get("podAffinityTerm", term) for terms in rules for term in (terms or ())[:1])
+        selectors = (_mapping_at(term, "labelSelector") for term in terms)
+        first_key = ("matchExpressions", 0, "key")
+        return next((selector for selector in selectors if value_at(selector, first_key) == CLUSTER_LABEL), {})
 
     # ---- Services and PDBs
 

@@ -1,7 +1,7 @@
 """Find the Services that Ingresses and HTTPRoutes route to."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -13,6 +13,8 @@ from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.k8s.cluster import Cluster
 
 INGRESS, HTTP_ROUTE = "Ingress", "HTTPRoute"
+GATEWAY, GATEWAY_CLASS, GATEWAY_GROUP = "Gateway", "GatewayClass", "gateway.networking.k8s.io"
+ROUTING_KINDS = (INGRESS, HTTP_ROUTE, GATEWAY, GATEWAY_CLASS)
 F5_CONTROLLER = "nginx.org/ingress-controller"  # F5's NGINX Ingress Controller, not ingress-nginx
 DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class"
 ACTION_PORT = "use-annotation"  # the AWS Load Balancer Controller's marker for an action instead of a Service
@@ -22,9 +24,9 @@ Object = Mapping[str, Any]
 class RouteBackend(NamedTuple):
     """A ``service`` that the route ``kind`` and ``name`` sends requests to. Both names are ``namespace/name``.
 
-    ``parent`` is the IngressClass or Gateway, and ``controller`` the IngressClass's controller. Both are "" if unknown.
+    ``parent`` is the IngressClass or Gateway, and ``controller`` the controller of its class. Both are "" if unknown.
     ``annotations`` are those that can affect which requests fail. ``port`` is the Service port's number or name, or 0
-    if not given.
+    if not given. ``parent_namespace`` is the Gateway's.
     """
 
     service: str
@@ -34,6 +36,7 @@ class RouteBackend(NamedTuple):
     controller: str = ""
     annotations: tuple[tuple[str, str], ...] = ()
     port: int | str = 0
+    parent_namespace: str = ""
 
 
 def find_backends(documents: Iterable[Document]) -> list[RouteBackend]:
@@ -41,12 +44,13 @@ def find_backends(documents: Iterable[Document]) -> list[RouteBackend]:
     objects = {
         key: convert_to_current_version(document.value)
         for document in documents
-        if document.kind in (INGRESS, HTTP_ROUTE, "IngressClass")
+        if document.kind in (*ROUTING_KINDS, "IngressClass")
         if (key := identity_of(document))
     }.values()
     classes = {object_name(obj): obj for obj in objects if obj["kind"] == "IngressClass"}
     backends = [backend for obj in objects if obj["kind"] == INGRESS for backend in _ingress_backends(obj, classes)]
-    backends += [backend for obj in objects if obj["kind"] == HTTP_ROUTE for backend in _http_route_backends(obj)]
+    routes, controllers = (obj for obj in objects if obj["kind"] == HTTP_ROUTE), _gateway_controllers([*objects])
+    backends += [backend for route in routes for backend in _http_route_backends(route, controllers)]
     return list(dict.fromkeys(backends))
 
 
@@ -94,15 +98,33 @@ def _ingress_backends(ingress: Object, classes: Mapping[str, Object]) -> Iterato
         yield RouteBackend(key, INGRESS, name, parent, controller, annotations, port)
 
 
-def _http_route_backends(route: Object) -> Iterator[RouteBackend]:
-    """Yield the backends of a Gateway's route. Mesh routes, whose parent is a Service, are skipped."""
+def _gateway_controllers(objects: Sequence[Object]) -> dict[tuple[str, str], str]:
+    """Map the namespace and name of each Gateway to the controller of its class, or else to the class's name."""
+    classes = {object_name(obj): obj for obj in objects if obj["kind"] == GATEWAY_CLASS}
+    controllers = {}
+    for gateway in (obj for obj in objects if obj["kind"] == GATEWAY):
+        for name in map(str, _values_at(gateway, "spec", "gatewayClassName")):
+            controller = next(_values_at(classes.get(name), "spec", "controllerName"), name)
+            controllers[object_namespace(gateway), object_name(gateway)] = str(controller)
+    return controllers
+
+
+def _http_route_backends(route: Object, controllers: Mapping[tuple[str, str], str]) -> Iterator[RouteBackend]:
+    """Yield the backends of a route, once for each of its Gateways. A mesh route's parent is a Service instead."""
     namespace = object_namespace(route)
-    gateways = [ref for ref in _values_at(route, "spec", "parentRefs") if _is_of_kind(ref, "Gateway")]
-    for ref in _values_at(route, "spec", "rules", "backendRefs") if gateways else ():
-        if _is_of_kind(ref, "Service") and ref.get("weight") != 0:
-            service = f"{ref.get('namespace') or namespace}/{ref['name']}"
-            name, gateway = f"{namespace}/{object_name(route)}", str(gateways[0]["name"])
-            yield RouteBackend(service, HTTP_ROUTE, name, gateway, port=_port(_values_at(ref, "port")))
+    for parent in (ref for ref in _values_at(route, "spec", "parentRefs") if _is_of_kind(ref, GATEWAY)):
+        gateway = str(parent.get("namespace") or namespace), str(parent["name"])
+        for ref in _values_at(route, "spec", "rules", "backendRefs"):
+            if _is_of_kind(ref, "Service") and ref.get("weight") != 0:
+                yield RouteBackend(
+                    service=f"{ref.get('namespace') or namespace}/{ref['name']}",
+                    kind=HTTP_ROUTE,
+                    name=f"{namespace}/{object_name(route)}",
+                    parent=gateway[1],
+                    controller=controllers.get(gateway, ""),
+                    port=_port(_values_at(ref, "port")),
+                    parent_namespace=gateway[0],
+                )
 
 
 def _port(values: Iterable[Any]) -> int | str:

@@ -1,5 +1,6 @@
 """Convert Kubernetes objects to the dataclasses of ``model.k8s``, and assemble them into a Cluster."""
 
+import json
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -27,6 +28,7 @@ from gxsim.kube.decode.structs import decode_struct
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.objects.denials import parse_denial
 from gxsim.loader.objects.endpoints import api_server_addresses, parse_endpoints, with_endpoints
+from gxsim.loader.objects.ingresses import ROUTING_KINDS
 from gxsim.loader.objects.jobs import parse_job_progress, parse_job_rules
 from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
 from gxsim.loader.objects.not_modelled import has_topology_mode, unmodelled_parts, unmodelled_policy
@@ -41,6 +43,7 @@ from gxsim.model.base.notes import ABOUT_PATHS
 from gxsim.model.k8s.cluster import (
     CONFIGURING_KINDS,
     KIND_NOT_MODELLED,
+    STAND_IN,
     Claim,
     Cluster,
     Configurations,
@@ -52,6 +55,7 @@ from gxsim.model.k8s.cluster import (
     PriorityClass,
     Service,
     ServicePort,
+    StandIn,
     StorageClass,
     Unmodelled,
     Volume,
@@ -185,8 +189,16 @@ def parse_workload(obj: Object, source: str = "") -> Workload:
         last_success_unix_s=epoch_s(status.last_successful_time),
         present_pods=_present_pods(kind, status),
         refused=_creation_denial(kind, spec.replicas, status),
+        stand_in=_parse_stand_in((metadata.annotations or {}).get(STAND_IN)),
         source=source,
     )
+
+
+def _parse_stand_in(annotation: str | None) -> StandIn | None:
+    if not annotation:
+        return None
+    fields = json.loads(annotation)
+    return StandIn(pod_names=tuple(fields["podNames"]), pvc_suffixes=fields["pvcSuffixes"])
 
 
 def _was_available(status: kubernetes.WorkloadStatus) -> bool:
@@ -503,7 +515,7 @@ def assemble_cluster(
                     kind = f"{kind}.{str(obj.get('apiVersion')).rpartition('/')[0]}"
                 reason = PARTLY_MODELLED.get(kind, KIND_NOT_MODELLED)
                 # nearly every snapshot has some
-                about = ABOUT_PATHS if kind == "Ingress" and metadata.get("uid") else ""
+                about = ABOUT_PATHS if kind in ROUTING_KINDS and metadata.get("uid") else ""
                 fields["unmodelled"].append(Unmodelled(kind=kind, name=name, source=source, reason=reason, about=about))
         except READ_ERRORS as error:
             if on_error is None:

@@ -114,6 +114,21 @@ POD_REPLACING_KINDS = ("Deployment", "ReplicaSet", "ReplicationController", "Sta
 SCALABLE_KINDS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
 
 
+STAND_IN = "gxsim/stand-in"  # the annotation that holds a StandIn as JSON
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StandIn:
+    """Marks a StatefulSet that gxsim added for the pods of the custom resource that owns it.
+
+    ``pod_names`` are the names of the existing pods, in the order of their ordinals. ``pvc_suffixes`` gives, for each
+    volumeClaimTemplate, what follows the pod's name in the name of its PVC.
+    """
+
+    pod_names: tuple[str, ...]
+    pvc_suffixes: Mapping[str, str]
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Workload(NamespacedName):
     """A Deployment, StatefulSet, DaemonSet, ReplicaSet, Job or CronJob.
@@ -203,7 +218,14 @@ class Workload(NamespacedName):
     last_success_unix_s: float | None = None
     present_pods: int | None = None
     refused: Denial | None = None
+    stand_in: StandIn | None = None
     source: str = ""
+
+    def pvc_name(self, template: ClaimTemplate, pod_name: str) -> str:
+        """Return the name of the PVC that a StatefulSet creates from *template* for one of its pods."""
+        if self.stand_in and template.name in self.stand_in.pvc_suffixes:
+            return f"{pod_name}{self.stand_in.pvc_suffixes[template.name]}"
+        return f"{template.name}-{pod_name}"
 
     @property
     def operator_owner(self) -> OwnerReference | None:

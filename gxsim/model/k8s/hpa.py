@@ -7,6 +7,8 @@ from gxsim.model.k8s.pod import OwnerReference
 UTILIZATION, AVERAGE_VALUE, VALUE = "Utilization", "AverageValue", "Value"
 RESOURCE_SOURCES = ("Resource", "ContainerResource")
 
+SCALED_OBJECT = "ScaledObject"  # the kind of KEDA that owns an HPA
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HpaMetric:
@@ -100,6 +102,11 @@ class HorizontalPodAutoscaler:
     def key(self) -> str:
         """The HPA's ``namespace/name``."""
         return f"{self.target[1]}/{self.name}"
+
+    @property
+    def wakes_from_zero(self) -> bool:
+        """Whether demand scales its workload up from zero replicas. KEDA does that for the HPAs that it owns."""
+        return self.min_replicas == 0 or (self.owner is not None and self.owner.kind == SCALED_OBJECT)
 
     def replicas(self, manifest: int, live: int) -> int:
         """Return the replica count that the HPA settles on after a manifest is applied.

@@ -7,6 +7,7 @@ from itertools import islice, pairwise
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact
 from gxsim.analysis.lose.result import LossAnswer
+from gxsim.analysis.outage.ingress_paths import find_routes_behind
 from gxsim.analysis.remediation.advice_tables import advised_patches
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, ObjectTarget
@@ -261,6 +262,7 @@ def _facts(result: LossAnswer, impacts: Sequence[Impact]) -> Iterator[str]:
     if result.namespace and (count := _count_down_elsewhere(result)):
         yield f"At least {counted(count, 'Service')} in other namespaces {plural(count, 'goes', 'go')} down."
     yield from _data_facts(result)
+    yield from _route_facts(result)
     yield from pool_facts(result.new_nodes, result.pool_refusals)
     down = {service["service"] for service in result.lost}
     unanswered = (webhook.name for webhook in result.state.cluster.webhooks_calling(down))
@@ -289,6 +291,14 @@ def _count_down_elsewhere(result: LossAnswer) -> int:
     outages = find_outages(result.health, from_s=result.lost_s)
     services = (outage for outage in outages if outage.kind is OutageKind.SERVICE and outage.start_s == result.lost_s)
     return sum(not is_in_namespace(outage.name, result.namespace) for outage in services)
+
+
+def _route_facts(result: LossAnswer) -> Iterator[str]:
+    """Yield a sentence on the routes whose proxy goes down. Their backends may be up, but users cannot reach them."""
+    down = {outage.name for outage in result.outages if outage.kind is OutageKind.SERVICE}
+    if routes := find_routes_behind(result.case, result.state, down):
+        names = listed([route.why for route in routes], 2)
+        yield f"{names} {plural(len(routes), 'fails', 'fail')} while {plural(len(routes), 'its', 'their')} proxy is down."
 
 
 def _data_facts(result: LossAnswer) -> Iterator[str]:
@@ -452,6 +462,10 @@ def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
     events = [(node["noticed_s"], f"{node['node']} is marked NotReady") for node in result.node_losses.rows()]
     for column, event in (("evicted_s", "the first pod is evicted"), ("serving_s", "the first pod serves again")):
         events.append((min(filter(None, result.pods.columns[column]), default=None), event))
+    for node in result.new_nodes.rows() if result.new_nodes else ():
+        purpose = f" to replace {node['replaces']}" if node["replaces"] else ""
+        events.append((node["requested_s"], f"pool {node['pool']} requests {node['node']}{purpose}"))
+        events.append((node["requested_s"] + node["wait_s"], f"{node['node']} is Ready"))
     for scaling in result.scalings.rows():
         replicas = f"from {scaling['replicas_before']} to {scaling['replicas']} replicas"
         events.append((scaling["time_s"], f"its HPA scales {scaling['workload']} {replicas}"))

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
+from functools import cached_property
 from typing import NamedTuple
 
 from gxsim.kube.state import ClusterState
@@ -25,6 +26,7 @@ CONTROLLERS = {
 }
 # Pod labels that name a Gateway: the Gateway API's (GEP-1762) and Envoy Gateway's.
 GATEWAY_LABELS = ("gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name")
+GATEWAY_NAMESPACE_LABEL = "gateway.envoyproxy.io/owning-gateway-namespace"  # other proxies run beside their Gateway
 CLASS_FLAG = "--ingress-class="
 EXPOSED = ("LoadBalancer", "NodePort")
 UNCALLED = "no callers in the input"
@@ -133,13 +135,22 @@ class EntryPointFinder:
     def _proxies(self, backend: RouteBackend) -> Iterator[str]:
         """Yield the Services whose pods may route to *backend*, most likely first."""
         if backend.kind == HTTP_ROUTE:
-            for key in self.services:
-                if any(t.labels.get(name) == backend.parent for t in self._templates(key) for name in GATEWAY_LABELS):
-                    yield key
+            yield from self._gateway_proxies.get((backend.parent_namespace, backend.parent), ())
         flag = f"{CLASS_FLAG}{backend.parent}"
         yield from (key for key in self.products if any(flag in _arguments(t) for t in self._templates(key)))
         named = f"{backend.parent} {backend.controller}".strip()
         yield from (key for key, product in self.products.items() if product in named or not named)
+
+    @cached_property
+    def _gateway_proxies(self) -> dict[tuple[str, str], list[str]]:
+        """The Services of the proxies that were deployed for a Gateway, by its namespace and name."""
+        proxies = dict[tuple[str, str], list[str]]()
+        for key in self.services:
+            for template in self._templates(key):
+                namespace = template.labels.get(GATEWAY_NAMESPACE_LABEL, template.namespace)
+                for name in filter(None, map(template.labels.get, GATEWAY_LABELS)):
+                    proxies.setdefault((namespace, name), []).append(key)
+        return proxies
 
     def _product(self, service: str) -> str:
         """Return the name of the ingress controller that runs behind *service*; "" if there is none."""

@@ -12,7 +12,7 @@ from gxsim.kube.datastores.catalog import identify_datastore
 from gxsim.kube.state import PENDING, pod_top_owners
 from gxsim.kube.state.degradation import DISK_SLOW, LINK_ACTIONS, Degradation
 from gxsim.kube.state.lost_disks import LostDisks, LostVolume
-from gxsim.kube.state.selection import service_membership
+from gxsim.kube.state.selection import idle_services, idle_workloads, service_membership
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import disk_nodes, volume_nodes
 from gxsim.model.k8s.cluster import Service, Volume
@@ -39,6 +39,7 @@ from gxsim.simulation.dependencies.graph import (
     Graph,
     Vertex,
     group_vertex,
+    service_vertex,
 )
 from gxsim.simulation.dependencies.operators import lock_state, server_recovery_state
 from gxsim.simulation.dependencies.policy_denials import PolicyDenials
@@ -179,12 +180,19 @@ class IntrinsicHealth:
         order = np.argsort(times_s[step < 0], kind="stable")
         return times_s[step < 0][order], rows[step < 0][order]
 
+    @cached_property
+    def _idle(self) -> set[Vertex]:
+        """The workloads and Services that have no pod during the run, because nothing demands one."""
+        workloads = (Vertex(*owner.full_key) for owner in idle_workloads(self.state))
+        vertices = (*workloads, *map(service_vertex, idle_services(self.state)))
+        return {vertex for vertex in vertices if not self.pods(vertex)}
+
     def _workload_state(self, workload: Vertex) -> StateSeries:
         """Return FAILS while no pod of *workload* serves, and DEGRADED while fewer do than at first or writes fail.
 
-        Jobs and CronJobs always work.
+        Jobs, CronJobs and idle workloads always work.
         """
-        if workload.kind in BATCH_KINDS:
+        if workload.kind in BATCH_KINDS or workload in self._idle:
             return WORKING
         pods = self.pods(workload)
         times_s, _, step = self.serving_changes_for(pods)
@@ -218,8 +226,8 @@ class IntrinsicHealth:
     def _service_state(self, service: Vertex) -> StateSeries:
         """Return FAILS while no endpoint of *service* serves, and DEGRADED while fewer do than at first.
 
-        A Service that never has a pod fails throughout if it has a selector and no owner, unless the input lacks the
-        pods of its namespace.
+        A Service that never has a pod fails throughout if it has a selector and no owner, unless it is idle or the
+        input lacks the pods of its namespace.
         """
         series = self.series.get(service.key)
         if series is not None and len(series.times_s) == 1 and series.answering[0]:
@@ -228,6 +236,8 @@ class IntrinsicHealth:
             # a new Service fails only after it has served
             is_new = series.added & (np.maximum.accumulate(series.answering) == 0)
             return _state_from_counts(series.times_s, np.where(is_new, 1, series.answering), 1)
+        if service in self._idle:
+            return WORKING
         known = self.services.get(service.key)
         is_empty = known is not None and known.selector is not None and known.owner is None and not self.pods(service)
         return FAILING if is_empty and not self.state.cluster.lacks("Pod", service.namespace) else WORKING

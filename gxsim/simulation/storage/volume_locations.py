@@ -115,7 +115,7 @@ def requested_pvcs(state: ClusterState) -> dict[str, RequestedPvc]:
     for owner in top_owners:
         for template in owner.workload.claim_templates:
             for ordinal in owner.ordinals:
-                key = f"{owner.namespace}/{template.name}-{owner.pod_name(ordinal)}"
+                key = f"{owner.namespace}/{owner.workload.pvc_name(template, owner.pod_name(ordinal))}"
                 requested[key] = RequestedPvc(
                     namespace=owner.namespace, workload=owner.name, size_bytes=template.size_bytes
                 )

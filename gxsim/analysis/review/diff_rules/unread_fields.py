@@ -13,6 +13,7 @@ from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.kube.decode import structs as kubernetes
+from gxsim.loader.custom_resources.cloudnative_pg import find_unread_edits
 from gxsim.loader.objects.objects import READ_ERRORS
 
 # Fields that are read from the raw manifest rather than through the loader's structs.
@@ -27,8 +28,10 @@ def edited_unread_fields(edit: ObjectEdit, *, replaces_pods: bool) -> list[str]:
     that it sets.
     """
     old, new = edit
-    if not (old and new) or lookup_kind(new.value) is None:
+    if not (old and new):
         return []
+    if lookup_kind(new.value) is None:
+        return find_unread_edits(old, new)
     is_mixed = old.is_live != new.is_live
     if is_mixed and not (old.is_live and replaces_pods):
         return []

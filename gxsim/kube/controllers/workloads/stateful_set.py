@@ -237,7 +237,8 @@ def _ordinal_template(stateful_set: Owner, ordinal: int, template: PodTemplate) 
 
 
 def _claim_names(stateful_set: Owner, ordinal: int) -> tuple[str, ...]:
-    return tuple(f"{claim.name}-{stateful_set.name}-{ordinal}" for claim in stateful_set.workload.claim_templates)
+    workload = stateful_set.workload
+    return tuple(workload.pvc_name(claim, stateful_set.pod_name(ordinal)) for claim in workload.claim_templates)
 
 
 @lru_cache(maxsize=1 << 14)  # Equal pods share one template, which the scheduler and PDBs then evaluate only once.

@@ -1,0 +1,67 @@
+"""Add the HPA that KEDA creates for the manifest of a ScaledObject.
+
+Source: newHPAForScaledObject in github.com/kedacore/keda, controllers/keda/hpa.go.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.loader.files.documents import Document, value_at
+from gxsim.loader.objects.hpa import KIND as AUTOSCALER
+from gxsim.loader.scenario.strategic_patch import PatchedDocument
+from gxsim.model.k8s.hpa import SCALED_OBJECT
+
+GROUP = "keda.sh"
+DEFAULT_MAX_REPLICAS = 100
+PAUSED = ("autoscaling.keda.sh/paused", "autoscaling.keda.sh/paused-replicas")  # KEDA then deletes the HPA
+# gxsim has no values for external metrics, so this one stands for all triggers.
+TRIGGERS = {"metric": {"name": "triggers"}, "target": {"type": "AverageValue", "averageValue": "1"}}
+
+
+def with_keda_hpas(documents: Sequence[Document]) -> list[Document]:
+    """Return *documents* with an HPA for each ScaledObject manifest whose workload has none."""
+    manifests = {document.identity: document for document in documents if _is_active_manifest(document)}
+    if not manifests:
+        return list(documents)
+    scaled = {_target(document) for document in documents if document.kind == AUTOSCALER}
+    return [*documents, *(_hpa(manifest) for manifest in manifests.values() if _target(manifest) not in scaled)]
+
+
+def _is_active_manifest(document: Document) -> bool:
+    identity = document.identity if document.kind == SCALED_OBJECT and not document.is_live else None
+    if identity is None or identity[0] != GROUP or not identity[3] or not _target(document)[2]:
+        return False
+    return all(value_at(document.value, ("metadata", "annotations", name)) in ("", "false") for name in PAUSED)
+
+
+def _target(document: Document) -> tuple[str, str, str]:
+    """Return the kind, namespace and name of the workload that an HPA or ScaledObject scales."""
+    kind, name = (value_at(document.value, ("spec", "scaleTargetRef", field)) for field in ("kind", "name"))
+    return kind or "Deployment", (document.identity and document.identity[2]) or "default", name
+
+
+def _hpa(manifest: Document) -> Document:
+    """Build the HPA. It keeps at least one replica; KEDA itself scales between zero and one."""
+    name, spec, (kind, _, target) = object_name(manifest.value), manifest.value["spec"], _target(manifest)
+    owner = {"apiVersion": f"{GROUP}/v1alpha1", "kind": SCALED_OBJECT, "name": name, "uid": name, "controller": True}
+    value: dict[str, Any] = {
+        "apiVersion": "autoscaling/v2",
+        "kind": AUTOSCALER,
+        "metadata": {
+            "name": f"keda-hpa-{name}",
+            "namespace": object_namespace(manifest.value),
+            "ownerReferences": [owner],
+        },
+        "spec": {
+            "scaleTargetRef": {"apiVersion": "apps/v1", "kind": kind, "name": target},
+            "minReplicas": spec.get("minReplicaCount") or 1,
+            "maxReplicas": spec.get("maxReplicaCount") or DEFAULT_MAX_REPLICAS,
+            "metrics": [{"type": "External", "external": TRIGGERS}],
+        },
+    }
+    places = {
+        ("spec", "minReplicas"): (manifest, ("spec", "minReplicaCount")),
+        ("spec", "maxReplicas"): (manifest, ("spec", "maxReplicaCount")),
+    }
+    return PatchedDocument(value, manifest, {(): (manifest, ()), **places})
