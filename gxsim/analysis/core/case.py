@@ -11,7 +11,7 @@ from gxsim.loader.files.documents import STDIN
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.render.options import use_render_options
-from gxsim.loader.render.unrendered import no_workload_error
+from gxsim.loader.render.unrendered import unrendered_error
 from gxsim.loader.scenario.kinds import find_scenario
 from gxsim.loader.scenario_apply import with_scenario_manifests
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
@@ -67,7 +67,7 @@ def resolve_case(
 def _require_workloads(case: Case) -> Case:
     """Return *case*. Raise ScenarioError if releases are unrendered and nothing but one-off Jobs is left."""
     if case.unrendered and not case.cluster.pods and all(workload.kind == "Job" for workload in case.cluster.workloads):
-        raise no_workload_error(case.unrendered)
+        raise unrendered_error(case.unrendered, "the input has no workload")
     return case
 
 

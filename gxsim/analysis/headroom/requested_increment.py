@@ -17,10 +17,11 @@ from gxsim.analysis.placement.increments import (
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import CPU, MEMORY, NO_OWNER, ClusterState, pod_top_owners
 from gxsim.loader.case import Case, admit_manifests
-from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.problems import raise_if_any_left_out
 from gxsim.loader.objects.objects import WORKLOADS
+from gxsim.loader.scenario.inputs import read_additions
 from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.loader.scenario.targets import list_targets, match_one
 from gxsim.model.base.notes import Note
@@ -53,7 +54,7 @@ def load_increment_objects(
     paths, notes = [podspec] if podspec else mix, list[Note]()
     if not paths:
         return Cluster(), ()
-    documents = read_documents([_bundled_path(path) for path in paths], None, variables, notes)
+    documents = read_additions([_bundled_path(path) for path in paths], variables, case.objects, notes)
     objects, admission = admit_manifests(case, map(_extract_pod, documents) if podspec else documents, strict=strict)
     notes += admission
     if not objects.workloads and not objects.pods:

@@ -11,7 +11,7 @@ from pathlib import Path
 from gxsim.loader.files.cache import cache_for, shared_load_cache
 from gxsim.loader.files.default_namespace import current_default_namespace, in_namespace, use_default_namespace
 from gxsim.loader.files.documents import Document, read_documents
-from gxsim.loader.files.files import SUFFIXES, FolderOverride, current_override, override_folders
+from gxsim.loader.files.files import SUFFIXES, FolderOverride, current_override, note_skipped_file, override_folders
 from gxsim.loader.gitops.builder import Builder, RenderContext
 from gxsim.loader.gitops.entry_points import EntryPoints, find_entry_points
 from gxsim.loader.gitops.reconcile import Reconciler, at_own_line, created_namespaces, describe_gaps, select_cluster
@@ -19,7 +19,7 @@ from gxsim.loader.gitops.releases import Key, Release, key_of, release_kind
 from gxsim.loader.gitops.substitution import substitute_known
 from gxsim.loader.gitops.targets import find_repository
 from gxsim.loader.render.chart_releases import check_releases, parse_release, resolve_releases
-from gxsim.loader.render.checkout import Checkout
+from gxsim.loader.render.checkout import Checkout, find_checkout
 from gxsim.loader.render.folders import (
     APP_OF_APPS_CHART,
     YAML_SUFFIXES,
@@ -68,11 +68,15 @@ class RenderedInput:
     _context: RenderContext = field(default_factory=RenderContext)
     _folders: list[tuple[Path, Path]] = field(default_factory=list)  # each input, and a folder in it to render
     _entry_points: dict[Path, EntryPoints] = field(default_factory=dict)
-    _given: list[Path] = field(default_factory=list)
+    _given: dict[Path, int] = field(default_factory=dict)  # the number of objects before each input folder
 
-    def read_folder(self, given: Path, digests: dict[str, str]) -> list[Document]:
-        """Return the documents in *given* that need no rendering. *digests* receives their files."""
-        self._given.append(given)
+    def read_folder(self, given: Path, digests: dict[str, str], position: int = 0) -> list[Document]:
+        """Return the documents in *given* that need no rendering. *digests* receives their files.
+
+        The rendered ones will be inserted at *position*, so that later inputs override them.
+        """
+        self._given.setdefault(given, position)
+        override = current_override() or FolderOverride(frozenset(), {})
         if is_gitops_folder(given):
             with use_default_namespace(""):
                 entries = self._entry_points[given] = find_entry_points(given, self._context)
@@ -81,14 +85,27 @@ class RenderedInput:
             for file in (file for file in loose if file.is_symlink() and file.suffix in SUFFIXES):
                 entries.checkout.confine(file, str(file))
             hidden = [path for path in given.rglob("*") if path not in loose and not path.is_dir()]
-        elif current_override() is None and (roots := _renderable_roots(given)):
+        else:
+            roots = {} if current_override() else _renderable_roots(given)
             self._folders += [(given, folder) for folder in roots]
             hidden = [path for folder, files in roots.items() for path in (folder, *files)]
-            hidden += current_render_options().values
-        else:
+            hidden += [*(current_render_options().values if roots else ()), *self._skip_escaping_links(given)]
+        if hidden or given in self._entry_points:
+            paths = override.paths.union(map(Path.resolve, hidden))
+            override = FolderOverride(paths, {given: (), **override.texts})
+        with override_folders(override):
             return read_documents([given], digests, self.variables, self.notes)
-        with override_folders(FolderOverride(frozenset(map(Path.resolve, hidden)), {given: ()})):
-            return read_documents([given], digests, self.variables, self.notes)
+
+    def _skip_escaping_links(self, given: Path) -> list[Path]:
+        """Return, and note as skipped, the links to files outside the repository that holds the folder *given*."""
+        checkout = find_checkout(given)
+        if checkout is None or not checkout.contains(given):
+            return []
+        links = [path for path in sorted(given.rglob("*")) if path.is_symlink() and path.is_file()]
+        escaping = [link for link in links if not checkout.contains(link)]
+        reason = "symbolic link out of the repository; pass it with -f to include it"
+        self.notes += [note_skipped_file(str(link), reason) for link in escaping if link.suffix in SUFFIXES]
+        return escaping
 
     def finish(self, objects: Sequence[Document], earlier: Sequence[Document] = ()) -> list[Document]:
         """Return *objects* and all that is rendered, with each release replaced by what it deploys.
@@ -100,16 +117,21 @@ class RenderedInput:
         context.variables = self.variables
         with use_default_namespace(""), _own_cache():
             context.capabilities = detect_capabilities([*earlier, *objects])
-            documents = [*objects, *self._render_folders(objects)]
+            documents, rendered = [*objects], self._render_folders([*earlier, *objects])
+            for given, position in reversed(self._given.items()):
+                documents[position:position] = rendered.get(given, ())
             if isinstance(override, RenderedFolders):
                 documents = self._trace_releases(documents, override.renderings)
             documents = self._follow_releases(self._without_skipped(documents, override))
         if not namespace:
             return documents
-        return [doc if doc.is_live else doc.with_value(in_namespace(doc.value, namespace)) for doc in documents]
+        return [
+            document if document.is_live else document.with_value(in_namespace(document.value, namespace))
+            for document in documents
+        ]
 
-    def _render_folders(self, objects: Sequence[Document]) -> list[Document]:
-        """Render the charts and kustomizations that `read_folder` found."""
+    def _render_folders(self, objects: Sequence[Document]) -> dict[Path, list[Document]]:
+        """Render the charts and kustomizations that `read_folder` found, by input folder."""
         options, context = current_render_options(), self._context
         releases, renderings = [*map(parse_release, options.releases)], list[Rendering]()
         for given, folder in self._folders:
@@ -134,12 +156,15 @@ class RenderedInput:
         live = [document for document in objects if document.is_live and document.kind != "Node"]
         self.notes += resolve_releases([renderings], live, "")
         make_deterministic(renderings)
-        documents = list[Document]()
+        by_input = dict[Path, list[Document]]()
         for rendering in renderings:
             self._record(rendering)
             self.notes += rendering.notes
-            documents += context.files.trace(rendering, rendering.objects)
-        return [doc.with_value(substitute_known(doc.value, self.variables)) for doc in documents]
+            by_input.setdefault(rendering.given, []).extend(
+                document.with_value(substitute_known(document.value, self.variables))
+                for document in context.files.trace(rendering, rendering.objects)
+            )
+        return by_input
 
     def _record(self, rendering: Rendering) -> None:
         self._add_digests(rendering.files)

@@ -124,11 +124,11 @@ def notes_on_unrendered(unrendered: Sequence[Unrendered]) -> list[Note]:
     return [summary, *details]
 
 
-def no_workload_error(unrendered: Sequence[Unrendered]) -> ScenarioError:
-    """Build the error for an input in which every workload is *unrendered*. It lists what is missing, by cause."""
+def unrendered_error(unrendered: Sequence[Unrendered], consequence: str) -> ScenarioError:
+    """Build an error that states the *consequence* of the *unrendered* releases, and lists what is missing."""
     count = len({entry.key for entry in unrendered})
     releases = unrendered[0].subject if count == 1 else f"{count} releases"
-    error = ScenarioError("", f"the input has no workload, because {releases} could not be rendered")
+    error = ScenarioError("", f"{consequence}, because {releases} could not be rendered")
     for cause in UnrenderedCause:
         lines = {
             ": ".join(filter(None, (str(entry.remote or entry.subject), entry.detail)))

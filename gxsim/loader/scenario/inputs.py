@@ -17,7 +17,7 @@ from gxsim.loader.files.files import read_text_file
 from gxsim.loader.files.monitoring_files import detect_monitoring_format, named_rule_files, note_on_monitoring_file
 from gxsim.loader.files.skipped_files import record_skipped
 from gxsim.loader.gitops.releases import release_kind
-from gxsim.loader.render.unrendered import Unrendered
+from gxsim.loader.render.unrendered import Unrendered, unrendered_error
 from gxsim.loader.scenario.kinds import (
     API_VERSION,
     CLUSTER,
@@ -78,7 +78,7 @@ class InputDocuments:
         non_objects, rendered = list[Document](), self._start_rendering(paths)
         for path in paths:
             digests: dict[str, str] = {}
-            documents = self._read(resolve_input_path(path), digests, rendered)
+            documents = self._read(resolve_input_path(path), digests, rendered, len(self.objects))
             already_read = {_normalize_path(name) for name in self.digests}
             files = {name: _normalize_path(name) for name in {document.file for document in documents}}
             for document in documents:
@@ -94,6 +94,12 @@ class InputDocuments:
         self._note_non_objects(non_objects)
         self.objects = self._finish_rendering(rendered, self.objects)
 
+    def read_rendered(self, paths: Sequence[Input], earlier: Sequence[Document]) -> list[Document]:
+        """Return the documents at *paths* after rendering, without classifying them. Raises ScenarioError."""
+        rendered = self._start_rendering(paths)
+        documents = [document for path in paths for document in self._read(path, self.digests, rendered)]
+        return self._finish_rendering(rendered, documents, earlier)
+
     def _start_rendering(self, paths: Sequence[Input]) -> "RenderedInput | None":
         """Return a renderer if any of *paths* is a folder, which may hold charts or kustomizations."""
         return self._new_renderer() if not self.whole and any(map(os.path.isdir, paths)) else None
@@ -103,10 +109,12 @@ class InputDocuments:
 
         return RenderedInput(self.variables, self.digests, self.notes, self.unrendered)
 
-    def _read(self, path: Input, digests: dict[str, str], rendered: "RenderedInput | None") -> list[Document]:
-        """Return the documents at *path*, except those that *rendered* will produce."""
+    def _read(
+        self, path: Input, digests: dict[str, str], rendered: "RenderedInput | None", position: int = 0
+    ) -> list[Document]:
+        """Return the documents at *path*, except those that *rendered* will insert at *position*."""
         if rendered and os.path.isdir(path):
-            return rendered.read_folder(Path(path), digests)
+            return rendered.read_folder(Path(path), digests, position)
         return read_documents([path], digests, self.variables, self.notes, whole=self.whole)
 
     def _finish_rendering(
@@ -264,6 +272,20 @@ class InputDocuments:
             reason = f"a {kind} does not describe a cluster"
             files = (document.file,)
             self.notes.append(Note(category=NO_EFFECT, subject=document.file, reason=reason, files=files))
+
+
+def read_additions(
+    paths: Sequence[Input], variables: Mapping[str, str] | None, earlier: Sequence[Document], notes: list[Note]
+) -> list[Document]:
+    """Read and render manifests that are to be added to the *earlier* objects.
+
+    Raises ScenarioError if a release among them cannot be rendered, because the question is about its pods.
+    """
+    inputs = InputDocuments(variables or {}, notes=notes)
+    documents = inputs.read_rendered(paths, earlier)
+    if inputs.unrendered:
+        raise unrendered_error(inputs.unrendered, "the pods to add are unknown")
+    return documents
 
 
 def resolve_input_path(path: Input) -> Input:

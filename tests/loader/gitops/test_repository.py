@@ -94,6 +94,9 @@ def test_a_plain_kustomization_with_a_generator_is_built_for_any_command(kubectl
     files = {"base/kustomization.yaml": "resources: [web.yaml]\n", "base/web.yaml": deployment(replicas="${N}")}
     case = load(files | {"prod/kustomization.yaml": settings}, "prod", variables={"N": "4"})
     assert (replicas(case), only_deployment(case).source) == ({"shop/web": 4}, "base/web.yaml:1")
+    assert replicas(load({"more.yaml": deployment(replicas=8, namespace="shop")}, "prod", "more.yaml")) == {
+        "shop/web": 8
+    }
 
 
 def test_alternative_overlays_leave_a_plain_base():
@@ -121,6 +124,14 @@ def test_an_input_without_a_rendered_workload_lists_the_charts():
     with pytest.raises(ScenarioError, match="no workload") as caught:
         gxsim.place("apps", node_shapes=SHAPE)
     assert caught.value.__notes__[1:] == ["  pg 1.0.0 from https://charts.example.com"]
+
+
+def test_applied_releases_are_rendered_or_refused():
+    write_files(environments("clusters") | {"nodes.yaml": NODES, "db.yaml": REMOTE})
+    cluster = gxsim.cluster("nodes.yaml")
+    assert replicas(cluster.apply("clusters/prod").case)["default/web"] == 3
+    with pytest.raises(ScenarioError, match="HelmRelease shop/db could not be rendered"):
+        cluster.apply("db.yaml")
 
 
 def test_unrendered_releases_are_a_leading_caveat():

@@ -72,6 +72,14 @@ def test_a_symbolic_link_may_not_leave_the_repository(tmp_path, link, target, fi
         load({}, "prod")
 
 
+def test_a_plain_folder_skips_a_link_out_of_the_repository(tmp_path):
+    write_files(OUTSIDE | {"apps/own.yaml": deployment("own")})
+    Path("apps/web.yaml").symlink_to(tmp_path / "outside/web.yaml")
+    case = load({}, "apps")
+    assert set(replicas(case)) == {"default/own"}
+    assert "apps/web.yaml" in [note.subject for note in case.notes if note.first]
+
+
 def test_a_symbolic_link_within_the_repository_is_followed():
     write_files({"shared/web.yaml": deployment()})
     Path("app").symlink_to("shared")
