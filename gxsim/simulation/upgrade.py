@@ -10,6 +10,7 @@ from typing import Any
 
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.disruption.eviction import NodeDrain
+from gxsim.kube.node_pools.upgrades import DrainPolicy
 from gxsim.kube.state import READY
 from gxsim.kube.state.timeline import FaultEvent
 from gxsim.model.spec.fault import Fault
@@ -32,6 +33,7 @@ class NodeUpgrade:
     pods: tuple[int, ...] = ()  # the rows of the pods that its drain must evict
     cordoned_s: float | None = None
     given_up_s: float | None = None  # when its drain timed out
+    is_forced: bool = False  # whether the provider then deleted the pods, so that the upgrade goes on
     drained_s: float | None = None
     ends_s: float | None = None
 
@@ -59,6 +61,8 @@ class RollingUpgrade:
     timeout_s
         The limit for each wait. Pods that still block a drain are then deleted, as with
         ``kubectl drain --disable-eviction``, and as GKE does after an hour.
+    policies
+        How the provider drains each node of a managed pool, by row. Its timeout replaces *timeout_s*.
     removes
         Delete each Node after its drain, without a replacement.
     on_blocked
@@ -70,6 +74,7 @@ class RollingUpgrade:
     replacements: Mapping[int, int] = field(default_factory=dict)
     away_s: float = 0.0
     timeout_s: float = TIMEOUT_S
+    policies: Mapping[int, DrainPolicy] = field(default_factory=dict)
     removes: bool = False
     on_blocked: Callable[[NodeDrain, Sequence[int]], None] = lambda drain, batch: None
     turns: list[NodeUpgrade] = field(default_factory=list)
@@ -82,6 +87,10 @@ class RollingUpgrade:
     @property
     def _now(self) -> float:
         return float(self.run.env.now)
+
+    def policy_for(self, node: int) -> DrainPolicy:
+        """Return how *node* is drained."""
+        return self.policies.get(node) or DrainPolicy(self.timeout_s)
 
     def _execute(self, at_s: float) -> Process:
         """Wait *at_s*, then upgrade each batch after its replacement nodes have joined (SimPy process).
@@ -128,6 +137,8 @@ class RollingUpgrade:
             self._apply_node_fault("node-delete", [node])
         elif node in self.replacements:
             turn.outcome, uncordons = REPLACED, False
+            if pause_s := self.policy_for(node).pause_s:
+                yield self.run.env.timeout(pause_s)
             self._apply_node_fault("node-terminate", [node])
             self._apply_node_fault("node-delete", [node])
         else:
@@ -145,10 +156,14 @@ class RollingUpgrade:
         turn.pods = tuple(pod for pod in drain.next_try_s if state.pod_active[pod])
         run.settle()
         yield run.env.timeout(POLL_INTERVAL_S)
-        yield from self._wait(lambda: node not in evictions.drains)
+        policy = self.policy_for(node)
+        yield from self._wait(lambda: node not in evictions.drains, policy.timeout_s)
         if not (drain.next_try_s or drain.evicted or drain.failed):
             return
-        turn.given_up_s = self._now
+        if policy.forces:
+            turn.is_forced = True
+        else:
+            turn.given_up_s = self._now
         self.on_blocked(drain, batch)
         evictions.stop_drain(node)
         blocking = [pod for pod in turn.pods if state.pod_exists[pod] and not state.pod_terminating[pod]]
@@ -181,9 +196,9 @@ class RollingUpgrade:
         yield run.env.timeout(POLL_INTERVAL_S)
         return (yield from self._wait(lambda: run.components.api_up and run.state.node_ready[node] == READY))
 
-    def _wait(self, condition: Callable[[], bool]) -> Process:
+    def _wait(self, condition: Callable[[], bool], timeout_s: float | None = None) -> Process:
         """Poll until *condition* holds. Return False if the timeout passes first (SimPy process)."""
-        until_s = self._now + self.timeout_s
+        until_s = self._now + (self.timeout_s if timeout_s is None else timeout_s)
         while not condition():
             if self._now >= until_s:
                 return False

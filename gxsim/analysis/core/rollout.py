@@ -6,7 +6,7 @@ special rules. The outcome becomes a new snapshot.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from operator import gt
@@ -208,10 +208,16 @@ class Rollout:
     """A simulation that applies all manifests of *case* at once. It runs when the object is constructed.
 
     The nodes named in *removed* are cordoned, then drained and deleted in turn. Pods that block a drain are deleted
-    when it times out.
+    when it times out. If *create_remover* is given, its result decides when these nodes go, and may keep some.
     """
 
-    def __init__(self, case: Case, start: SimulationStart, removed: Sequence[str] = ()):
+    def __init__(
+        self,
+        case: Case,
+        start: SimulationStart,
+        removed: Sequence[str] = (),
+        create_remover: Callable[[Simulation], RollingUpgrade] | None = None,
+    ):
         self.case, self.cluster, self.start, self.removed_nodes = case, case.cluster, start, removed
         self.storage_before = start.state.storage
         run = _create_simulation(start)
@@ -246,13 +252,16 @@ class Rollout:
         )
         self._last_change: tuple[bytes, float] = (b"", 0.0)
         run.at(APPLY_AT_S, lambda _: self._apply())
-        self.drains = RollingUpgrade(run=run, batches=[[node] for node in self._removed], removes=True)
+        in_turn = RollingUpgrade(run=run, batches=[[node] for node in self._removed], removes=True)
+        self.drains = create_remover(run) if create_remover else in_turn
         self.drains.begin(APPLY_AT_S)
         old_pods = np.flatnonzero(np.isin(pod_top_owners(self.state), [*self.changed]) & self.state.pod_active)
         share_replaced = (lambda: 1 - float(self.state.pod_exists[old_pods].mean())) if len(old_pods) else None
         with step(SIMULATE, "rollouts", share_replaced):
             self.timeline = run.run(MAX_ROLLOUT_S * (1 + len(removed)), is_over=self._has_settled)
         self.end_s = self.timeline.horizon_s
+        if create_remover:
+            self._removed = [turn.node for turn in self.drains.turns if turn.ends_s is not None]
 
     @property
     def duration_s(self) -> float:
@@ -269,7 +278,7 @@ class Rollout:
         for node, taints in self.taints.items():
             for taint in taints:
                 self.state.taint(node, taint, APPLY_AT_S)
-        for node in self._removed:
+        for (node,) in self.drains.batches:
             self.state.cordon(node)
         children = _owners_by_parent(self.state)
         for row, workload in self.changed.items():

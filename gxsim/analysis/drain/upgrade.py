@@ -3,7 +3,8 @@
 The next drain starts as soon as a node is Ready and uncordoned, so only a PDB protects a datastore. Pods that block a
 drain are deleted after the timeout, because skipping the node would hide the effect of its reboot on quorum. A surge
 works as on GKE and EKS: the new node joins first, then the old one is deleted with its local volumes. AKS reimages the
-old node instead, which loses the same data. Node pools and zones are not upgraded separately.
+old node instead, which loses the same data. Node pools and zones are not upgraded separately,
+but the nodes of a managed pool are drained with their provider's timeout.
 """
 
 import math
@@ -68,6 +69,7 @@ from gxsim.analysis.remediation.drain_remedies import pdb_remedy
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.disruption.eviction import NodeDrain
+from gxsim.kube.node_pools.upgrades import DrainPolicy, find_drain_policy
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState, Event
 from gxsim.loader.case import Case
@@ -81,6 +83,7 @@ from gxsim.model.k8s.node import Node
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.pods import pod_key_in_row
 from gxsim.simulation.results.ranges import MetricKey
 from gxsim.simulation.upgrade import REBOOTED, REPLACED, TIMEOUT_S, NodeUpgrade, RollingUpgrade, blocked_s
@@ -142,6 +145,12 @@ def _with_replacements(start: SimulationStart, nodes: Sequence[Node]) -> Simulat
     )
 
 
+class _Default(float):
+    """A default argument that can be told from an equal value that the caller passes."""
+
+
+DEFAULT_TIMEOUT_S = _Default(TIMEOUT_S)
+FORCED = "forced"  # the cause of an obstacle
 DEFAULT_REBOOT_S = 300.0  # assumed time to install packages and reboot, or to start a machine
 SETTLE_S = 1800.0  # simulated after the last node; an outage that remains by then is permanent
 MAX_SCHEDULER_BACKOFF_S = 10.0  # a pod that is Pending for less than this is not reported
@@ -156,6 +165,9 @@ UPGRADES = TableSchema(
         Column("role", str, "server (a control-plane node) or worker", "Role"),
         Column("outcome", str, "rebooted, replaced, not back, no API server; not Ready: left out", "Outcome"),
         Column("blocked", bool, "Whether its drain times out; the blocking pods are then deleted"),
+        Column("forced", bool, "Whether its drain times out, but the provider deletes the pods and goes on"),
+        Column("timeout_s", float, "Timeout of its drain"),
+        Column("provider", str, "EKS or GKE, if the timeout is that of its provider"),
         Column("slowest_blocked", bool, "The same with any simulated pod timing or seed"),
         Column("stays_cordoned", bool, "Whether it was cordoned before, and is not uncordoned"),
         Column("evicted", int, "Pods that are evicted", "Evicted"),
@@ -188,6 +200,8 @@ class UpgradePlan(CommandResult):
         Number of workers replaced at a time, or 0 if they reboot in place.
     away_s : float
         Time for a node to reboot, or for a surge node to join. ``is_away_assumed`` is True if this is the default.
+    new_nodes, pool_refusals : Table or None
+        Nodes that node pools add for Pending pods, and why they add none. None without node pools.
     unguarded : mapping of str to tuple of str
         The safeguards (PDB, readiness probe) that the pods of each consensus group lack.
     """
@@ -209,6 +223,8 @@ class UpgradePlan(CommandResult):
     runs: int = 1
     done_runs: int = 0
     ranges: Table | None = None
+    new_nodes: Table | None = None
+    pool_refusals: Table | None = None
     fastest_duration_s: float | None = None
     slowest_duration_s: float | None = None
     unguarded: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -229,6 +245,11 @@ class UpgradePlan(CommandResult):
         return is_upgraded and not any(columns["blocked"])
 
     @property
+    def is_forced(self) -> bool:
+        """Whether a provider ends a drain by deleting pods in spite of their PDB."""
+        return any(self.nodes.columns["forced"])
+
+    @property
     def duration_s(self) -> float | None:
         """Time until the last node is upgraded, or None if the upgrade does not complete."""
         return max(self._known_times_s("ends_s")) if self.done else None
@@ -247,6 +268,7 @@ class _UpgradeRun:
     """One simulated upgrade, with the pods that blocked its drains."""
 
     turns: list[NodeUpgrade]
+    policy_for: Callable[[int], DrainPolicy]
     run: CompletedRun
     health: Health
     obstacles: list[Obstacle]
@@ -257,13 +279,14 @@ def upgrade(
     *,
     surge: int = 0,
     duration_s: float | str | None = None,
-    timeout_s: float | str = TIMEOUT_S,
+    timeout_s: float | str = DEFAULT_TIMEOUT_S,
     seed: int | None = None,
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
     changes: str | Sequence[str] = (),
     advise: bool | None = None,
     namespace: str = "",
+    autoscaling: bool = True,
 ) -> UpgradePlan:
     """Simulate a rolling upgrade: drain, reboot and uncordon every node, control-plane nodes first.
 
@@ -279,7 +302,8 @@ def upgrade(
     duration_s : float or str, optional
         Time for a node to reboot, or for a new node to join. Defaults to 5 minutes.
     timeout_s : float or str, optional
-        Timeout of each drain. The blocking pods are then deleted, so that one run finds all obstacles.
+        Timeout of each drain. The blocking pods are then deleted, so that one run finds all obstacles. Unless it is
+        given, managed node groups have their provider's: 15 minutes on EKS, and an hour on GKE.
     seed : int, optional
         Seed of the first run. Defaults to the Scenario's seed.
     runs : int, default 1
@@ -288,6 +312,8 @@ def upgrade(
         Called with the completed fraction of the work.
     changes, advise, namespace : optional
         See ``run``.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -312,7 +338,8 @@ def upgrade(
     if not isinstance(surge, int) or surge < 0:
         raise ScenarioError(Argument("surge"), f"expected a number of nodes, 0 or more, got {surge!r}")
     check_runs(runs)
-    case, advance = resolve_case(case).with_seed(seed), progress or (lambda fraction: None)
+    case, advance = resolve_case(case, autoscaling=autoscaling).with_seed(seed), progress or (lambda fraction: None)
+    policies = _find_drain_policies(case.cluster.nodes, None if timeout_s is DEFAULT_TIMEOUT_S else max_drain_s)
     fixes = parse_fixes(changes, case.cluster, namespace)
     build_advice = partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, is_upgrade=True)
     simulate_run = partial(
@@ -322,6 +349,7 @@ def upgrade(
         away_s=away_s,
         is_away_assumed=duration_s is None,
         timeout_s=max_drain_s,
+        policies=policies,
     )
     with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
         plan = simulate_run(None, progress=lambda fraction: advance(fraction / runs), build_advice=build_advice)
@@ -334,6 +362,14 @@ def upgrade(
         return replace(plan, runs=runs, ranges=build_ranges_table(by_seed))
     one_run = SingleRun(plan.seed, "drain --all") if len(plan.pods) else None
     return replace(plan, beginning=replace(plan.beginning, one_run=one_run))
+
+
+def _find_drain_policies(nodes: Sequence[Node], timeout_s: float | None) -> dict[str, DrainPolicy]:
+    """Return the policy of each managed node among *nodes*, by name. A *timeout_s* replaces the provider's."""
+    policies = {node.name: policy for node in nodes if (policy := find_drain_policy(node))}
+    if timeout_s is None:
+        return policies
+    return {name: DrainPolicy(timeout_s, pause_s=policy.pause_s) for name, policy in policies.items()}
 
 
 def _collect_metrics(plan: UpgradePlan) -> dict[MetricKey, float | None]:
@@ -350,20 +386,22 @@ def _simulate_plan(
     away_s: float,
     is_away_assumed: bool,
     timeout_s: float,
+    policies: Mapping[str, DrainPolicy],
     progress: Callable[[float], None] = lambda fraction: None,
     build_advice: Callable[..., AdviceTables] | None = None,
 ) -> UpgradePlan:
     """Simulate the upgrade with one *seed* (None for that of *case*), including the fastest and slowest pod timings.
 
     *surge* workers are replaced at a time, or 0 to reboot in place. *away_s* is the time for a node to reboot or join,
-    and *is_away_assumed* says that it is the default. *build_advice* creates the advice tables, if they are wanted.
+    and *is_away_assumed* says that it is the default. *policies* are those of the managed nodes, by name.
+    *build_advice* creates the advice tables, if they are wanted.
     """
     start = SimulationStart(case.with_seed(seed))
     if not start.state.nodes:
         raise ScenarioError("drain", "the input has no node; add some, for example ", EXAMPLE)
     order = plan_upgrade_order(start, surge)
     check_jobs(start.case.cluster, len(order.batches) * away_s + SETTLE_S)
-    simulate = partial(_simulate_upgrade, order=order, away_s=away_s, timeout_s=timeout_s)
+    simulate = partial(_simulate_upgrade, order=order, away_s=away_s, timeout_s=timeout_s, policies=policies)
     simulated = simulate(order.start, progress=lambda fraction: progress(fraction / 3), with_details=True)
     evicted, rebooted = find_evicted_pods(simulated.run), order.start.state.pod_active.nonzero()[0].tolist()
     timings = find_extreme_timings(
@@ -375,7 +413,7 @@ def _simulate_plan(
     def build_plan(start: SimulationStart, simulated: _UpgradeRun) -> UpgradePlan:
         outages = find_drain_outages(start, simulated.health)
         plan = UpgradePlan(
-            nodes=UPGRADES.table(_build_node_rows(order, simulated.turns, pods, obstacles)),
+            nodes=UPGRADES.table(_build_node_rows(order, simulated, pods, obstacles)),
             services=SERVICES_AWAY.table(build_service_rows(simulated.health, outages, simulated.turns)),
             quorums=QUORUMS.table(build_quorum_rows(simulated.health, simulated.turns)),
             obstacles=OBSTACLES.table(obstacle.cells for obstacle in obstacles),
@@ -392,7 +430,9 @@ def _simulate_plan(
         )
         verdict = max(
             drain_verdict(start.state, outages, obstacles, pods, is_done=plan.done),
-            derive_verdict(loses_data=any(obstacle.why == LOST_VOLUME for obstacle in obstacles)),
+            derive_verdict(
+                loses_data=any(obstacle.why == LOST_VOLUME for obstacle in obstacles), is_at_risk=plan.is_forced
+            ),
         )
         return replace(plan, verdict=verdict, done_runs=int(plan.done), **as_range(duration_s=plan.duration_s))
 
@@ -404,6 +444,9 @@ def _simulate_plan(
             extreme_start, progress=partial(_report_extremes_progress, progress, number, len(timings.starts))
         )
         plan = _widen_plan(plan, build_plan(extreme_start, other), is_run=False)
+    if tables := pool_tables(simulated.run.state):
+        plan = replace(plan, new_nodes=tables[0], pool_refusals=tables[1])
+        initial = initial.with_pools(start.case.cluster, *tables)
     initial = initial.with_run(simulated.health, has_outage=len(plan.services) > 0)
     initial = add_missing_kind_notes(
         initial, simulated.run.state, placed=evicted, evicts=bool(evicted), drains=True, interrupts=True
@@ -414,7 +457,7 @@ def _simulate_plan(
         plan.jobs, order.start, lambda variant: simulate(variant, progress=lambda fraction: None).run
     )
     if build_advice:
-        replay = partial(_rerun_upgrade, surge=surge, away_s=away_s, timeout_s=timeout_s)
+        replay = partial(_rerun_upgrade, surge=surge, away_s=away_s, timeout_s=timeout_s, policies=policies)
         plan = replace(
             plan, advice=build_advice(loss=simulated.run.spec, health=simulated.health, from_s=0.0, replay=replay)
         )
@@ -428,11 +471,9 @@ def _simulate_plan(
     )
 
 
-def _rerun_upgrade(start: SimulationStart, *, surge: int, away_s: float, timeout_s: float) -> CompletedRun:
+def _rerun_upgrade(start: SimulationStart, *, surge: int, **options: Any) -> CompletedRun:
     order = plan_upgrade_order(start, surge)
-    return _simulate_upgrade(
-        order.start, order=order, away_s=away_s, timeout_s=timeout_s, progress=lambda fraction: None
-    ).run
+    return _simulate_upgrade(order.start, order=order, progress=lambda fraction: None, **options).run
 
 
 def _report_extremes_progress(progress: Callable[[float], None], number: int, count: int, fraction: float) -> None:
@@ -472,20 +513,29 @@ def _simulate_upgrade(
     order: UpgradeOrder,
     away_s: float,
     timeout_s: float,
+    policies: Mapping[str, DrainPolicy],
     progress: Callable[[float], None],
     with_details: bool = False,
 ) -> _UpgradeRun:
     """Simulate the whole upgrade once. A node takes *away_s* to reboot or join, and a drain may take *timeout_s*.
 
-    With *with_details*, also record the blocking pods and build the ``pods`` and ``services`` tables.
+    *policies* replace that timeout for the nodes that they name. With *with_details*, also record the blocking pods and
+    build the ``pods`` and ``services`` tables.
     """
     state, streams, profile, obstacles = start.state.copy(), Streams(start.seed), start.case.profile, list[Obstacle]()
     engine = create_simulation(start, state, streams, ())
     operator = RollingUpgrade(
         run=engine, batches=order.batches, replacements=order.replacements, away_s=away_s, timeout_s=timeout_s
     )
+    operator.policies = {row: policies[node.name] for row, node in enumerate(state.nodes) if node.name in policies}
+
+    def record_blockers(drain: NodeDrain, batch: Sequence[int]) -> None:
+        forces = operator.policy_for(drain.node).forces
+        for obstacle in _find_blockers(state, drain, batch, profile):
+            obstacles.append(obstacle._replace(blocks=False, cause=FORCED) if forces else obstacle)
+
     if with_details:
-        operator.on_blocked = lambda drain, batch: obstacles.extend(_find_blockers(state, drain, batch, profile))
+        operator.on_blocked = record_blockers
     count = max(1, sum(map(len, order.batches)))
 
     def is_over(now: float) -> bool:
@@ -502,7 +552,9 @@ def _simulate_upgrade(
         tables={name: tables[name] for name in ("pods", "services") if with_details},
         streams=streams,
     )
-    return _UpgradeRun(turns=operator.turns, run=run, health=tables.health, obstacles=obstacles)
+    return _UpgradeRun(
+        turns=operator.turns, policy_for=operator.policy_for, run=run, health=tables.health, obstacles=obstacles
+    )
 
 
 def _find_blockers(
@@ -608,13 +660,13 @@ def _find_fit_error(outcome: Mapping[str, Any], scheduling_failures: Mapping[str
 
 
 def _build_node_rows(
-    order: UpgradeOrder, turns: Sequence[NodeUpgrade], pods: Table, obstacles: Sequence[Obstacle]
+    order: UpgradeOrder, simulated: _UpgradeRun, pods: Table, obstacles: Sequence[Obstacle]
 ) -> Iterator[dict[str, Any]]:
-    """Yield an ``UPGRADES`` row for each node upgrade in *turns*, then for each node that *order* skips.
+    """Yield an ``UPGRADES`` row for each *simulated* node upgrade, then for each node that *order* skips.
 
     *pods* is the eviction table.
     """
-    state = order.start.state
+    state, turns = order.start.state, simulated.turns
     evicted, counts = Counter(pods.columns["node"]), Counter(obstacle.node for obstacle in obstacles)
     skipped = [NodeUpgrade(node, math.nan, NOT_READY) for node in order.skipped]
     for turn in (*turns, *skipped):
@@ -624,6 +676,9 @@ def _build_node_rows(
             "role": "server" if turn.node in order.control_plane_nodes else "worker",
             "outcome": turn.outcome,
             "blocked": turn.given_up_s is not None,
+            "forced": turn.is_forced,
+            "timeout_s": simulated.policy_for(turn.node).timeout_s,
+            "provider": simulated.policy_for(turn.node).provider.value,
             "slowest_blocked": turn.given_up_s is not None,
             "stays_cordoned": bool(state.unschedulable[turn.node]) and turn.outcome != REPLACED,
             "evicted": evicted[node.name],

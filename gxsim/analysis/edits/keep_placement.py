@@ -14,6 +14,7 @@ import numpy as np
 from gxsim.analysis.core.rollout import Rollout, can_roll_out_from, roll_out, simulate_rollout
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.drain.node_removal import NodeRemoval
+from gxsim.analysis.edits.drift import replace_drifted_nodes
 from gxsim.analysis.edits.edits import nodes_as_documents
 from gxsim.analysis.edits.rebuild import build_edited_cluster, share_unchanged_documents
 from gxsim.analysis.edits.rollout_result import RolloutResult
@@ -22,6 +23,7 @@ from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.admission.new_defaults import defaulting_context, is_equal_ignoring_defaults
 from gxsim.kube.controllers.admission.node_name import selects_node
+from gxsim.kube.node_pools.drift import find_drift
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owners
 from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.apply.feature_gates import drop_gated_fields
@@ -47,8 +49,8 @@ def roll_out_change(
 ) -> RolloutResult:
     """Change the cluster of *before* into *cluster*, and simulate until the rollout completes or is stuck.
 
-    Nodes that are missing from *cluster* are drained and deleted last. Objects whose keys are in *rejected* stay
-    unchanged. *start* returns a cached Start of *before*.
+    Nodes that are missing from *cluster* are then drained and deleted, and drifted ones are replaced. Objects whose keys
+    are in *rejected* stay unchanged. *start* returns a cached Start of *before*.
     """
     state, start = before.state, start or partial(SimulationStart, before.case, state=before.state)
     kept = {node.name for node in cluster.nodes}
@@ -60,7 +62,11 @@ def roll_out_change(
     change = summarise_rollout(
         before, run, place_case(case), lambda: shared or SimulationStart(as_snapshot_case(before))
     )
-    return combine_steps([change, _remove_nodes(change.placed, removed)]) if removed else change
+    steps = [change, _remove_nodes(change.placed, removed)] if removed else [change]
+    remaining = [node for node in state.cluster.nodes if node.name in kept]
+    if drifts := find_drift(state.cluster.node_pools, cluster.node_pools, remaining):
+        steps.append(replace_drifted_nodes(steps[-1].placed, drifts))
+    return combine_steps(steps)
 
 
 def _with_nodes(cluster: Cluster, old: Cluster, names: Container[str]) -> Cluster:

@@ -14,6 +14,7 @@ from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import (
     DRAIN_GAPS,
     DRAIN_OBSTACLES,
+    DRIFTED_NODES,
     HELD_ROLLOUTS,
     INTERRUPTED,
     PREEMPTED,
@@ -105,6 +106,8 @@ class Difference(CommandResult):
         for ``fails``.
     new_nodes, pool_refusals : Table or None
         Nodes that node pools add, and why they add none for the pods that stay Pending. None without node pools.
+    drifted_nodes : Table or None
+        Nodes that Karpenter replaces because their NodePool changes. None without node pools.
     rolled_out : bool
         Whether any pod was replaced, created or deleted.
     """
@@ -124,6 +127,7 @@ class Difference(CommandResult):
     cost: Table = field(default_factory=lambda: COST.table(()))
     new_nodes: Table | None = None
     pool_refusals: Table | None = None
+    drifted_nodes: Table | None = None
     rolled_out: bool = False
     loses_control_plane: bool = False
     beginning: InputSummary | None = None
@@ -195,6 +199,7 @@ def compare_placements(
     return Difference(
         new_nodes=NEW_NODES.table(change.new_nodes) if has_pools else None,
         pool_refusals=POOL_REFUSALS.table(change.pool_refusals) if has_pools else None,
+        drifted_nodes=DRIFTED_NODES.table(change.drifted) if has_pools or change.drifted else None,
         moves=build_moves_table(old, new),
         nodes=_build_nodes_table(old, new),
         survival=survival_table(pending_by_node(old, pending[0]), pending_by_node(new, pending[1])),

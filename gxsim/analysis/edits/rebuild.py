@@ -109,7 +109,13 @@ def build_edited_cluster(
 
 
 def _with_launched_nodes(cluster: Cluster, present: Cluster, documents: Sequence[Document]) -> Cluster:
-    """Return *cluster* with the nodes that pools added to *present* in earlier rollouts, which *documents* lack."""
+    """Return *cluster* with the nodes that pools added to *present* in earlier rollouts, which *documents* lack.
+
+    The nodes in *documents* that pools have replaced since are left out.
+    """
+    if present.node_pools and present.nodes:
+        replaced = documents_by_name(documents, "Node").keys() - {node.name for node in present.nodes}
+        cluster = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name not in replaced))
     launched = {node.name: node for node in present.nodes if node.source == POOL_SOURCE}
     for name in documents_by_name(documents, "Node") if launched else ():
         launched.pop(name, None)

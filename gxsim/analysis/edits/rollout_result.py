@@ -55,6 +55,7 @@ class RolloutResult:
     preempted: Rows = ()
     new_nodes: Rows = ()
     pool_refusals: Rows = ()  # of the pods that stay Pending
+    drifted: Rows = ()
     interruptions: tuple[Interruption, ...] = ()
     baseline_interruptions: tuple[Interruption, ...] = ()  # these also occur without the change
     removals: tuple[NodeRemoval, ...] = ()

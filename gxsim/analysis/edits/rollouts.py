@@ -117,6 +117,23 @@ DRAIN_GAPS = TableSchema(
     ),
     GIVEN_BY,
 )
+DRIFTED_NODES = TableSchema(
+    "drifted_nodes",
+    "Nodes that no longer match their NodePool, and their replacement by Karpenter. Only for clusters with node pools",
+    (
+        Column("node", str, "Name of the node", "Node"),
+        Column("pool", str, "Its NodePool", "Pool"),
+        Column("fields", str, "The fields of the NodePool that it no longer matches", "Changed"),
+        Column("pods", int, "Its pods, without DaemonSet and static pods", "Pods"),
+        Column("replaced", bool, "Whether Karpenter drains and deletes it; empty: unknown"),
+        Column("ends_s", float, "Time from the change until it is deleted; empty: it stays"),
+        Column("causes", str, "Why it stays, as in the table scale_down"),
+        Column("why", str, "The causes in words"),
+        Column("workloads", str, "The workloads whose pods keep it"),
+        Column("loses", str, "Local data and work that are lost with it"),
+    ),
+    GIVEN_BY,
+)
 
 
 class MissingPods(NamedTuple):
@@ -241,6 +258,7 @@ def combine_steps(steps: Sequence[RolloutResult]) -> RolloutResult:
         held=tuple(row for step in steps for row in step.held),
         preempted=tuple(row for step in steps for row in step.preempted),
         new_nodes=tuple(row for step in steps for row in step.new_nodes),
+        drifted=tuple(row for step in steps for row in step.drifted),
         pool_refusals=next((step.pool_refusals for step in reversed(steps) if step.start), ()),
         interruptions=tuple(interruptions),
         baseline_interruptions=tuple(baseline),

@@ -12,10 +12,13 @@ from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.explain.explain_failure import ExplainedFailure, explain_failure, is_podless_object
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed, place
+from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState
+from gxsim.kube.state.node_pools import Launch, PoolActivity
 from gxsim.loader.scenario.targets import find_node, find_pods
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.simulation.results.node_pools import NEW_NODES, new_node_rows, refusal_table
 
 EXPLAIN = TableSchema(
     "explain",
@@ -37,7 +40,8 @@ class Explained(CommandResult):
     """The scheduler's decision for one pod, with all other pods in place. ``nodes`` has one row per node, best first.
 
     ``runs_on`` is the pod's current node, or empty if it is Pending. ``chosen`` is the node that the scheduler would
-    pick now. ``message`` is the scheduler's message if no node fits.
+    pick now. ``message`` is the scheduler's message if no node fits. If the cluster then has node pools, ``new_nodes``
+    has the node that one would add for the pod, or else ``pool_refusals`` says why none does.
     """
 
     pod: str
@@ -46,9 +50,13 @@ class Explained(CommandResult):
     message: str
     nodes: Table
     beginning: InputSummary
+    new_nodes: Table | None = None
+    pool_refusals: Table | None = None
 
 
-def explain(case: Input | Placed, name: str, node: str = "", *, at: str | float = "") -> Explained | ExplainedFailure:
+def explain(
+    case: Input | Placed, name: str, node: str = "", *, at: str | float = "", autoscaling: bool = True
+) -> Explained | ExplainedFailure:
     """Explain where a pod is scheduled, or why an object is down.
 
     For a pod or workload, the pod is scheduled again with all other pods in place. With *at*, or for a Service, request
@@ -65,6 +73,8 @@ def explain(case: Input | Placed, name: str, node: str = "", *, at: str | float 
         Report only this node.
     at : str or float, optional
         A time in the Scenario: a time of day such as ``"14:05"``, or an offset such as ``"10m"``.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -82,6 +92,8 @@ def explain(case: Input | Placed, name: str, node: str = "", *, at: str | float 
     >>> [row["node"] for row in result.nodes.rows() if row["fits"]] == [result.runs_on]
     True
     """
+    if not autoscaling:
+        case = resolve_case(case.case if isinstance(case, Placed) else case, autoscaling=False)
     if at != "" or is_podless_object(name):
         return explain_failure(case.case if isinstance(case, Placed) else resolve_case(case), name, at)
     placed = case if isinstance(case, Placed) else place(case)
@@ -96,14 +108,34 @@ def explain(case: Input | Placed, name: str, node: str = "", *, at: str | float 
     framework = Framework(state, placed.framework.profile)
     decision = framework.decide(row)
     image_notes = notes_on_images(state, [template])
+    new_nodes, refusals = _ask_pools(placed, pod) if decision.node == PENDING else (None, None)
+    beginning = add_missing_kind_notes(placed.beginning, state, placed=[row]).with_notes(image_notes)
     return Explained(
         pod=key,
         runs_on=state.nodes[node_before].name if node_before != PENDING else "",
         chosen=state.nodes[decision.node].name if decision.node != PENDING else "",
         message=str(pending_reason(decision) or ""),
         nodes=_build_explain_table(state, framework, row, only_node),
-        beginning=add_missing_kind_notes(placed.beginning, state, placed=[row]).with_notes(image_notes),
+        beginning=beginning.with_pools(state.cluster, new_nodes, refusals),
+        new_nodes=new_nodes,
+        pool_refusals=refusals,
     )
+
+
+def _ask_pools(placed: Placed, pod: int) -> tuple[Table | None, Table | None]:
+    """Return the tables ``new_nodes`` and ``pool_refusals`` for *pod*, which competes with the other Pending pods."""
+    state = placed.state.copy()
+    if not state.cluster.node_pools or not can_trigger_scale_up(state, pod):
+        return None, None
+    pods = {pod, *(other for other in state.pending_pods() if can_trigger_scale_up(state, other))}
+    plan = plan_scale_up(state, sorted(pods), placed.framework.profile)
+    state.records.get_or_create(PoolActivity).starting = [
+        Launch(node.pool.name, node.node, node.offering, node.delay_s, node.delay_s + node.pool.start_s, node.pods)
+        for node in plan.nodes
+        if pod in node.pods
+    ]
+    refusals = {pod: plan.refusals[pod]} if pod in plan.refusals else {}
+    return NEW_NODES.table(new_node_rows(state)), refusal_table(state, refusals)
 
 
 def _build_explain_table(state: ClusterState, framework: Framework, pod: int, only_node: int | None) -> Table:

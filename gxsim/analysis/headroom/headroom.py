@@ -25,6 +25,7 @@ from gxsim.analysis.edits.percentile_requests import P95, percentile_coverage, r
 from gxsim.analysis.headroom.failure_cases import FailureCases, select_failure_cases
 from gxsim.analysis.headroom.free_capacity import (
     DEFAULT_SEARCH,
+    SEARCH_LIMIT,
     Capacity,
     CapacityAfterFailures,
     SearchOptions,
@@ -33,6 +34,7 @@ from gxsim.analysis.headroom.free_capacity import (
     plain_pod_template,
 )
 from gxsim.analysis.headroom.peak import AUTOSCALERS, Peak, scale_to_peak
+from gxsim.analysis.headroom.pool_limits import Bound, PoolHeadroom, count_at_pool_limits
 from gxsim.analysis.headroom.preemption import evict_preemptible_pods
 from gxsim.analysis.headroom.request_advice import REQUESTS_AND_USAGE, request_advice
 from gxsim.analysis.headroom.requested_increment import (
@@ -56,7 +58,7 @@ from gxsim.analysis.placement.resource_measures import (
     compute_free_resources,
     resource_measures,
 )
-from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
+from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES, explain_denial
 from gxsim.analysis.placement.webhook_failures import WebhookFailures
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
@@ -73,11 +75,12 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
+from gxsim.simulation.reasons.pools import refusal_reason
 from gxsim.simulation.results.nodes import has_disk_size
 from gxsim.util.units import counted, listed
 
 MEASURES, QUOTA = ("requests", "limits", USAGE, VOLUMES), "quota"
-PREEMPTION = "preemption"
+PREEMPTION, POOL_LIMITS = "preemption", "pool-limits"
 GIVEN_BY = ("gxsim headroom",)
 FITS = TableSchema(
     "headroom",
@@ -89,8 +92,13 @@ FITS = TableSchema(
             "Measure: requests, limits, usage, volumes or quota; with --usage also p95; "
             "preemption (now and n-1) is by requests if pods of lower priority are preempted",
         ),
-        Column("situation", str, "now, peak, n-1 (one node down) or n-2 (two nodes down)", "Situation"),
-        Column("fits", int, "Copies that fit; empty: usage or a disk size is unknown"),
+        Column(
+            "situation",
+            str,
+            "now, peak, n-1 (one node down) or n-2 (two nodes down); with a node autoscaler also pool-limits",
+            "Situation",
+        ),
+        Column("fits", int, "Copies that fit; empty: usage, a disk size or a pool's limit is unknown"),
         Column("limited", bool, "Whether the search stopped at its limit, so more may fit"),
         Column("worst_loss", str, "Nodes whose failure leaves the fewest copies; any: all are equal", "Worst failure"),
         Column("pending", int, "Pods without a node before any copy is added"),
@@ -137,6 +145,7 @@ DOMAINS = TableSchema(
     ),
     GIVEN_BY,
 )
+CLOUD_HAS_CAPACITY = Note(category=ASSUMED, subject="new nodes", reason="the cloud has capacity and quota", first=True)
 DOMAIN_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 
@@ -173,6 +182,8 @@ class Headroom(CommandResult):
         Number of pods with known usage.
     p95 : UsageCoverage or None
         Number of pods with a known 95th percentile. None unless ``usage=True`` was passed.
+    at_pool_limits : PoolHeadroom or None
+        Copies that fit once the node pools have grown. None if the cluster has no node autoscaler.
     """
 
     name: str
@@ -187,6 +198,7 @@ class Headroom(CommandResult):
     nouns: tuple[str, str] = ("copy", "copies")
     is_of_tenant: bool = False
     p95: UsageCoverage | None = None
+    at_pool_limits: PoolHeadroom | None = None
     is_default_pod: bool = False
     pods_without_requests: int = 0
     requested: RequestedShare = RequestedShare()
@@ -258,6 +270,7 @@ def headroom(
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
+    autoscaling: bool = True,
 ) -> Headroom:
     """Count how many more pods, replicas or tenants fit: now, at peak, and with one or two nodes down.
 
@@ -290,6 +303,8 @@ def headroom(
         Answer by actual usage, and add the measure ``p95``: what fits if pods requested their 95th percentile.
     node_shapes, scheduler, variables, strict : optional
         See ``place``.
+    autoscaling : bool, default True
+        Also count at the limits of the autoscaled node pools. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -309,7 +324,12 @@ def headroom(
     """
     is_loaded = isinstance(paths, Case)  # variables and strict then apply only to podspec and mix
     case = resolve_case(
-        paths, node_shapes, None if is_loaded else variables, scheduler, strict=strict and not is_loaded
+        paths,
+        node_shapes,
+        None if is_loaded else variables,
+        scheduler,
+        strict=strict and not is_loaded,
+        autoscaling=autoscaling,
     )
     mix, quotas = as_list(mix), not ignore_quota
     objects, notes = load_increment_objects(
@@ -348,6 +368,8 @@ def headroom(
     new_volumes = missing_storage_class_notes(placed.case.cluster, with_copy)
     initial = add_missing_kind_notes(placed.beginning, placed.state, at_peak=True)
     initial = initial.with_external_controllers(placed.state, ())
+    if answer.at_pool_limits and answer.at_pool_limits.new_nodes:
+        notes = (*notes, CLOUD_HAS_CAPACITY)
     if stranded := _stranded_pods(placed.state):
         nodes = listed([placed.state.nodes[node].name for node in _host_nodes(placed.state, stranded)])
         subject = f"{counted(len(stranded), 'pod')} of {nodes}"
@@ -431,9 +453,11 @@ def compute_headroom(
     ]
     is_bound = state.pod_active & (state.pod_node != PENDING)
     requests = state.template_requests[state.pod_template[is_bound]][:, [CPU, MEMORY]]
+    at_pool_limits = count_at_pool_limits(state, increment, now, search)
     return Headroom(
         name=increment.name,
-        fits=_fits_table(state, worst, losses, has_p95=usage),
+        fits=_fits_table(state, worst, losses, at_pool_limits, has_p95=usage),
+        at_pool_limits=at_pool_limits,
         nodes=_node_table(state, measures, now, model),
         domains=_domain_table(state, now, label),
         shapes=shape_table(state, increment, now, search, offers),
@@ -586,7 +610,12 @@ def _warn_if_quota_check_slow(state: ClusterState, increment: Increment, search:
 
 
 def _fits_table(
-    state: ClusterState, worst: Mapping[tuple[str, str], _WorstCase], losses: Sequence[FailureCases], *, has_p95: bool
+    state: ClusterState,
+    worst: Mapping[tuple[str, str], _WorstCase],
+    losses: Sequence[FailureCases],
+    at_pool_limits: PoolHeadroom | None,
+    *,
+    has_p95: bool,
 ) -> Table:
     """Build the ``headroom`` table from the *worst* result for each (measure, situation)."""
     by_situation = {cases.name: cases for cases in losses}
@@ -606,7 +635,26 @@ def _fits_table(
             if measure in (USAGE, P95) and (measure, "now") not in worst:
                 row |= {"fits": None, "worst_loss": "", "binds": "", "pending": rows[-1]["pending"]}
             rows.append({"counting": measure, "situation": situation, **row})
+    if at_pool_limits:
+        rows.append({**rows[0], "situation": POOL_LIMITS, **_pool_limit_cells(at_pool_limits)})
     return FITS.table(rows)
+
+
+def _pool_limit_cells(result: PoolHeadroom) -> dict[str, Any]:
+    """Return the cells of the ``FITS`` row at the pools' limits that differ from those of the current cluster."""
+    quota = result.denial.exceeded_quota if result.denial else ""
+    binds: object = {Bound.UNLIMITED: "no pool limit", Bound.SEARCH_LIMIT: SEARCH_LIMIT}.get(result.bound, "")
+    if result.denial:
+        binds = explain_denial(result.denial)
+    elif result.refusal:
+        binds = refusal_reason(result.refusal)
+    return {
+        "fits": None if result.bound is Bound.UNKNOWN else result.fits,
+        "limited": result.bound in (Bound.SEARCH_LIMIT, Bound.UNLIMITED),
+        "binds": binds,
+        "quota": quota,
+        "quota_resources": ", ".join(result.denial.resources) if result.denial and quota else "",
+    }
 
 
 def _fits_row(state: ClusterState, outcome: _WorstCase | None) -> dict[str, Any]:

@@ -26,8 +26,8 @@ from gxsim.analysis.optimise.simulate_moves import MoveSimulation, simulate_plan
 from gxsim.analysis.placement.cost import COST
 from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
 from gxsim.analysis.placement.place import Placed, place
-from gxsim.analysis.placement.scale_down import has_local_volume
 from gxsim.errors import Argument, ScenarioError
+from gxsim.kube.node_pools.group_scale_down import has_local_volume
 from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import Overuse, find_worst_overuse
 from gxsim.loader.files.fields import suggest_name

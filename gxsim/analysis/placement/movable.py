@@ -13,7 +13,8 @@ from gxsim.analysis.core.entry_nodes import find_entry_nodes
 from gxsim.analysis.core.pdb_eviction import eviction_blocker
 from gxsim.analysis.core.reschedule import Disruption, belongs_to_node, recreate, rescheduling_blocker
 from gxsim.analysis.core.runner import SimulationStart
-from gxsim.analysis.placement.scale_down import DO_NOT_DISRUPT, SAFE_TO_EVICT
+from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
+from gxsim.kube.node_pools.group_scale_down import SAFE_TO_EVICT
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON

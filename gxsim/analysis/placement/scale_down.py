@@ -1,73 +1,107 @@
-"""Find what prevents the Cluster Autoscaler from removing a node that could be emptied.
+"""Tabulate which nodes the autoscalers remove, and describe what keeps the others."""
 
-The rules are from its FAQ, "What types of pods can prevent CA from removing a node?" (github.com/kubernetes/autoscaler
-cluster-autoscaler/FAQ.md), with default flags. For Karpenter, only its annotation is checked.
-"""
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
 
-from collections import Counter
-from collections.abc import Iterator
-
-import numpy as np
-
-from gxsim.analysis.core.reschedule import belongs_to_node
-from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
-from gxsim.kube.kubelet.node_local_data import IN_MEMORY
-from gxsim.kube.state import ClusterState
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
+from gxsim.kube.node_pools.disruption import Action, Blocker, KeepCause, NodeDecision, pods_to_move
+from gxsim.kube.node_pools.group_scale_down import SYSTEM_NAMESPACE
+from gxsim.kube.node_pools.scale_down import find_eviction_blockers
+from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.loader.nodes.machine_types import machine_type_of
+from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.util.units import counted
 
-# PodSafeToEvictKey and SafeToEvictLocalVolumesKey in cluster-autoscaler/utils/drain/drain.go.
-SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict"
-SAFE_TO_EVICT_VOLUMES = f"{SAFE_TO_EVICT}-local-volumes"
-# On nodes: ScaleDownDisabledKey in cluster-autoscaler/core/scaledown/eligibility/eligibility.go.
-SCALE_DOWN_DISABLED = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
-# On nodes and pods, including DaemonSet pods: DoNotDisruptAnnotationKey in karpenter pkg/apis/v1/labels.go, and
-# IsDisruptable in pkg/utils/pod/scheduling.go. Only "true" is recognised here, not a duration.
-DO_NOT_DISRUPT = "karpenter.sh/do-not-disrupt"
-SYSTEM_NAMESPACE = "kube-system"
-WITH_LOCAL_VOLUME = "with an emptyDir or hostPath"
-NOT_SAFE_TO_EVICT = "marked as not safe to evict"
-WITH_DO_NOT_DISRUPT = f"with {DO_NOT_DISRUPT}"
-SYSTEM_WITHOUT_PDB = f"of {SYSTEM_NAMESPACE} without a PDB"
+SCALE_DOWN = TableSchema(
+    "scale_down",
+    "What the node autoscalers do with each node if nothing else changes. Only for clusters that have one",
+    (
+        Column("node", str, "Name of the node", "Node"),
+        Column("pool", str, "Its node pool; empty: none", "Pool"),
+        Column("autoscaler", str, "karpenter or cluster-autoscaler; empty: none"),
+        Column("action", str, f"One of {', '.join(Action)}. The nodes to remove can all go together", "Action"),
+        Column("to_move", int, "Its pods, without DaemonSet and static pods", "Pods"),
+        Column("replacement", str, "Instance type of the cheaper node that replaces it; empty: none"),
+        Column("merged_with", str, "Other nodes that the same node replaces"),
+        Column("causes", str, f"Why it stays, as a list of {', '.join(KeepCause)}"),
+        Column("why", str, "The causes in words", "Why"),
+        Column("workloads", str, "The workloads whose pods keep it"),
+    ),
+    given_by=("gxsim whatif",),
+)
+PHRASES = {
+    KeepCause.NOT_AUTOSCALED: "no autoscaler manages it",
+    KeepCause.AUTOSCALER_DOWN: "the autoscaler is not running",
+    KeepCause.DISABLED: "{setting}",
+    KeepCause.TOO_MANY_UNREADY: "too many nodes are not Ready",
+    KeepCause.AT_MINIMUM: "the pool is at its minimum of {limit:.0f}",
+    KeepCause.BEING_DELETED: "the autoscaler is already deleting it",
+    KeepCause.NODE_BUDGET: "the NodePool's budget allows no disruption",
+    KeepCause.NODE_ANNOTATION: "its annotation {setting}",
+    KeepCause.UTILISATION: "{value:.0%} of {setting} is requested (threshold {limit:.0%})",
+    KeepCause.NOT_EMPTY: "it has pods, and the policy is WhenEmpty",
+    KeepCause.NOT_SAFE_TO_EVICT: "{pods} marked as not safe to evict",
+    KeepCause.RUNS_TO_COMPLETION: "{pods} with safe-to-evict: on-completion",
+    KeepCause.DO_NOT_DISRUPT: f"{{pods}} with {DO_NOT_DISRUPT}",
+    KeepCause.NOT_REPLICATED: "{pods} without a built-in controller",
+    KeepCause.SYSTEM_POD: f"{{pods}} of {SYSTEM_NAMESPACE} without a PDB",
+    KeepCause.LOCAL_STORAGE: "{pods} with an emptyDir or hostPath",
+    KeepCause.PDB: "{pods} blocked by a PDB",
+    KeepCause.NO_FIT: "no other node for {pods}",
+    KeepCause.NO_CHEAPER_NODE: "no cheaper node holds its pods",
+    KeepCause.SPOT_TO_SPOT: "its pods need a node, and Spot does not replace Spot",
+    KeepCause.UNKNOWN_SETTINGS: "the pool's {setting} is unknown",
+    KeepCause.UNKNOWN_PRICE: "its pods need a node; a cheaper one may exist",
+    KeepCause.NOT_CHECKED: "not checked; only the emptiest nodes are",
+}
+# Without a known autoscaler these are left out, because they prevent emptying the node in the first place.
+_DRAIN_CAUSES = (KeepCause.NOT_REPLICATED, KeepCause.PDB)
+
+
+def build_scale_down_table(state: ClusterState, decisions: Sequence[NodeDecision]) -> Table:
+    """Build the ``scale_down`` table from the *decisions* on the nodes of *state*."""
+    return SCALE_DOWN.table(
+        {
+            "node": state.nodes[decision.node].name,
+            "pool": decision.pool.name if decision.pool else "",
+            "autoscaler": decision.pool.scaler.value if decision.pool and decision.pool.autoscaler else "",
+            "action": decision.action.value,
+            "to_move": len(pods_to_move(state, [decision.node])),
+            "replacement": machine_type_of(decision.replacement.node.labels) if decision.replacement else "",
+            "merged_with": ", ".join(state.nodes[node].name for node in decision.merged if node != decision.node),
+            "causes": list_causes(decision.blockers),
+            "why": describe_blockers(decision.blockers) + (", once others are gone" if decision.is_left_over else ""),
+            "workloads": list_workloads(state, decision.blockers),
+        }
+        for decision in decisions
+    )
+
+
+def describe_keeping(decision: NodeDecision) -> str | None:
+    """Say why the autoscaler keeps the node even if all others stay. Return "" if it does not, or None if unknown."""
+    if decision.is_left_over:
+        return ""
+    return None if decision.action is Action.UNKNOWN else describe_blockers(decision.blockers)
 
 
 def describe_scale_down_blockers(state: ClusterState, node: int) -> str:
-    """Describe the annotations and pods that block the scale-down of *node*, or return an empty string.
-
-    Bare pods, pods that fit nowhere else and pods that a PDB protects are not listed. They prevent emptying the node in
-    the first place.
-    """
-    node_pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
-    annotations = state.nodes[node].annotations
-    node_blockers = [
-        f"its annotation {key}" for key in (SCALE_DOWN_DISABLED, DO_NOT_DISRUPT) if annotations.get(key) == "true"
-    ]
-    pods = Counter(reason for pod in node_pods for reason in _find_pod_blockers(state, pod))
-    return ", ".join((*node_blockers, *(f"{counted(count, 'pod')} {reason}" for reason, count in pods.items())))
+    """Describe the annotations and pods that keep an autoscaler from removing a *node* that can be emptied."""
+    return describe_blockers(entry for entry in find_eviction_blockers(state, node) if entry.cause not in _DRAIN_CAUSES)
 
 
-def _find_pod_blockers(state: ClusterState, pod: int) -> Iterator[str]:
-    """Yield each reason why *pod* blocks the scale-down of its node."""
-    template = state.templates[state.pod_template[pod]]
-    if template.annotations.get(DO_NOT_DISRUPT) == "true":
-        yield WITH_DO_NOT_DISRUPT
-    if belongs_to_node(state, pod):
-        return
-    marked = template.annotations.get(SAFE_TO_EVICT)
-    if marked == "false":
-        yield NOT_SAFE_TO_EVICT
-    elif marked != "true":
-        if has_local_volume(template):
-            yield WITH_LOCAL_VOLUME
-        if template.namespace == SYSTEM_NAMESPACE and not pdbs_for_pod(state, pod):
-            yield SYSTEM_WITHOUT_PDB
+def describe_blockers(blockers: Iterable[Blocker]) -> str:
+    """Describe *blockers* in a phrase that counts the pods of each cause. Unknown causes show only without others."""
+    by_cause = defaultdict[Blocker, list[int | None]](list)
+    for blocker in blockers:
+        by_cause[blocker._replace(pod=None)].append(blocker.pod)
+    shown = [blocker for blocker in by_cause if not blocker.cause.is_unknown] or by_cause
+    pods = {blocker: "its pods" if None in rows else counted(len(rows), "pod") for blocker, rows in by_cause.items()}
+    return ", ".join(PHRASES[blocker.cause].format(pods=pods[blocker], **blocker._asdict()) for blocker in shown)
 
 
-def has_local_volume(template: PodTemplate) -> bool:
-    """Return True if *template* has a hostPath or disk-backed emptyDir that is not annotated as safe to evict."""
-    safe = template.annotations.get(SAFE_TO_EVICT_VOLUMES, "").split(",")
-    return any(
-        "hostPath" in volume or (volume.get("emptyDir") or {}).get("medium", "") != IN_MEMORY
-        for volume in template.volumes
-        if volume["name"] not in safe and ("hostPath" in volume or "emptyDir" in volume)
-    )
+def list_causes(blockers: Iterable[Blocker]) -> str:
+    return ", ".join(dict.fromkeys(blocker.cause.value for blocker in blockers))
+
+
+def list_workloads(state: ClusterState, blockers: Iterable[Blocker]) -> str:
+    return ", ".join(sorted({pod_workload_key(state, entry.pod) for entry in blockers if entry.pod is not None}))

@@ -15,7 +15,7 @@ SEVERITIES = (ERROR, WARNING, INFO, ACCEPTED)  # worst first
 FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail the command
 CLUSTER = "cluster"  # the object of a finding about all nodes together
 CONNECTION, NOT_JUDGED, UNRENDERED = "connection", "not-judged", "unrendered"  # rule IDs
-NO_ENDPOINT, NOT_READY = "no-endpoint", "not-ready"
+NO_ENDPOINT, NOT_READY, NODE_DRIFT = "no-endpoint", "not-ready", "node-drift"
 SELECTOR, TOPOLOGY, ALERT = "selector", "topology-key", "alert"
 CHECK, DIFF, BENCH = "check", "diff", "bench"  # commands
 Key = tuple[str, str, str]  # kind, namespace (empty if cluster-scoped) and name of an object
@@ -317,6 +317,13 @@ CATALOGUE = {
         error="Pods still need the object, a removed Namespace has workloads, or the change recreates a "
         "workload or its PVCs.",
         warning="A workload, Service, node, last route, Secret, StorageClass or IngressClass is removed.",
+    ),
+    "node-drift": Rule(
+        "A change of a NodePool or its node class makes Karpenter replace nodes",
+        "Apply the change to NodePool {name} when its pods may restart",
+        commands=(DIFF,),
+        error="Whether the drifted nodes are replaced is unknown.",
+        warning="Nodes are replaced or may be, lose local data, or have drifted and cannot be replaced.",
     ),
     "capacity": Rule(
         "Requests grow, or pods stay Pending with one node down (N-1)",

@@ -2,9 +2,9 @@
 
 import math
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from operator import is_
 from pathlib import Path
 
@@ -13,11 +13,12 @@ import numpy as np
 from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_problem
 from gxsim.analysis.binpacking.kinds import FailureTolerance, is_pinned
 from gxsim.analysis.binpacking.patterns import Floats
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, resolve_case, without_autoscaling
 from gxsim.analysis.core.input_summary import InputSummary, rejected_pods_table
 from gxsim.analysis.core.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes
 from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.core.rollout import roll_out
 from gxsim.analysis.drain.node_removal import find_running_jobs
 from gxsim.analysis.edits.edits import notes_on_growth, parse_edits
 from gxsim.analysis.edits.rebuild import build_edited_cluster
@@ -37,6 +38,7 @@ from gxsim.analysis.size.feasibility import (
 from gxsim.analysis.size.limit import LOSS, LimitFinder, SizeLimit, surviving_nodes
 from gxsim.analysis.size.mix_search import Counts, MixSearch, MixSearchResult
 from gxsim.analysis.size.node_removal_search import RemovalPlan, plan_node_removal
+from gxsim.analysis.size.pool_limits import POOL_LIMITS, PoolLimits
 from gxsim.analysis.size.pools import NodePool, NodePools, build_pools, load_shapes, strip_nodes, with_network_disks
 from gxsim.analysis.size.repacking import unbind_movable_pods
 from gxsim.analysis.size.resilience_table import LEVELS, RESILIENCE, Rows, build_resilience_row, build_unreachable_row
@@ -47,7 +49,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.nodes.node_shape import DEFAULTS, split_shape
 from gxsim.loader.nodes.prices import HOURS_PER_MONTH, Price, assume_common_currency, checked_price, monthly_cost
-from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, UNKNOWN, Note
+from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.node import Node, zone_of
@@ -112,6 +114,9 @@ class Sizing(CommandResult):
         The pods that the scheduler leaves Pending on the packing's nodes, with one more node removed, or at best.
     limit : SizeLimit or None
         Why fewer nodes are not enough.
+    pool_limits : Table or None
+        The limits of node pools that the cheapest plan breaks. The recommended plan keeps the upper limits; if none can,
+        ``state`` is None. The table is None without node pools.
     resilience, levels
         With ``resilience=True``, a table with one row per failure, and the full result for each row by its name.
     """
@@ -139,6 +144,8 @@ class Sizing(CommandResult):
     keeps_room: bool = False  # whether the bound reserves capacity for some of the ``waiting_pods``
     not_replaced: Mapping[str, str] = field(default_factory=dict)  # why replacement pods are rejected, by workload
     is_loss_asked: bool = False  # if False, ``survive`` is only the default N-1 margin for removals
+    counts: tuple[int, ...] = field(default=(), repr=False)  # the recommended nodes to add, by shape
+    pool_limits: Table | None = None
     resilience: Table | None = None
     levels: Mapping[str, "Sizing"] = field(default_factory=dict, repr=False)
 
@@ -207,6 +214,7 @@ def size(
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
+    autoscaling: bool = True,
 ) -> Sizing:
     """Find the cheapest nodes on which the scheduler places every pod.
 
@@ -234,6 +242,8 @@ def size(
         Add the ``resilience`` table and its plot: the cost of surviving no failure, one node, two nodes and a zone.
     node_shapes, scheduler, variables, strict : optional
         See ``place``.
+    autoscaling : bool, default True
+        Keep the plan within the limits of the node pools. With False, they are ignored.
 
     Returns
     -------
@@ -255,7 +265,11 @@ def size(
     """
     tolerance = _parse_survive(as_list(survive))
     texts, notes = load_shapes(shapes_file, as_list(shapes)) if shapes_file else (as_list(shapes), [])
-    case = _daemon_sets_first(resolve_case(paths, node_shapes, variables, scheduler, strict=strict))
+    case = resolve_case(
+        paths, node_shapes, variables, scheduler, strict=strict, rolls_out=False, autoscaling=autoscaling
+    )
+    is_loaded = isinstance(getattr(paths, "case", paths), Case)
+    case = _daemon_sets_first(case if is_loaded else _without_new_nodes(case, roll_out))
     scaled = _apply_replica_changes(case, {"scale": as_list(scale)})
     grown = _apply_replica_changes(scaled, {"grow": as_list(growth)})
     changed = _apply_replica_changes(grown, {"scale": _max_replica_scales(case) if max_replicas else ()})
@@ -275,12 +289,22 @@ def size(
     return _add_resilience_table(answer, problem) if resilience and not answer.is_interrupted else answer
 
 
+def _without_new_nodes(case: Case, change: Callable[[Case], Case]) -> Case:
+    """Apply *change* to *case* while its node pools stand still, so that the plan shows all nodes that are needed."""
+    if not case.cluster.node_pools:
+        return change(case)
+    changed, old = change(without_autoscaling(case)), case.cluster
+    notes = (*case.notes, *(note for note in changed.notes if note.category != NOT_MODELLED))
+    cluster = replace(changed.cluster, node_pools=old.node_pools, unmodelled=old.unmodelled, notes=old.notes)
+    return replace(changed, cluster=cluster, model=case.model, notes=tuple(dict.fromkeys(notes)))
+
+
 class _SizingProblem:
     """Sizes one Case with the given *shapes* for different failures, sharing the work that they have in common."""
 
     def __init__(self, case: Case, shapes: Sequence[str], *, new_nodes: bool):
         self._case, self._shapes, self._new_nodes = case, shapes, new_nodes
-        self._searches: dict[tuple[str, ...], _PoolSearch] = {}
+        self._searches: dict[tuple[tuple[str, int], ...], _PoolSearch] = {}
 
     def solve(self, tolerance: FailureTolerance) -> Sizing | None:
         """Return the sizing that survives *tolerance*, or None if that is a zone failure and there are no zones."""
@@ -288,7 +312,45 @@ class _SizingProblem:
         pools, notes = build_pools(self._shapes, case.cluster, needs_zones=needs_zones, keeps_nodes=not self._new_nodes)
         if tolerance.zone and not any(pool.zone for pool in pools):
             return None
-        if (key := tuple(pool.shape for pool in pools)) not in self._searches:
+        answer = self._search(pools, notes).solve(tolerance)
+        if self._new_nodes or not case.cluster.node_pools:
+            return answer
+        limits = PoolLimits(case.cluster, pools)
+        if answer.is_enough:
+            return replace(answer, pool_limits=limits.check_removal([row["shape"] for row in answer.rows_of(REMOVED)]))
+        broken = limits.check_addition(answer.counts) if answer.counts else POOL_LIMITS.table(())
+        if len(broken):
+            answer = self._solve_within(limits, pools, notes, answer)
+        unknown = limits.notes(answer.counts) if answer.counts else ()
+        return replace(answer, pool_limits=broken, beginning=answer.beginning.with_notes(unknown))
+
+    def _solve_within(
+        self, limits: PoolLimits, pools: Sequence[NodePool], notes: Sequence[Note], cheapest: Sizing
+    ) -> Sizing:
+        """Find a plan that keeps the *limits*, which the *cheapest* plan breaks. Its state is None if there is none."""
+        best, caps = cheapest, limits.cap_each()
+        for is_relaxed in (True, False):  # At first, each shape may use up its pool's limit by itself.
+            capped = [pool._replace(max_nodes=cap) for pool, cap in zip(pools, caps, strict=True)]
+            answer = self._search(capped, notes).solve(cheapest.survive) if any(caps) else None
+            if answer is None or answer.state is None:
+                break
+            if not len(limits.check_addition(answer.counts)):
+                return answer if is_relaxed else replace(answer, bound=best.bound)
+            best, caps = answer, limits.cap_together(answer.counts)
+        return Sizing(
+            mixes=MIXES.table(()),
+            packing=PACKING.table(()),
+            beginning=cheapest.beginning,
+            survive=cheapest.survive,
+            present=cheapest.present,
+            bound=cheapest.bound,
+            is_interrupted=bool(answer and answer.is_interrupted),
+        )
+
+    def _search(self, pools: Sequence[NodePool], notes: Sequence[Note]) -> "_PoolSearch":
+        """Return the search among *pools*, on which there are *notes*."""
+        case = self._case
+        if (key := tuple((pool.shape, pool.max_nodes) for pool in pools)) not in self._searches:
             stuck = {
                 pod.key
                 for pod in case.cluster.pods
@@ -296,7 +358,7 @@ class _SizingProblem:
             }
             case = self._without_nodes if self._new_nodes else case
             self._searches[key] = _PoolSearch(replace(case, notes=(*case.notes, *notes)), pools, stuck)
-        return self._searches[key].solve(tolerance)
+        return self._searches[key]
 
     @cached_property
     def _without_nodes(self) -> Case:
@@ -433,6 +495,8 @@ def _add_resilience_table(answer: Sizing, problem: _SizingProblem) -> Sizing:
 def _level_row(name: str, level: Sizing) -> dict[str, object]:
     """Build the ``resilience`` row for the failure *name* from *level*, the nodes found to survive it."""
     state, shortage, limit = level.state, level.shortage, level.limit
+    if state is None and level.pool_limits:
+        return build_unreachable_row(name, f"it exceeds the limit of node pool {level.pool_limits.columns['pool'][0]}")
     if state is None:
         return build_unreachable_row(
             name, _describe_shortage(shortage) if shortage else "DaemonSet pods leave no capacity on any node"
@@ -483,7 +547,9 @@ def _apply_replica_changes(case: Case, changes: Mapping[str, Sequence[str]]) -> 
         return case
     if case.cluster.nodes:
         without_preemption = replace(case, profile=replace(case.profile, preemption=False))
-        return replace(apply_changes(without_preemption, changes), profile=case.profile)
+        return replace(
+            _without_new_nodes(without_preemption, partial(apply_changes, changes=changes)), profile=case.profile
+        )
     first = Revision.first(case)
     documents = first.apply_edits(parse_edits(changes)).documents
     cluster = build_edited_cluster(case.cluster, first.documents, documents, model=case.model)
@@ -675,6 +741,7 @@ def _addition_to_sizing(
         is_priced=bool(prices),
         price_dates=_price_dates(pool.node for pool in pools.pools),
         bound=result.bound,
+        counts=tuple(map(int, result.scheduled or ())),
         shortage=result.shortage,
         is_at_most=has_nodes and any(count == pool.max_nodes for pool, count in tried),
         is_interrupted=result.is_interrupted,

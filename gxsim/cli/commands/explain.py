@@ -5,7 +5,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 
 
@@ -22,6 +22,7 @@ def explain(
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     *,
     edits: Edits,
@@ -42,7 +43,9 @@ def explain(
     from gxsim.report.commands.explain import explain_answer
 
     variables = variables_of(set_var)
-    case = resolve_case(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    case = resolve_case(
+        filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
+    )
     case = edits.made_to(case, view, variables, strict=strict)
     explained = explain_pod(case, view.in_namespace(pod), node, at=at)
     show_answer(explain_answer(explained), view)

@@ -9,6 +9,7 @@ import typer
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import (
     Files,
+    NoAutoscaling,
     Prometheus,
     PrometheusSelector,
     Scheduler,
@@ -44,6 +45,7 @@ def headroom(
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     *,
     edits: Edits,
@@ -52,7 +54,7 @@ def headroom(
     """Count how many more pods, replicas or tenants fit.
 
     Counts with all nodes up, at peak load, and with one or two nodes down. By default it uses a pod of the median size;
-    with -n, that of the namespace and within its quotas.
+    with -n, that of the namespace and within its quotas. With a node autoscaler, it also counts at the pools' limits.
 
     Exits with 0 even if nothing fits.
     """
@@ -64,7 +66,9 @@ def headroom(
 
     variables = variables_of(set_var)
     inputs = with_usage(filename, prometheus, since, prometheus_selector)
-    case = resolve_case(inputs, node_shape or (), variables, scheduler_config, strict=strict)
+    case = resolve_case(
+        inputs, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
+    )
     with step(SIMULATE, "node failures"):
         result = find_headroom(
             edits.made_to(case, view, variables, strict=strict),

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.shell_command import command_words
 
@@ -39,6 +39,7 @@ def size(
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
+    no_autoscaling: NoAutoscaling = False,
     strict: Strict = False,
     *,
     view: View,
@@ -47,7 +48,7 @@ def size(
 
     Shows how many nodes to add, or which can be removed. Every plan is verified with the simulated kube-scheduler.
 
-    Exits with 1 if no number of these nodes lets all pods run.
+    Exits with 1 if no number of these nodes lets all pods run within the limits of their node pools.
     """
     from gxsim.analysis.size.size import size as find_size
     from gxsim.cli.common.answers import show_answer
@@ -68,6 +69,7 @@ def size(
         scheduler=scheduler_config,
         variables=variables_of(set_var),
         strict=strict,
+        autoscaling=not no_autoscaling,
     )
     if plot is not None:
         from gxsim.report.charts.picture_file import write_picture

@@ -57,11 +57,14 @@ def has_too_many_unready(state: ClusterState, pool: NodePool, flags: AutoscalerF
 
     Source: IsClusterHealthy and IsNodeGroupHealthy in cluster-autoscaler clusterstate/clusterstate.go.
     """
-    for rows in (np.flatnonzero(state.node_exists), pool_members(state, pool)):
-        unready = np.count_nonzero(state.node_ready[rows] != READY)
-        if unready > flags.ok_total_unready_count and unready > flags.max_total_unready_percentage / 100 * len(rows):
-            return True
-    return False
+    scopes = np.flatnonzero(state.node_exists).tolist(), pool_members(state, pool)
+    return any(are_too_many_unready(state, nodes, flags) for nodes in scopes)
+
+
+def are_too_many_unready(state: ClusterState, nodes: list[int], flags: AutoscalerFlags) -> bool:
+    """Return True if the unready ones among *nodes* exceed both the count and the percentage in *flags*."""
+    unready = int(np.count_nonzero(state.node_ready[nodes] != READY))
+    return unready > flags.ok_total_unready_count and unready > flags.max_total_unready_percentage / 100 * len(nodes)
 
 
 def exceeded_cluster_limit(trial: Trial, flags: AutoscalerFlags) -> tuple[str, int] | None:

@@ -11,6 +11,7 @@ from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
+from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import counted, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.simulation.reasons.causes import REMEDIES, Cause, format_cause
@@ -18,6 +19,7 @@ from gxsim.simulation.results.health import HEALTH
 
 Row = Mapping[str, Any]
 MAX_PLUGINS = 2  # named per node; -v has all
+MAX_POOLS = 4
 STATE_WORDS = {"works": "up", "degraded": "degraded", "may fail": "at risk", "fails": "down"}
 STATE_VERDICTS = {
     "works": Verdict.OK,
@@ -36,17 +38,19 @@ def _scheduling_answer(result: Explained) -> Answer:
     nodes = sorted(result.nodes.rows(), key=lambda node: (not node["fits"], -(node["total"] or 0)))
     fitting = [node for node in nodes if node["fits"]]
     plugins = list(result.nodes.columns)[len(EXPLAIN.columns) - 1 :]
-    verdict = derive_verdict(is_degraded=not result.runs_on, is_at_risk=not result.chosen, has_warnings=not fitting)
+    gets_node = bool(result.chosen or result.new_nodes)
+    verdict = derive_verdict(is_degraded=not result.runs_on, is_at_risk=not gets_node, has_warnings=not fitting)
+    fixes = pool_fixes(result.pool_refusals) or [
+        Fix("Add a node that the pod fits, or relax its requests or scheduling rules.")
+    ]
     return Answer(
         verdict=verdict,
         status="" if result.runs_on else "PENDING",
         headline=_scheduling_headline(result, nodes),
         table=_decision_grid(nodes, plugins),
-        facts=list(_scheduling_facts(result, fitting, plugins)),
-        fixes=[]
-        if result.chosen
-        else [Fix("Add a node that the pod fits, or relax its requests or scheduling rules.")],
-        details=lambda: [_scores_grid(nodes, plugins)],
+        facts=[*_scheduling_facts(result, fitting, plugins), *_pool_facts(result)],
+        fixes=[] if gets_node else fixes,
+        details=lambda: [_scores_grid(nodes, plugins), *pool_grids(result.new_nodes, result.pool_refusals)],
         document=lambda: tables_document("ExplainResult", result.tables.values(), pod=result.pod, chosen=result.chosen),
         is_namespace_filtered=True,
         reports_baseline=True,
@@ -57,10 +61,22 @@ def _scheduling_answer(result: Explained) -> Answer:
 def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
     if len(nodes) == 1 and result.chosen not in ("", nodes[0]["node"]):
         return f"{result.pod} {'fits' if nodes[0]['fits'] else 'does not fit'} on {nodes[0]['node']}."
+    if result.new_nodes and not result.runs_on:
+        return f"{result.pod} is Pending until pool {result.new_nodes.columns['pool'][0]} adds a node."
     if not result.runs_on:
         return f"{result.pod} is Pending{', but would fit now' if result.chosen else ': no node fits'}."
     verb = "is placed" if result.beginning.lacks_pods or not result.beginning.running else "runs"
-    return f"{result.pod} {verb} on {result.runs_on}{'' if result.chosen else ', but would not fit again'}."
+    again = ", but would need a new node to restart" if result.new_nodes else ", but would not fit again"
+    return f"{result.pod} {verb} on {result.runs_on}{'' if result.chosen else again}."
+
+
+def _pool_facts(result: Explained) -> Iterator[str]:
+    """Yield the node that a pool would add for the pod, or else why the most relevant pools add none."""
+    yield from pool_facts(result.new_nodes, None)
+    reasons = [*dict.fromkeys(result.pool_refusals.columns["why"])] if result.pool_refusals else []
+    yield from (f"{reason[0].upper()}{reason[1:]}." for reason in reasons[:MAX_POOLS])
+    if len(reasons) > MAX_POOLS:
+        yield f"Use -v for {counted(len(reasons) - MAX_POOLS, 'more pool')}."
 
 
 def _scheduling_facts(result: Explained, fitting: Sequence[Row], plugins: Sequence[str]) -> Iterator[str]:

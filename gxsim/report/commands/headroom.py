@@ -5,7 +5,8 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.percentile_requests import P95
-from gxsim.analysis.headroom.headroom import PREEMPTION, QUOTA, Headroom
+from gxsim.analysis.headroom.headroom import POOL_LIMITS, PREEMPTION, QUOTA, Headroom
+from gxsim.analysis.headroom.pool_limits import Bound
 from gxsim.analysis.headroom.request_advice import LOWER, RAISE
 from gxsim.analysis.headroom.shapes import MAX_EXTRA_NODES, SMALLEST
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
@@ -67,6 +68,13 @@ def headroom_answer(result: Headroom, namespace: str = "", *, by_domain: bool = 
     status, headline = _status(result, fits), _headline(result, fits)
     facts = list(_facts(result, fits, namespace))
     fixes = list(_node_fixes(result)) if buys or not _has_spare_capacity(by_requests) else []
+    may_grow = _may_grow(result, by_requests)
+    if may_grow and not is_by_usage:
+        verdict, status = _verdict_with_pools(result, fits, verdict), ""
+        headline, facts = _headline_with_pools(result, fits), list(_facts_with_pools(result, fits, namespace))
+        fixes = fixes if buys else []
+    elif result.at_pool_limits and not fits.now.is_quota:
+        facts.append(_pool_limit_fact(result, by_requests))
     if failure := fits.fatal_failure:
         fixes.append(Fix(CONTROL_PLANE_FIX if failure["losses_of_control_plane"] else WEBHOOK_FIX))
     if fits.now.is_quota and not fits.now.count:
@@ -86,7 +94,7 @@ def headroom_answer(result: Headroom, namespace: str = "", *, by_domain: bool = 
         table=table,
         facts=facts,
         fixes=fixes,
-        next_command=("size", "--survive", "node") if by_requests.pending else (),
+        next_command=("size", "--survive", "node") if by_requests.pending and not may_grow else (),
         caveats=list(_caveats(result)),
         details=lambda: [grid for build in builders if (grid := build(result)) != table],
         document=lambda: tables_document("HeadroomResult", result.tables.values(), increment=result.name),
@@ -154,6 +162,63 @@ def _headline(result: Headroom, fits: Fits) -> str:
     return f"{now}; {fits.n_minus_1} with one node down."
 
 
+def _may_grow(result: Headroom, fits: Fits) -> bool:
+    """Return True if node pools add, or may add, capacity for more copies than fit now."""
+    pools = result.at_pool_limits
+    return pools is not None and (pools.fits > fits.now.count or pools.bound is Bound.UNKNOWN)
+
+
+def _verdict_with_pools(result: Headroom, fits: Fits, verdict: Verdict) -> Verdict:
+    """Soften the *verdict* of the present nodes, because a lack of capacity only means waiting for a new node."""
+    if fits.fatal_failure or verdict is Verdict.OK:
+        return verdict
+    assert result.at_pool_limits is not None
+    return Verdict.WARNING if result.at_pool_limits.fits > fits.now.count else Verdict.UNKNOWN
+
+
+def _headline_with_pools(result: Headroom, fits: Fits) -> str:
+    pools = result.at_pool_limits
+    assert pools is not None
+    ends = {
+        Bound.EXACT: f"{pools.fits} with new nodes",
+        Bound.SEARCH_LIMIT: f"at least {pools.fits} with new nodes",
+        Bound.UNLIMITED: "a node pool has no limit",
+        Bound.UNKNOWN: f"at least {pools.fits} with new nodes" if pools.new_nodes else "unknown with new nodes",
+    }
+    return f"{_count_phrase(result, fits.now)} now; {ends[pools.bound]}."
+
+
+def _facts_with_pools(result: Headroom, fits: Fits, namespace: str) -> Iterator[str]:
+    yield _pool_limit_fact(result, fits)
+    if fits.pending:
+        yield f"The worst node failure leaves {counted(fits.pending, 'pod')} Pending unless a pool adds a node."
+    elif fits.n_minus_1 and fits.now.count and not fits.fatal_failure:
+        yield f"With one node down and no new one, {_fit_phrase(fits.n_minus_1)}."
+    yield from _qualifying_facts(result, fits)
+    if hpas := _capped_hpas(result, namespace):
+        yield f"At peak, {counted(len(hpas), 'HPA')} {plural(len(hpas), 'needs', 'need')} new nodes: {join_names(hpas, 50)}."
+
+
+def _pool_limit_fact(result: Headroom, fits: Fits) -> str:
+    """Say how many nodes the pools add for the copies, and what stops them."""
+    pools = result.at_pool_limits
+    assert pools is not None
+    why = next(row["binds"] for row in result.fits.rows() if row["situation"] == POOL_LIMITS)
+    if pools.bound is Bound.UNLIMITED:
+        return "Only the cloud's quotas limit the number of nodes."
+    if pools.bound is Bound.UNKNOWN:
+        return f"More may fit: {why}."
+    if pools.bound is Bound.SEARCH_LIMIT:
+        return "The search with new nodes stopped at its limit. Raise --max-limit to count further."
+    if pools.fits <= fits.now.count:
+        return f"No new node helps: {why}."
+    return (
+        f"By requests, {pools.fits} fit with {counted(pools.new_nodes, 'new node')}; then {why}."
+        if result.p95
+        else f"That takes {counted(pools.new_nodes, 'new node')}; then {why}."
+    )
+
+
 def _count_phrase(result: Headroom, capacity: Capacity) -> str:
     """Phrase *capacity* as the start of a sentence, such as "12 more pods fit" or "No more copies fit by usage"."""
     singular, several = result.nouns
@@ -181,6 +246,13 @@ def _facts(result: Headroom, fits: Fits, namespace: str) -> Iterator[str]:
         yield f"{_count_phrase(result, fits.now)}; {fits.n_minus_1} with one node down."
     if fits.pending and (_is_full(result, fits) or not fits.now.count):
         yield f"The worst node failure leaves {counted(fits.pending, 'pod')} Pending."
+    yield from _qualifying_facts(result, fits)
+    if hpas := _capped_hpas(result, namespace):
+        yield f"At peak, {counted(len(hpas), 'HPA')} cannot reach maxReplicas: {join_names(hpas, 50)}."
+
+
+def _qualifying_facts(result: Headroom, fits: Fits) -> Iterator[str]:
+    """Yield the facts that hold whether or not nodes are added."""
     if fits.pending_with_pinned > fits.pending:
         pods = counted(fits.pending_with_pinned, "pod")
         yield f"Including pinned pods, which a new node cannot take, a node failure leaves {pods} Pending."
@@ -193,8 +265,6 @@ def _facts(result: Headroom, fits: Fits, namespace: str) -> Iterator[str]:
     elif fits.now.is_quota and fits.now.count:
         yield f"Limited by {fits.now.limit}."
     yield from _other_measures(result, fits)
-    if hpas := _capped_hpas(result, namespace):
-        yield f"At peak, {counted(len(hpas), 'HPA')} cannot reach maxReplicas: {join_names(hpas, 50)}."
 
 
 def _other_measures(result: Headroom, fits: Fits) -> Iterator[str]:

@@ -28,9 +28,11 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences, resource_label, short_refusal
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.simulation.reasons.pools import format_limit
 from gxsim.util.units import human_bytes, human_cpu
 
 MAX_DRAINED_NODES = 3  # that a suggested command names
+MAX_LIMITS = 3  # that get a fix
 UNREPLICATED_KINDS = ("Pod", "DaemonSet", "Job", "CronJob")
 
 
@@ -126,6 +128,13 @@ def _headline(result: Sizing) -> str:
 def _no_fit_headline(result: Sizing) -> str:
     """Say why no mix of the offered node shapes fits all pods."""
     shortage = result.shortage
+    if result.pool_limits:
+        goal = f"Surviving {_failures(result)}" if any(result.survive) else "Fitting all pods"
+        names = [pool.partition("/")[0] for pool in result.pool_limits.columns["pool"]]
+        nodes = sum({limit["pool"]: limit["nodes"] for limit in result.pool_limits.rows()}.values())
+        return (
+            f"{goal} takes {counted(nodes, 'new node')} in pool {listed([*dict.fromkeys(names)], 2)}, above its limit."
+        )
     if shortage is None or not shortage.reason:
         return "These nodes are too small: DaemonSet pods leave no capacity."
     if len(result.packing):
@@ -160,6 +169,8 @@ def _facts(result: Sizing) -> Iterator[str]:
     if result.state is not None:
         yield _limit_fact(result, result.state)
         yield from _removal_facts(result) if result.is_enough else _addition_facts(result)
+    if result.pool_limits and result.state is not None and not result.is_enough:
+        yield f"Without the limit of node pool {result.pool_limits.columns['pool'][0]}, another mix would be chosen."
     if result.grown:
         before, after = result.grown
         yield f"Growth raises the number of replicas from {before} to {after}."
@@ -216,6 +227,12 @@ def _removal_facts(result: Sizing) -> Iterator[str]:
 
 
 def _fixes(result: Sizing) -> Iterator[Fix]:
+    for limit in [*result.pool_limits.rows()][:MAX_LIMITS] if result.pool_limits else ():
+        old, new = (format_limit(limit["resource"], limit[name]) for name in ("limit", "needed"))
+        if result.is_enough:
+            yield Fix(f"First lower the minimum of node pool {limit['pool']} from {old} to {new}.")
+        elif result.state is None:
+            yield Fix(f"Raise the limit of node pool {limit['pool']} from {old} to {new}.")
     if result.unattached:
         yield Fix("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
     if len(result.beginning.refused):

@@ -22,7 +22,7 @@ from gxsim.analysis.drain.blockers import (
 from gxsim.analysis.drain.drain import DrainPlan
 from gxsim.analysis.drain.evictions import NEVER, NEW_NODE, NOT_ON_UNCORDON, UNCORDON
 from gxsim.analysis.drain.outages import API_SERVER, has_any_outage
-from gxsim.analysis.drain.upgrade import LOST_VOLUME, UpgradePlan
+from gxsim.analysis.drain.upgrade import FORCED, LOST_VOLUME, UpgradePlan
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace
@@ -56,6 +56,7 @@ CAUSE_LABELS = {
     LOST_VOTER: "Raft log is not persistent",
     LOST_WEBHOOK: "webhook has no other endpoint",
     NEW_NODE: "waits for a new node",
+    FORCED: "the drain times out",
     NODE_DOWN: "node is down",
     NO_API_SERVER: "API server is down",
     OUT_OF_MEMORY: "node runs out of memory",
@@ -73,6 +74,7 @@ SIDE_EFFECTS = {
     LOST_WEBHOOK: (Verdict.WARNING, "may reject new pods"),
     NEW_NODE: (Verdict.OK, "Pending briefly"),
     Cause.PDB: (Verdict.OK, "eviction is delayed"),
+    FORCED: (Verdict.AT_RISK, "deleted by force"),
     OUT_OF_MEMORY: (Verdict.DEGRADED, "killed or evicted"),
 }
 

@@ -28,7 +28,7 @@ RELEVANCE = {cause: rank for rank, cause in enumerate(CODES)}
 def refusal_reason(refusal: PoolRefusal) -> Reason:
     """Return the reason for one pool's *refusal*."""
     violations = ", ".join(violation.text(subject="") for violation in refusal.violations) or "no known type fits"
-    limit = _format_limit(*refusal.limit) if refusal.limit else ""
+    limit = format_limit(*refusal.limit) if refusal.limit else ""
     return Reason(CODES[refusal.cause], refusal.pool, {"violations": violations, "limit": limit})
 
 
@@ -37,7 +37,8 @@ def decisive_refusal(refusals: Iterable[PoolRefusal]) -> PoolRefusal | None:
     return min(refusals, key=lambda refusal: RELEVANCE[refusal.cause], default=None)
 
 
-def _format_limit(resource: str, amount: int) -> str:
+def format_limit(resource: str, amount: int) -> str:
+    """Format an *amount* of a pool's limited *resource*, such as ``16 CPU``."""
     if resource.endswith("nodes"):
         return counted(amount, resource.removesuffix("s"))
     return {"cpu": f"{human_cpu(amount)} CPU", "memory": human_bytes(amount)}.get(resource, f"{amount} {resource}")

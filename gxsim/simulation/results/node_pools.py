@@ -12,7 +12,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node_pool import PoolRefusal, RefusalCause, is_spot
 from gxsim.simulation.reasons.pools import RELEVANCE, refusal_reason
 
-GIVEN_BY = tuple(f"gxsim {command}" for command in ("run", "lose", "drain", "whatif", "diff"))
+GIVEN_BY = tuple(f"gxsim {command}" for command in ("run", "lose", "drain", "whatif", "diff", "explain"))
 NEW_NODES = TableSchema(
     "new_nodes",
     "Nodes that node pools add. Only for clusters with node pools",

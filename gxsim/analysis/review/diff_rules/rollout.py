@@ -13,6 +13,7 @@ from gxsim.analysis.edits.rollouts import describe_drain_side_effect
 from gxsim.analysis.placement.unschedulable import FARGATE_SCHEDULER
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.check_rules.manifest_rules import rejection_finding
+from gxsim.analysis.review.diff_rules.node_drift import node_drift_findings
 from gxsim.analysis.review.diff_rules.surge import surge_findings
 from gxsim.analysis.review.diff_rules.workload import WorkloadChange
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, parse_key, qualified_name
@@ -56,6 +57,7 @@ def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[
         _outage_findings,
         _preempted_and_held_findings,
         _node_removal_findings,
+        node_drift_findings,
         _paused_findings,
         _unknown_scheduler_findings,
         surge_findings,
@@ -274,9 +276,9 @@ def _node_removal_findings(change: Change) -> Iterator[Finding]:
         finding = _finding(key, "drain", WARNING, states, text, summary)
         finding = replace(finding, fix=f"Run gxsim drain {name}, and resolve what it reports before removing the node")
         yield replace(finding, severity=ERROR, effect=verdict) if verdict.is_error else finding
-    old = change.old.state
+    old, drifted = change.old.state, {row["node"] for row in change.rollout.drifted}
     for row, node in enumerate(old.nodes):
-        if node.name not in change.new.state.node_index:
+        if node.name not in change.new.state.node_index and node.name not in drifted:
             pods = counted(int((old.pod_active & (old.pod_node == row)).sum()), "pod")
             text = f"the node is removed, with {pods} on it"
             yield _finding(("Node", "", node.name), "removed", WARNING, (pods, "none"), text, f"{node.name} is removed")

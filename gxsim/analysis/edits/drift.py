@@ -1,0 +1,65 @@
+"""Simulate the replacement of the nodes that a NodePool change makes drift."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+from gxsim.analysis.core.rollout import APPLY_AT_S, Rollout
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.drain.node_removal import describe_data_loss
+from gxsim.analysis.edits.rollout_result import RolloutResult
+from gxsim.analysis.edits.rollouts import summarise_rollout
+from gxsim.analysis.placement.place import Placed, place_case
+from gxsim.analysis.placement.scale_down import describe_blockers, list_causes, list_workloads
+from gxsim.kube.node_pools.disruption import pods_to_move
+from gxsim.kube.node_pools.drift import Drift
+from gxsim.kube.state import ClusterState
+from gxsim.kube.state.selection import namespaces_with_known_pods
+from gxsim.loader.control_plane.nodes import remove_nodes_from_model
+from gxsim.simulation.drift import DriftReplacement
+from gxsim.simulation.simulator import Simulation
+
+
+def replace_drifted_nodes(before: Placed, drifts: Sequence[Drift]) -> RolloutResult:
+    """Simulate Karpenter replacing the nodes of *drifts* in the cluster *before*, which has the new NodePools."""
+    deleted = {drift.pool.name for drift in drifts if drift.is_deleted}
+    case, state = before.case, before.state
+    if deleted:
+        pools = tuple(pool for pool in case.cluster.node_pools if pool.name not in deleted)
+        before = place_case(replace(case, cluster=replace(case.cluster, node_pools=pools)))
+        case, state = before.case, before.state
+    by_row = {state.node_index[drift.node]: drift for drift in drifts}
+
+    def create_remover(simulation: Simulation) -> DriftReplacement:
+        return DriftReplacement(run=simulation, batches=(), drifts=by_row, profile=case.profile)
+
+    start = SimulationStart(case, state=state)
+    run = Rollout(case, start, [drift.node for drift in drifts], create_remover)
+    assert isinstance(run.drains, DriftReplacement)
+    rows = tuple(_build_rows(state, run.state, run.drains))
+    case = run.result()
+    model = remove_nodes_from_model(case.model, [row["node"] for row in rows if row["replaced"]])[0]
+    cluster = replace(case.cluster, shown_namespaces=namespaces_with_known_pods(before.case.cluster))
+    result = summarise_rollout(before, run, place_case(replace(case, cluster=cluster, model=model)), lambda: start)
+    return replace(result, rolled_out=False, took_s=0.0, drifted=rows, race_finders=())
+
+
+def _build_rows(initial: ClusterState, final: ClusterState, replacement: DriftReplacement) -> Iterator[dict[str, Any]]:
+    """Yield a row of ``drifted_nodes`` for each node of *replacement*, which led from *initial* to *final*."""
+    ends_s = {turn.node: turn.ends_s - APPLY_AT_S for turn in replacement.turns if turn.ends_s is not None}
+    for node, drift in sorted(replacement.drifts.items(), key=lambda entry: entry[1].node):
+        blockers = () if node in ends_s else replacement.blockers.get(node, ())
+        is_unknown = bool(blockers) and all(blocker.cause.is_unknown for blocker in blockers)
+        losses = describe_data_loss(initial, [drift.node]) if node in ends_s else ()
+        yield {
+            "node": drift.node,
+            "pool": drift.pool.name,
+            "fields": ", ".join(drift.fields),
+            "pods": len(pods_to_move(initial, [node])),
+            "replaced": None if is_unknown else node in ends_s,
+            "ends_s": ends_s.get(node),
+            "causes": list_causes(blockers),
+            "why": describe_blockers(blockers),
+            "workloads": list_workloads(final, blockers),
+            "loses": "; ".join(loss for _, loss in losses),
+        }

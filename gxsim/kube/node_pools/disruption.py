@@ -1,0 +1,148 @@
+"""What the scale-down policies share: their decisions, and a trial in which pods leave their nodes."""
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.kube.node_pools.trial import Trial
+from gxsim.kube.scheduler import SchedulerProfile
+from gxsim.kube.state import ClusterState, pod_workload_kind
+from gxsim.model.k8s.node_pool import NodePool, Offering
+from gxsim.model.k8s.pod import Pod
+
+
+class Action(StrEnum):
+    """What an autoscaler does with a node."""
+
+    REMOVE = "remove"
+    REPLACE = "replace"
+    KEEP = "keep"
+    UNKNOWN = "unknown"
+
+
+class KeepCause(StrEnum):
+    """Why an autoscaler keeps a node."""
+
+    NOT_AUTOSCALED = "not-autoscaled"
+    AUTOSCALER_DOWN = "autoscaler-down"
+    DISABLED = "disabled"  # by a flag or a NodePool field
+    TOO_MANY_UNREADY = "too-many-unready"
+    AT_MINIMUM = "at-minimum"
+    BEING_DELETED = "being-deleted"
+    NODE_BUDGET = "node-budget"
+    NODE_ANNOTATION = "node-annotation"
+    UTILISATION = "utilisation"
+    NOT_EMPTY = "not-empty"
+    NOT_SAFE_TO_EVICT = "not-safe-to-evict"
+    RUNS_TO_COMPLETION = "runs-to-completion"
+    DO_NOT_DISRUPT = "do-not-disrupt"
+    NOT_REPLICATED = "not-replicated"
+    SYSTEM_POD = "system-pod"
+    LOCAL_STORAGE = "local-storage"
+    PDB = "pdb"
+    NO_FIT = "no-fit"
+    NO_CHEAPER_NODE = "no-cheaper-node"
+    SPOT_TO_SPOT = "spot-to-spot"
+    UNKNOWN_SETTINGS = "unknown-settings"
+    UNKNOWN_PRICE = "unknown-price"
+    NOT_CHECKED = "not-checked"
+
+    @property
+    def is_unknown(self) -> bool:
+        """True if the autoscaler may well remove the node, but the input does not show it."""
+        return self in (self.UNKNOWN_SETTINGS, self.UNKNOWN_PRICE, self.NOT_CHECKED)
+
+
+class Blocker(NamedTuple):
+    """One reason to keep a node, and the row of the ``pod`` that causes it, if any.
+
+    ``setting`` names the annotation, flag or resource. ``value`` exceeds ``limit``, where the cause has them.
+    """
+
+    cause: KeepCause
+    pod: int | None = None
+    setting: str = ""
+    value: float = 0.0
+    limit: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeDecision:
+    """What the autoscaler of *pool* does with the node in row ``node``.
+
+    ``is_left_over`` is True if the ``blockers`` arise only once other nodes are gone. A ``replacement`` may stand in
+    for several nodes, which ``merged`` then lists.
+    """
+
+    node: int
+    pool: NodePool | None
+    blockers: tuple[Blocker, ...] = ()
+    is_left_over: bool = False
+    replacement: Offering | None = None
+    merged: tuple[int, ...] = ()
+
+    @property
+    def action(self) -> Action:
+        if self.blockers:
+            return Action.UNKNOWN if all(blocker.cause.is_unknown for blocker in self.blockers) else Action.KEEP
+        return Action.REPLACE if self.replacement else Action.REMOVE
+
+
+def pods_on(state: ClusterState, nodes: Collection[int]) -> list[int]:
+    """Return the rows of the pods on *nodes* that have neither finished nor begun to terminate."""
+    return np.flatnonzero(state.pod_active & np.isin(state.pod_node, [*nodes])).tolist()  # type: ignore[no-any-return]
+
+
+def pods_to_move(state: ClusterState, nodes: Collection[int]) -> list[int]:
+    """Return the rows of the pods that need another node if *nodes* go: all but DaemonSet and static pods."""
+    pods = pods_on(state, nodes)
+    return [pod for pod in pods if not state.pod_static[pod] and pod_workload_kind(state, pod) != "DaemonSet"]
+
+
+def snapshot_pod(state: ClusterState, pod: int) -> Pod | None:
+    """Return the input's object for the row *pod*, or None if the pod is simulated."""
+    pods = state.cluster.pods
+    return pods[pod] if pod < len(pods) else None
+
+
+def is_older_than(state: ClusterState, since_unix_s: float | None, age_s: float) -> bool:
+    """Return True if the snapshot was taken more than *age_s* after *since_unix_s*. False if a time is unknown."""
+    taken_unix_s = state.cluster.taken_unix_s
+    return since_unix_s is not None and taken_unix_s is not None and taken_unix_s - since_unix_s > age_s
+
+
+class Evacuation(NamedTuple):
+    """The ``state`` without some nodes, and the former rows of their pods that were ``left`` without a node."""
+
+    state: ClusterState
+    left: list[int]
+
+
+def evacuate(
+    state: ClusterState, nodes: Collection[int], pods: Iterable[int], profile: SchedulerProfile, avoid: Sequence[int]
+) -> Evacuation:
+    """Move *pods* to other nodes in a copy of *state*, largest first, and remove *nodes*.
+
+    A pod goes to a node in *avoid* only if no other fits, and then to the last of them.
+    """
+    requests = state.template_requests[state.pod_template]
+    pods = sorted(pods, key=lambda pod: requests[pod].tolist(), reverse=True)
+    trial = Trial(state, (), pods, profile, nodes)
+    preference = np.full(len(state.nodes), len(avoid))
+    preference[list(avoid)] = range(len(avoid))
+    left = []
+    for pod, replacement in [(pod, trial.unbind(pod)) for pod in pods]:
+        diagnosis = trial.check(replacement).diagnosis
+        hosts = np.flatnonzero(diagnosis.codes[: len(preference)] == 0) if diagnosis.pod is None else np.zeros(0, int)
+        if len(hosts):
+            trial.framework.bind(replacement, int(hosts[preference[hosts].argmax()]))
+        else:
+            trial.state.delete(replacement, keep_claims=True)
+            left.append(pod)
+    for pod in pods_on(trial.state, nodes):
+        trial.state.delete(pod, keep_claims=True)
+    trial.hide(nodes)
+    return Evacuation(trial.state, left)

@@ -1,0 +1,95 @@
+"""Report the nodes that autoscalers remove or replace: because they are underused, or have drifted."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from gxsim.analysis.edits.rollouts import DRIFTED_NODES
+from gxsim.analysis.placement.scale_down import SCALE_DOWN
+from gxsim.kube.node_pools.disruption import Action, KeepCause
+from gxsim.model.base.table import Table
+from gxsim.report.capacity.names import join_names, join_nodes
+from gxsim.report.text.formatting import approximate_duration, counted, listed
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
+
+Row = Mapping[str, Any]
+TONES: dict[str, Tone] = {Action.REMOVE: "good", Action.REPLACE: "good", Action.UNKNOWN: "warn", Action.KEEP: ""}
+AUTOSCALER_NAMES = {"karpenter": "Karpenter"}
+
+
+def scale_down_headline(scale_down: Table) -> str:
+    """Say how many nodes the autoscalers would remove and replace."""
+    nodes = [node for node in scale_down.rows() if node["autoscaler"]]
+    names = {AUTOSCALER_NAMES.get(node["autoscaler"], node["autoscaler"]) for node in nodes}
+    subject = names.pop() if len(names) == 1 else "The autoscalers"
+    counts = {action: sum(node["action"] == action for node in nodes) for action in Action}
+    verbs = [f"{action} {counts[action]}" for action in (Action.REMOVE, Action.REPLACE) if counts[action]]
+    unknown = counts[Action.UNKNOWN]
+    if not verbs:
+        doubt = f"may remove or replace {unknown}" if unknown else "would remove none"
+        return f"{subject} {doubt} of {counted(len(nodes), 'node')}."
+    doubt = f", and maybe {unknown} more" if unknown else ""
+    return f"{subject} would {listed(verbs)} of {counted(len(nodes), 'node')}{doubt}."
+
+
+def scale_down_grid(scale_down: Table) -> Grid:
+    """Tabulate what happens to each autoscaled node. Nodes with the same outcome share a row."""
+    groups: dict[tuple[str, str, str], list[str]] = {}
+    for node in sorted(scale_down.rows(), key=lambda node: [*TONES].index(node["action"])):
+        if node["causes"] != KeepCause.NOT_AUTOSCALED:
+            groups.setdefault((node["pool"].partition("/")[0], node["action"], _explain(node)), []).append(node["node"])
+    rows = tuple(
+        row(join_nodes(names, 24), pool, Cell(action, TONES[action]), why)
+        for (pool, action, why), names in groups.items()
+    )
+    columns = (
+        Heading("Node"),
+        Heading("Pool"),
+        *(Heading(title, keep_if_constant=True) for title in ("Action", "Why")),
+    )
+    return Grid(name=SCALE_DOWN.name, title="Scale-down", columns=columns, rows=rows)
+
+
+def _explain(node: Row) -> str:
+    if node["action"] == Action.REMOVE:
+        return "its pods fit on the other nodes" if node["to_move"] else "it is empty"
+    if node["action"] == Action.REPLACE:
+        return f"one {node['replacement'] or 'new node'} is cheaper{' than these' if node['merged_with'] else ''}"
+    return _with_workloads(node)
+
+
+def _with_workloads(node: Row) -> str:
+    return f"{node['why']} ({join_names(node['workloads'].split(', '), 28)})" if node["workloads"] else str(node["why"])
+
+
+def scale_down_facts(scale_down: Table) -> Iterator[str]:
+    """Yield how to see the effect of the first removal that moves pods."""
+    leaving = (node for node in scale_down.rows() if node["action"] == Action.REMOVE and node["to_move"])
+    if node := next(leaving, None):
+        yield f"See what a removal interrupts with --remove-node {node['node']}."
+
+
+def drift_facts(drifted: Table | None) -> Iterator[str]:
+    """Yield a sentence on how many nodes drift, and how long their replacement takes."""
+    if drifted and (times_s := [node["ends_s"] for node in drifted.rows() if node["replaced"]]):
+        count = f"{len(times_s)} of " if len(times_s) < len(drifted) else ""
+        nodes = counted(len(drifted), "drifted node")
+        yield f"Karpenter replaces {count}{nodes} in {approximate_duration(max(times_s))}."
+
+
+def drift_grids(drifted: Table | None) -> list[Grid]:
+    """Tabulate the drifted nodes, if there are any."""
+    if not drifted:
+        return []
+    rows = tuple(
+        row(
+            node["node"],
+            node["pool"],
+            node["fields"],
+            f"replaced after {approximate_duration(node['ends_s'])}"
+            if node["replaced"]
+            else Cell(f"{'unknown' if node['replaced'] is None else 'stays'}: {_with_workloads(node)}", "warn"),
+        )
+        for node in drifted.rows()
+    )
+    columns = (*headings(DRIFTED_NODES, "node", "pool", "fields"), Heading("Outcome", keep_if_constant=True))
+    return [Grid(name=DRIFTED_NODES.name, title="Drifted nodes", columns=columns, rows=rows)]
