@@ -12,6 +12,11 @@ from numpy.typing import NDArray
 from gxsim.kube.state.control_plane import NetworkPartition
 from gxsim.model.k8s.control_plane import ControlPlane
 
+# The API server reconnects to etcd with DefaultConfig of grpc-go backoff/backoff.go.
+GRPC_BACKOFF_S, GRPC_BACKOFF_FACTOR, GRPC_BACKOFF_CAP_S = 1.0, 1.6, 120.0
+# It has one connection per resource, each with a jitter of 20%. With Kubernetes 1.34, the last was 7 to 10% late.
+SLOWEST_CONNECTION_FACTOR = 1.1
+
 
 def resolve_partitions(
     cuts: Sequence[NetworkPartition], members: Sequence[int], up: NDArray[np.bool_], outside: int = 0
@@ -49,15 +54,24 @@ def lease_acquired_time_s(control_plane: ControlPlane, connected_s: float) -> fl
 def etcd_reached_time_s(control_plane: ControlPlane, lost_s: float, back_s: float) -> float:
     """Return when a leader that lost etcd at *lost_s* reaches it again, given that etcd is back at *back_s*.
 
-    After each restart, its first request hangs in the API server for the full timeout, even if etcd recovers meanwhile.
-    If etcd is still down, the process exits and is restarted again.
+    After each restart, its first request hangs until it times out or the API server has reconnected to etcd. If etcd is
+    still down, the process exits and is restarted again.
     """
     tries_s = leader_exit_time_s(control_plane, lost_s) + control_plane.supervisor_restart_s
     while tries_s < back_s:
         answered_s = tries_s + control_plane.request_timeout_s
         if answered_s >= back_s:
-            return answered_s
+            return min(answered_s, _etcd_reconnected_time_s(lost_s, back_s))
         tries_s = answered_s + control_plane.supervisor_restart_s
+    return tries_s
+
+
+def _etcd_reconnected_time_s(lost_s: float, back_s: float) -> float:
+    """Return when an API server that lost its connections to etcd at *lost_s* has restored all of them."""
+    pause_s, tries_s = GRPC_BACKOFF_S, lost_s
+    while tries_s < back_s:
+        tries_s += pause_s * SLOWEST_CONNECTION_FACTOR
+        pause_s = min(GRPC_BACKOFF_FACTOR * pause_s, GRPC_BACKOFF_CAP_S)
     return tries_s
 
 

@@ -351,12 +351,21 @@ def test_a_leader_exits_after_its_deadline_and_waits_out_the_old_lease() -> None
     assert lease_acquired_time_s(parameters, 160.0) == 177.0
 
 
-def test_a_process_restarted_without_etcd_hangs_for_the_whole_request_time_out() -> None:
+def test_a_process_restarted_without_etcd_hangs_until_the_timeout_or_the_reconnection() -> None:
     parameters = ControlPlane()
     assert etcd_reached_time_s(parameters, 0.0, 10.0) == 17.0  # etcd was back before the restart
-    assert etcd_reached_time_s(parameters, 0.0, 60.0) == 77.0
+    assert etcd_reached_time_s(parameters, 0.0, 60.0) == pytest.approx(77.0, abs=0.2)
     assert etcd_reached_time_s(parameters, 0.0, 80.0) == 82.0  # back in the pause before the second restart
-    assert etcd_reached_time_s(parameters, 0.0, 100.0) == 142.0  # the second hang
+    assert etcd_reached_time_s(parameters, 0.0, 135.0) == 142.0  # the second hang times out
+
+
+@pytest.mark.parametrize(("back_s", "measured_s"), [(12.0, 17.4), (30.0, 46.3), (55.0, 77.0)])
+def test_the_api_server_reconnects_to_etcd_with_back_off(back_s: float, measured_s: float) -> None:
+    """The times are those at which /readyz of Kubernetes 1.34.3 passed again after etcd was killed at 0 s."""
+    parameters = ControlPlane(
+        renew_deadline_s=4.0, retry_period_s=1.0, supervisor_restart_s=1.0, request_timeout_s=90.0
+    )
+    assert etcd_reached_time_s(parameters, 0.0, back_s) == pytest.approx(measured_s, rel=0.03)
 
 
 def test_an_informer_lists_again_at_its_second_try_after_pauses_that_double() -> None:
