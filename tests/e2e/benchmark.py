@@ -35,6 +35,18 @@ CONTROLLER_FLAGS = (
     "--kube-api-burst=500",
     "--leader-elect=false",
 )
+DEFAULT_LEASE_FLAGS = (
+    "--leader-elect-lease-duration=15s",
+    "--leader-elect-renew-deadline=10s",
+    "--leader-elect-retry-period=2s",
+)
+# kube-scheduler waits for this Lease to expire, so that the profile starts before the first pod is scheduled.
+HELD_LEASE = {
+    "apiVersion": "coordination.k8s.io/v1",
+    "kind": "Lease",
+    "metadata": {"name": SCHEDULER, "namespace": "kube-system"},
+    "spec": {"holderIdentity": "benchmark", "leaseDurationSeconds": 5},
+}
 
 
 @dataclass(frozen=True)
@@ -83,13 +95,14 @@ def _measure_scheduler(plane, objects, pod_count):
 
     with closing(pods), closing(claims):
         plane.wait_for(lambda: len(pods.list()) == pod_count, f"{pod_count} pods", TIMEOUT_S, period_s=1.0)
+        plane.client.create(HELD_LEASE)
         [port] = find_free_ports(1)
         serving = [
             f"--secure-port={port}",
             f"--tls-cert-file={plane.certificate}",
             f"--tls-private-key-file={plane.key}",
         ]
-        plane.start(SCHEDULER, *serving, "--leader-elect=false", f"--authorization-always-allow-paths={PROFILE_PATH}")
+        plane.start(SCHEDULER, *serving, *DEFAULT_LEASE_FLAGS, f"--authorization-always-allow-paths={PROFILE_PATH}")
         with closing(Profiler(port, plane.certificate)) as profiler:
             plane.wait_for(provision_and_check, "kube-scheduler", TIMEOUT_S, period_s=0.5)
             process_s = _process_cpu_s(plane.pid(SCHEDULER))
