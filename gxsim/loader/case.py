@@ -32,8 +32,7 @@ from gxsim.loader.control_plane.scheduler_configuration import (
 from gxsim.loader.control_plane.version_concerns import RuleContext
 from gxsim.loader.cost_warnings import warn_of_placement, warn_of_requests
 from gxsim.loader.custom_resources.argo_rollouts import with_rollouts_as_deployments
-from gxsim.loader.custom_resources.cloudnative_pg import with_postgres_clusters
-from gxsim.loader.custom_resources.keda import with_keda_hpas
+from gxsim.loader.custom_resources.generated import with_generated_objects
 from gxsim.loader.custom_resources.managed_secrets import with_managed_secrets
 from gxsim.loader.files.documents import Document, dotted_path
 from gxsim.loader.files.fields import as_list
@@ -294,7 +293,7 @@ def build_case(
     partial = find_partial_kinds(inputs.objects)  # includes files whose pods a newer file supersedes
     inputs.objects = drop_outdated(inputs.objects, inputs.notes, files)
     inputs.objects = with_managed_secrets(with_rollouts_as_deployments(inputs.objects, inputs.notes))
-    inputs.objects = with_keda_hpas(with_postgres_clusters(inputs.objects))
+    inputs.objects = with_generated_objects(inputs.objects)
     inputs.objects = [*inputs.objects, *find_retained(inputs.objects, inputs.notes)]
     inputs.objects, node_shapes = expand_node_clones(inputs.objects, node_shapes)
     manifests = [manifest for manifest in inputs.objects if id(manifest) not in overlay_ids]
@@ -372,7 +371,7 @@ def admit_manifests(
     by ``kubectl apply``. Missing namespaces are assumed to be created first. *strict* is as for ``load_case``. Raises
     ScenarioError.
     """
-    manifests = with_postgres_clusters(_as_manifests(documents))
+    manifests = with_generated_objects(_as_manifests(documents))
     new = {key for manifest in manifests if (key := identity_of(manifest))}
     present = [document for document in case.objects if merged or identity_of(document) not in new]
     described = {name for _, kind, _, name in new if kind == "Namespace"}

@@ -14,7 +14,7 @@ from typing import Any, TypedDict
 from gxsim.analysis.core.edit import Documents, Edit
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.manifests import check_change
-from gxsim.loader.custom_resources.cloudnative_pg import with_postgres_clusters
+from gxsim.loader.custom_resources.generated import with_generated_objects
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list, nearest_name, suggest_name
 from gxsim.loader.nodes.cloned_nodes import (
@@ -165,7 +165,7 @@ def _apply(variables: Mapping[str, str] | None, path: str, documents: Documents)
     added = read_additions([path], variables, documents, [])
     if any(document.is_live and document.value["kind"] == "Node" for document in added):
         check_same_cluster([*documents, *added], [])
-    return with_postgres_clusters([*documents, *added], added)
+    return with_generated_objects([*documents, *added], added)
 
 
 def _add_nodes(shape: str, documents: Documents) -> Documents:

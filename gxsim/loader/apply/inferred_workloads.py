@@ -96,6 +96,8 @@ def _with_live(workload: Workload, pods: Sequence[Pod]) -> Workload:
             name: value for name, value in running_template.labels.items() if name not in (HASH_LABEL, REVISION_LABEL)
         }
         template = replace(running_template, labels=labels)
+        if workload.stand_in:  # roles and PVCs differ between its pods
+            template = replace(template, labels=workload.template.labels, claims=())
     return replace(workload, live=replace(workload, template=template, replicas=replicas))
 
 

@@ -55,6 +55,7 @@ FIELD_SOURCES: Mapping[FieldPath, FieldPath] = {
 READ_FIELDS = frozenset(
     {path[0] for path in FIELD_SOURCES.values()}
     | {"walStorage", "enablePDB", "nodeMaintenanceWindow", "inheritedMetadata", "startDelay", "failoverDelay"}
+    | {"tablespaces"}
 )
 
 
@@ -92,14 +93,6 @@ def with_postgres_clusters(documents: Sequence[Document], added: Sequence[Docume
 def is_postgres_cluster(document: Document) -> bool:
     identity = document.identity if document.kind == CLUSTER else None
     return identity is not None and identity[0] == GROUP and bool(identity[3])
-
-
-def find_unread_edits(old: Document, new: Document) -> list[str]:
-    """Return the fields of a Cluster's spec that differ between two manifests and are not simulated."""
-    if not is_postgres_cluster(new) or old.is_live != new.is_live:
-        return []
-    before, after = _mapping_at(old.value, "spec"), _mapping_at(new.value, "spec")
-    return sorted(str(name) for name in {*before, *after} - READ_FIELDS if before.get(name) != after.get(name))
 
 
 def _is_complete(manifest: Document) -> bool:

@@ -114,8 +114,8 @@ class HorizontalPodAutoscaler:
         *manifest* is the count in the manifest. *live* is the previous count, or 0 for a new workload, which starts
         from *manifest*. The load is unchanged, so the HPA returns to the previous count within its bounds. Unless
         ``minReplicas`` is 0, it leaves a workload with 0 replicas alone (reconcileAutoscaler in kubernetes
-        pkg/controller/podautoscaler/horizontal.go).
+        pkg/controller/podautoscaler/horizontal.go). KEDA restores a minimum above 1; an HPA shows 0 and 1 alike.
         """
-        if manifest == 0 and self.min_replicas != 0:
+        if manifest == 0 and self.min_replicas != 0 and not (self.min_replicas > 1 and self.wakes_from_zero):
             return 0
         return min(max(live or manifest, self.min_replicas), self.max_replicas)

@@ -298,7 +298,7 @@ def _route_facts(result: LossAnswer) -> Iterator[str]:
     down = {outage.name for outage in result.outages if outage.kind is OutageKind.SERVICE}
     if routes := find_routes_behind(result.case, result.state, down):
         names = listed([route.why for route in routes], 2)
-        yield f"{names} {plural(len(routes), 'fails', 'fail')} while {plural(len(routes), 'its', 'their')} proxy is down."
+        yield f"{names} {plural(len(routes), 'fails while its', 'fail while their')} proxy is down."
 
 
 def _data_facts(result: LossAnswer) -> Iterator[str]:

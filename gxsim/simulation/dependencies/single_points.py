@@ -13,7 +13,13 @@ import numpy as np
 from gxsim.kube.state import PENDING, ClusterState, pod_top_owners
 from gxsim.kube.state.operators import group_pods
 from gxsim.kube.state.roles import leader_services
-from gxsim.kube.state.selection import all_member_pods, long_running_services, one_off_pods, pods_on_unknown_nodes
+from gxsim.kube.state.selection import (
+    all_member_pods,
+    idle_services,
+    long_running_services,
+    one_off_pods,
+    pods_on_unknown_nodes,
+)
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.build import get_graph, node_zone
 from gxsim.simulation.dependencies.graph import (
@@ -130,12 +136,12 @@ class SinglePoints:
         """Return the redundancy of each Service that relies on long-running pods and has no external endpoints."""
         members = dict[Dependent, Redundancy]()
         services = {service.key: service for service in self.state.cluster.services}
-        is_active = self.state.pod_active
+        is_active, idle = self.state.pod_active, idle_services(self.state)
         for key, periods in long_running_services(self.state).items():
             service, pods = services[key], [pod for pod in all_member_pods(periods) if is_active[pod]]
             if pods and (group := self.leader_services.get(key)):  # any of them can take over
                 pods = [pod for pod in group_pods(self.state, group) if is_active[pod]]
-            if service.outside_endpoints or not (pods or (service.selector and self.state.nodes)):
+            if service.outside_endpoints or not (pods or (service.selector and self.state.nodes and key not in idle)):
                 continue
             if not (pods and all(self.workloads[pod].kind in BATCH_KINDS for pod in pods)):
                 members[service_vertex(key)] = self._one_required(pods)

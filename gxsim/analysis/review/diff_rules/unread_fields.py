@@ -13,7 +13,7 @@ from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.kube.decode import structs as kubernetes
-from gxsim.loader.custom_resources.cloudnative_pg import find_unread_edits
+from gxsim.loader.custom_resources.generated import find_unread_edits
 from gxsim.loader.objects.objects import READ_ERRORS
 
 # Fields that are read from the raw manifest rather than through the loader's structs.

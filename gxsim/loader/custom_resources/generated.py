@@ -1,0 +1,22 @@
+"""Add the built-in objects that operators generate from the manifests of their custom resources."""
+
+from collections.abc import Sequence
+
+from gxsim.loader.custom_resources import cloudnative_pg
+from gxsim.loader.custom_resources.keda import with_keda_hpas
+from gxsim.loader.files.documents import Document
+
+
+def with_generated_objects(documents: Sequence[Document], added: Sequence[Document] | None = None) -> list[Document]:
+    """Return *documents* with the generated objects. If some were just *added*, only theirs are generated again."""
+    return with_keda_hpas(cloudnative_pg.with_postgres_clusters(documents, added))
+
+
+def find_unread_edits(old: Document, new: Document) -> list[str]:
+    """Return the fields that differ between two manifests of a custom resource, and that no generated object shows."""
+    if old.is_live != new.is_live or not cloudnative_pg.is_postgres_cluster(new):
+        return []
+    specs = (document.value.get("spec") for document in (old, new))
+    before, after = (spec if isinstance(spec, dict) else {} for spec in specs)
+    unread = {*before, *after} - cloudnative_pg.READ_FIELDS
+    return sorted(str(name) for name in unread if before.get(name) != after.get(name))

@@ -1,0 +1,93 @@
+"""Workloads that scale to zero are idle, and HTTPRoutes count like Ingresses."""
+
+import pytest
+
+import gxsim
+from gxsim.analysis.outage.ingress_paths import find_routes_behind
+from tests.support import builders as b
+from tests.support.cases.operator_clusters import load, operator
+
+GATEWAY_API = "gateway.networking.k8s.io/v1"
+WEB = [*b.running(b.deployment("shop/web", replicas=2), "ab"), b.service("shop/web")]
+AT_ZERO = [*b.running(b.deployment("shop/jobs", replicas=0), ""), b.service("shop/jobs")]
+KEDA_HPA = b.hpa("shop/jobs", 1)
+KEDA_HPA["metadata"]["ownerReferences"] = [b.owner_reference("ScaledObject", "jobs")]
+
+
+def scaled_object(metadata=None, **spec):
+    spec = {"scaleTargetRef": {"name": "jobs"}, **spec}
+    return b.resource("ScaledObject", "shop/jobs", "keda.sh/v1alpha1", metadata=metadata, spec=spec)
+
+
+def services_without_endpoint(case):
+    return [row["object"] for row in gxsim.check(case).findings.rows() if row["rule"] == "no-endpoint"]
+
+
+@pytest.mark.parametrize(
+    ("hpa", "down"), [(KEDA_HPA, []), (b.hpa("shop/jobs", 0), []), (b.hpa("shop/jobs", 1), ["shop/jobs"])]
+)
+def test_zero_replicas_are_down_unless_demand_starts_a_pod(tmp_path, hpa, down):
+    case = load(tmp_path, *WEB, *AT_ZERO, hpa)
+    assert services_without_endpoint(case) == down
+    assert list(gxsim.survive(case).failing_before.columns["service"]) == down
+
+
+@pytest.mark.slow
+def test_an_idle_service_does_not_lower_availability(tmp_path):
+    result = gxsim.availability(load(tmp_path, *WEB, *AT_ZERO, KEDA_HPA))
+    assert "shop/jobs" not in str([list(table.rows()) for table in result.tables.values() if table.name != "notes"])
+
+
+@pytest.mark.parametrize(("annotations", "down"), [({}, []), ({"autoscaling.keda.sh/paused": "true"}, ["shop/jobs"])])
+def test_a_scaled_object_in_manifests_makes_its_workload_idle_unless_paused(tmp_path, annotations, down):
+    manifest = b.write_yaml(tmp_path / "keda.yaml", [scaled_object({"annotations": annotations})])
+    assert services_without_endpoint(load(tmp_path, *WEB, *AT_ZERO, also=[manifest])) == down
+
+
+@pytest.mark.parametrize("written", [0, 1])
+def test_a_scaled_object_keeps_its_minimum(tmp_path, written):
+    objects = [b.deployment("shop/jobs", replicas=written), scaled_object(minReplicaCount=3)]
+    (workload,) = gxsim.load(b.write_yaml(tmp_path / "shop.yaml", objects)).cluster.workloads
+    assert workload.replicas == 3
+
+
+def proxy(key, on, image="envoy:1", **labels):
+    name = key.partition("/")[2]
+    return [*operator(key, on, image, {"app": name, **labels}), b.service(key)]
+
+
+def route(*parents):
+    spec = {"parentRefs": list(parents), "rules": [{"backendRefs": [{"name": "web", "port": 80}]}]}
+    return b.resource("HTTPRoute", "shop/site", GATEWAY_API, spec=spec)
+
+
+def routes_behind(case, service):
+    return [entry.why for entry in find_routes_behind(case, gxsim.place(case).state, {service})]
+
+
+def test_a_route_is_behind_the_proxy_of_each_gateway_in_its_namespace(tmp_path):
+    label = {"gateway.networking.k8s.io/gateway-name": "public"}
+    proxies = [obj for namespace in ("eu", "test", "us") for obj in proxy(f"{namespace}/edge", "c", **label)]
+    case = load(tmp_path, *WEB, *proxies, route(*({"name": "public", "namespace": name} for name in ("eu", "us"))))
+    assert [routes_behind(case, f"{namespace}/edge") for namespace in ("eu", "test", "us")] == [
+        ["HTTPRoute shop/site"],
+        [],
+        ["HTTPRoute shop/site"],
+    ]
+
+
+def test_a_shared_controller_serves_the_routes_and_ingresses_of_its_classes(tmp_path):
+    backend = {"service": {"name": "web", "port": {"number": 80}}}
+    objects = [
+        b.resource("GatewayClass", "main", GATEWAY_API, spec={"controllerName": "traefik.io/gateway-controller"}),
+        b.resource("Gateway", "shop/public", GATEWAY_API, spec={"gatewayClassName": "main"}),
+        route({"name": "public"}),
+        b.resource(
+            "Ingress",
+            "shop/old",
+            "networking.k8s.io/v1",
+            spec={"ingressClassName": "traefik", "defaultBackend": backend},
+        ),
+    ]
+    case = load(tmp_path, *WEB, *proxy("edge/proxy", "c", "traefik:3"), *objects)
+    assert routes_behind(case, "edge/proxy") == ["Ingress shop/old", "HTTPRoute shop/site"]
