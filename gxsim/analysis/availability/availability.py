@@ -197,7 +197,7 @@ def availability(
     )
     state = structure.steady.start.state
     start = summarise_input(case, state).with_dependencies(get_graph(state, case.model))
-    start = replace(start, notes=tuple(add_notes_on_all_pools(start.notes, state.cluster.node_pools)))
+    start = replace(start, notes=tuple(add_notes_on_all_pools(start.notes, state.cluster)))
     start = start.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
     notes = [note for note in start.notes if note.reason != FOR_AVAILABILITY]
     keys = [*structure.subjects, *(subject.key for subject in structure.failing)]

@@ -13,7 +13,7 @@ from gxsim.analysis.availability.rates import DISK, LINK, NODE, ZONE
 from gxsim.analysis.availability.recoveries import ObservedRecovery
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.placement.replacement_fit import ReplacementFit
-from gxsim.kube.node_pools.scale_up import check_pools
+from gxsim.kube.node_pools.scale_up import can_get_new_node
 from gxsim.kube.state import PENDING
 from gxsim.simulation.faults.common_causes import split_by_common_cause
 from gxsim.simulation.faults.targets import select_nodes
@@ -88,10 +88,8 @@ class FailoverNodes:
 
     def _can_get_new_node(self, pod: int) -> bool:
         """Return True if an autoscaler would add a node for a replacement of *pod*."""
-        pools, template = self.state.cluster.node_pools, self.state.pod_template.item(pod)
-        if template not in self._gets_node:
-            is_scaled = any(pool.autoscaler for pool in pools)
-            self._gets_node[template] = is_scaled and len(check_pools(self.state, pod, self._profile)) < len(pools)
+        if (template := self.state.pod_template.item(pod)) not in self._gets_node:
+            self._gets_node[template] = can_get_new_node(self.state, pod, self._profile)
         return self._gets_node[template]
 
     def _all_down_gate(self, nodes: Collection[int]) -> int:

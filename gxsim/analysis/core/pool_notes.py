@@ -7,7 +7,8 @@ from dataclasses import replace
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, note_subjects
 from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Note
 from gxsim.model.base.table import Table
-from gxsim.model.k8s.node_pool import Cloud, NodePool, RefusalCause, StartTimeSource
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.node_pool import Cloud, NodePool, RefusalCause, StartTimeSource, is_spot
 from gxsim.util.units import human_duration, listed
 
 
@@ -26,10 +27,15 @@ def add_pool_notes(notes: Sequence[Note], pools: Sequence[NodePool], new_nodes: 
     ]
 
 
-def add_notes_on_all_pools(notes: Sequence[Note], pools: Sequence[NodePool]) -> list[Note]:
-    """Return *notes* with the assumptions of an answer in which any node of *pools* may fail."""
+def add_notes_on_all_pools(notes: Sequence[Note], cluster: Cluster) -> list[Note]:
+    """Return *notes* with the assumptions of an answer in which any node of *cluster* may fail."""
+    pools = cluster.node_pools
     growing = [pool for pool in pools if pool.keeps_size or (pool.autoscaler and pool.limits is not None)]
-    return [*_promote(notes, pools), *_note_on_new_nodes(growing, {pool.name for pool in pools if pool.keeps_size})]
+    notes = [*_promote(notes, pools), *_note_on_new_nodes(growing, {pool.name for pool in pools if pool.keeps_size})]
+    if pools and any(map(is_spot, cluster.nodes)):
+        reason = "Spot nodes are assumed to fail as rarely as others"
+        notes.append(Note(category=NOT_MODELLED, subject="Spot interruptions", reason=reason, first=True))
+    return notes
 
 
 def _promote(notes: Sequence[Note], pools: Sequence[NodePool]) -> Iterator[Note]:

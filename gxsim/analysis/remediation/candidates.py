@@ -139,7 +139,8 @@ class FixCandidates:
 
         It copies the suitable node with the most CPU, preferring one that the failure does not affect.
         """
-        copies = [replace(node, name="", labels={**node.labels, HOSTNAME: ""}) for node in self.nodes]
+        present = self.start().state.nodes  # without those that pools added during the run
+        copies = [replace(node, name="", labels={**node.labels, HOSTNAME: ""}) for node in present]
         rows = [
             row
             for row in sorted(allowed_nodes(template, copies))

@@ -7,7 +7,7 @@ from functools import cache
 
 import numpy as np
 
-from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
+from gxsim.analysis.core.reschedule import choose_node_sets, pending_despite_pools, simulate_rescheduling
 from gxsim.analysis.core.runner import RunSpec, SimulationStart
 from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, QUORUM, OutageSubject, RunOutages
 from gxsim.analysis.remediation.apply import apply_fixes
@@ -290,7 +290,8 @@ class FixSearch:
         for nodes in choose_node_sets(state, 1, MAX_HEADROOM_CHECKS):
             result = simulate_rescheduling(state, nodes, self.case.profile)
             pending[state.nodes[nodes[0]].name] = {
-                pod_workload_key(result.state, decision.pod) for decision in result.pending
+                pod_workload_key(result.state, decision.pod)
+                for decision in pending_despite_pools(result, self.case.profile)
             }
         return pending
 

@@ -31,6 +31,7 @@ class Failure(StrEnum):
 @with_view()
 @with_edits
 def drain(
+    invocation: typer.Context,
     filename: Files,
     nodes: Annotated[list[str] | None, typer.Argument(help="Nodes to drain.", show_default=False)] = None,
     selector: Annotated[
@@ -46,7 +47,7 @@ def drain(
         str | None, typer.Option("--for", help="With --all: time for a reboot or a new node (default: 5m).")
     ] = None,
     timeout: Annotated[
-        str, typer.Option(help="How long to wait for each node, as in kubectl drain.")
+        str, typer.Option(help="How long to wait for each node. With --all, EKS and GKE nodes default to theirs.")
     ] = DEFAULT_TIMEOUT,
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed.")] = None,
     runs: Runs = 1,
@@ -95,11 +96,13 @@ def drain(
         filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
     )
     case = edits.made_to(case, view, variables, strict=strict)
+    source = invocation.get_parameter_source("timeout")
+    has_timeout = source is not None and source.name != "DEFAULT"
     options: dict[str, Sequence[object] | None] = {
         "-l": [selector],
         "--surge": [surge or None],
         "--for": [duration],
-        "--timeout": [] if timeout == DEFAULT_TIMEOUT else [timeout],
+        "--timeout": [timeout] if has_timeout else [],
         "--seed": [seed],
         "--with": changes,
     }
@@ -108,7 +111,7 @@ def drain(
     if view.output == Format.markdown:
         command = in_documents(command, case)
     common: dict[str, Any] = {
-        "timeout_s": timeout,
+        **({"timeout_s": timeout} if has_timeout else {}),
         "seed": seed,
         "runs": runs,
         "changes": changes or (),
@@ -132,6 +135,7 @@ def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -
     from gxsim.analysis.drain.outages import API_SERVER, has_any_outage
 
     groups = (group for group in plan.quorums.rows() if group["group"] != API_SERVER)
-    failed = {Failure.blocked: plan.done_runs < plan.runs, Failure.quorum: any(map(has_any_outage, groups))}
+    times_out = plan.done_runs < plan.runs or any(plan.nodes.columns.get("forced", ()))
+    failed = {Failure.blocked: times_out, Failure.quorum: any(map(has_any_outage, groups))}
     failed[Failure.error] = plan.verdict.is_error or any(failed.values())
     return int(any(failed[failure] for failure in fail_on or [Failure.blocked]))

@@ -14,7 +14,7 @@ from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, is_running, nam
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event
 from gxsim.kube.state.control_plane import ControlPlaneStatus, NodeReservations, SchedulingQueue
-from gxsim.kube.state.node_pools import NO_NODE, Launch, PoolActivity
+from gxsim.kube.state.node_pools import INSTANCE_TERMINATED, NO_NODE, Launch, PoolActivity
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_pool import Cloud, NodeAutoscaler, NodePool, Offering, Scaler, find_pool
 
@@ -77,8 +77,8 @@ class NodePoolController:
         activity = self._activity
         due = [launch for launch in activity.starting if launch.ready_s <= now + TOLERANCE_S]
         activity.starting = [launch for launch in activity.starting if launch.ready_s > now + TOLERANCE_S]
-        joining = [launch._replace(ready_s=now) for launch in due if not activity.lost_zones[launch.offering.zone]]
-        activity.replaced -= {launch.replaces for launch in due if activity.lost_zones[launch.offering.zone]}
+        joining = [launch._replace(ready_s=now) for launch in due if not activity.is_zone_down(launch.offering.zone)]
+        activity.replaced -= {launch.replaces for launch in due if activity.is_zone_down(launch.offering.zone)}
         activity.joined += joining
         return joining
 
@@ -162,6 +162,10 @@ class NodePoolController:
         if seen == self._health_seen:
             return
         self._health_seen = seen
+        reachable = {zone_of(node) for row, node in enumerate(state.nodes) if row not in self._status.cut_off}
+        activity.cut_off_zones = frozenset(
+            {zone_of(state.nodes[row]) for row in self._status.cut_off} - reachable - {""}
+        )
         down = np.flatnonzero(state.node_exists & (state.node_down > 0)).tolist()
         stopped = [node for node in down if state.node_down[node] > (node in self._status.cut_off)]
         unready = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
@@ -196,14 +200,13 @@ class NodePoolController:
         if pool is None or node in activity.replaced:
             return False
         is_gone = node in activity.terminated
-        terminates = not is_gone and not activity.lost_zones[zone_of(state.nodes[node])]
+        terminates = not is_gone and not activity.is_zone_down(zone_of(state.nodes[node]))
         if pool.keeps_size:
             self._replace(state, pool, node, now)
         elif is_gone or (terminates := terminates and self._may_remove(state, pool, node)):
             activity.replaced.add(node)
         if terminates:
-            name = state.nodes[node].name
-            state.emit(Event(now, "Node", name, "InstanceTerminated", f"pool {pool.name} terminated the failed {name}"))
+            state.emit(Event(now, "Node", state.nodes[node].name, INSTANCE_TERMINATED, f"by pool {pool.name}"))
             terminate_instance(state, node, now)
         return terminates
 
@@ -221,7 +224,7 @@ class NodePoolController:
     def _replace(self, state: ClusterState, pool: NodePool, node: int, now: float) -> None:
         """Launch a node in place of *node*: in the same zone, or else in the group's zone with the fewest nodes."""
         activity, zone = self._activity, zone_of(state.nodes[node])
-        offerings = [offering for offering in pool.offerings if not activity.lost_zones[offering.zone]]
+        offerings = [offering for offering in pool.offerings if not activity.is_zone_down(offering.zone)]
         if offerings:
             activity.replaced.add(node)
             by_zone = PoolUsage(state, pool).by_zone
@@ -253,6 +256,7 @@ class NodePoolController:
         ended = [node for node, ends_s in activity.interrupted.items() if ends_s <= now + TOLERANCE_S]
         for node in ended:
             del activity.interrupted[node]
+            state.emit(Event(now, "Node", state.nodes[node].name, INSTANCE_TERMINATED, "by the Spot interruption"))
             self._evictions.stop_drain(node)
             self._kubelets.shut_down(state, node, now)
             terminate_instance(state, node, now)

@@ -179,6 +179,12 @@ def _was_left_pending(state: ClusterState, pod: int) -> bool:
 # ---- refusals
 
 
+def can_get_new_node(state: ClusterState, pod: int, profile: SchedulerProfile = DEFAULT_PROFILE) -> bool:
+    """Return True if an autoscaler would certainly add a node for *pod*, or for its replacement, if it needed one."""
+    pools = state.cluster.node_pools
+    return any(pool.autoscaler for pool in pools) and len(check_pools(state, pod, profile)) < len(pools)
+
+
 def check_pools(state: ClusterState, pod: int, profile: SchedulerProfile = DEFAULT_PROFILE) -> list[PoolRefusal]:
     """Return the refusal of each pool that could not add a node for *pod*, whether or not the pod needs one."""
     pools = state.cluster.node_pools

@@ -8,30 +8,31 @@ import copy
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import islice, product
+from itertools import islice, product, starmap
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.controllers.workloads.daemon_set import daemon_tolerations
 from gxsim.kube.node_pools.capacity import PoolUsage
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.decision import Diagnosis
 from gxsim.kube.scheduler.plugins.inter_pod_affinity import InterPodAffinity
-from gxsim.kube.scheduler.plugins.node_ports import NodePorts
+from gxsim.kube.scheduler.plugins.node_ports import NodePorts, ports_conflict
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from gxsim.kube.scheduler.plugins.node_volume_limits import NodeVolumeLimits
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.scheduler.plugins.volume_restrictions import VolumeRestrictions
-from gxsim.kube.state import PENDING, ClusterState
+from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState
 from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.model.k8s.cluster import CSINode
 from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import NodePool, Offering
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import HostPort, PodTemplate
 from gxsim.model.k8s.selectors import Requirement
 
 INTER_POD_FILTERS = frozenset(
@@ -83,7 +84,7 @@ class Trial:
     ):
         activity = state.records.read(PoolActivity)
         self.state, self.profile = trial_state(state), replace(profile, scores={}, preemption=False)
-        self.lost_zones = {zone for zone, outages in activity.lost_zones.items() if outages}
+        self.lost_zones = {*filter(activity.is_zone_down, activity.lost_zones), *activity.cut_off_zones}
         self.usage = {pool.name: PoolUsage(state, pool, leaving) for pool in pools}
         self.new_nodes: list[NewNode] = []
         self.offerings: dict[int, Offering] = {}  # by probe row
@@ -100,6 +101,7 @@ class Trial:
             self.probes[pool.name] = np.arange(first, len(state.nodes) + len(added))
         rows = add_offered_nodes(self.state, added)
         self.framework = Framework(self.state, self.profile)
+        self._daemon_ports: list[tuple[NDArray[np.intp], tuple[HostPort, ...]]] = []  # with the rows that have them
         self._reserve_for_daemons(rows)
         self.hide(self.offerings)
         for row in leaving:
@@ -121,11 +123,15 @@ class Trial:
     def _reserve_for_daemons(self, rows: range) -> None:
         """Subtract the requests of their DaemonSet pods from the allocatable resources of the nodes in *rows*."""
         state = self.state
-        for owner in state.owners:
+        for row, owner in enumerate(state.owners):
             if owner.kind == "DaemonSet" and not owner.deleted:
-                template = replace(owner.template, tolerations=daemon_tolerations(owner.template))
+                template = apply_observed_mutations(state, row, owner.template)
+                template = replace(template, tolerations=daemon_tolerations(template))
                 runs = rows.start + np.flatnonzero(self.framework.eligible(template)[rows.start :])
                 state.allocatable[runs] -= state.request_vector(template)
+                self._daemon_ports += [(runs, template.host_ports)] if template.host_ports else []
+        is_overloaded = (state.allocatable[:, [CPU, MEMORY]] < 0).any(axis=1)
+        state.allocatable[is_overloaded] = 0  # not even for a pod without requests
         np.maximum(state.allocatable, 0, out=state.allocatable)
 
     def expose(self, rows: Iterable[int]) -> None:
@@ -144,9 +150,10 @@ class Trial:
 
     def unbind(self, pod: int) -> int:
         """Return *pod* if it is Pending. Otherwise delete it, and return the row of a Pending replacement."""
-        if self.state.pod_node[pod] == PENDING:
-            return pod
-        self.state.delete(pod)
+        if self.state.pod_exists[pod]:
+            if self.state.pod_node[pod] == PENDING:
+                return pod
+            self.state.delete(pod)
         return self.create_like(pod, self.template_of(pod))
 
     def create_like(self, pod: int, template: PodTemplate) -> int:
@@ -166,6 +173,9 @@ class Trial:
                 coexists &= verdict.passes
             elif plugin != NodeResourcesFit.name:
                 matches &= verdict.passes
+        wanted = self.template_of(pod).host_ports
+        for rows, ports in self._daemon_ports if wanted else ():
+            matches[rows] &= not any(starmap(ports_conflict, product(ports, wanted)))
         requests = self.state.template_requests[self.state.pod_template[pod]]
         return PodFit(pod, requests, matches, coexists, diagnosis)
 
@@ -218,6 +228,7 @@ class Trial:
             nodes = [(offering.build_node(f"planned {row}"), offering) for row in range(first, first + count)]
             spare += reversed(add_offered_nodes(self.state, nodes))
             self.hide(spare)
+            self.framework = Framework(self.state, self.profile)
         self.expose([spare[-1]])
         return spare.pop()
 

@@ -9,6 +9,7 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import Offering, PoolRefusal
 
 NO_NODE = -1
+INSTANCE_TERMINATED, NODE_REGISTERED = "InstanceTerminated", "RegisteredNode"  # reasons of Events
 
 
 class Launch(NamedTuple):
@@ -47,3 +48,8 @@ class PoolActivity:
     interrupted: dict[int, float] = field(default_factory=dict)  # Spot node -> when its instance ends
     draining: set[int] = field(default_factory=set)  # Interrupted nodes that are drained ahead of that.
     lost_zones: Counter[str] = field(default_factory=Counter)  # Number of active outages by zone.
+    cut_off_zones: frozenset[str] = frozenset()  # Zones whose nodes are all partitioned from the control plane.
+
+    def is_zone_down(self, zone: str) -> bool:
+        """Return True if no node can join from *zone*."""
+        return self.lost_zones[zone] > 0 or zone in self.cut_off_zones

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state import ENDPOINT_READY, NO_ENDPOINT, ClusterState, Event
+from gxsim.kube.state import ENDPOINT_READY, NO_ENDPOINT, READY, ClusterState, Event
 from gxsim.kube.state.columns import arrays_differ
 from gxsim.kube.state.degradation import Degradation
 from gxsim.kube.state.object_history import ObjectHistory
@@ -180,9 +180,13 @@ class Timeline:
             self._pods.add(state, now, np.array(sorted(pods), np.int64))
 
     def add_nodes(self) -> None:
-        """Include the nodes that were added to the state. All their columns were 0 until now."""
+        """Include the nodes that were added to the state. They did not exist until now, but never were not Ready."""
+        rows = np.arange(len(self.node_names), len(self.state.nodes))
         self.node_names = tuple(node.name for node in self.state.nodes)
-        self._last = {name: np.pad(last, (0, len(self.node_names) - len(last))) for name, last in self._last.items()}
+        self._last = {name: np.pad(last, (0, len(rows))) for name, last in self._last.items()}
+        if log := self._node_log["node_ready"]:
+            self._last["node_ready"][rows] = READY
+            log.insert(1, (log[0][0], rows, self._last["node_ready"][rows]))
 
     def level(self, key: LevelKey, now: float, value: float) -> None:
         """Record that the time series *key* has *value* from *now* on. Consecutive equal values are stored once."""

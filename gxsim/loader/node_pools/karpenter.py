@@ -1,5 +1,6 @@
 """Read Karpenter's NodePools, with the zones of their EC2NodeClasses and the start times of their NodeClaims."""
 
+import json
 import math
 import re
 from collections import defaultdict
@@ -57,6 +58,15 @@ EBS_ZONE = (
 # force (karpenter-provider-aws pkg/providers/instancestatus/instancestatus.go, pkg/controllers/interruption).
 STATUS_CHECK_S, STATUS_CHECK_SINCE = 120.0 + 60.0, (1, 13)
 NODE_REPAIR_S = 1800.0  # RepairPolicies in karpenter-provider-aws pkg/cloudprovider/cloudprovider.go
+# The fields of an EC2NodeClass that need not make nodes drift (karpenter-provider-aws pkg/apis/v1/ec2nodeclass.go).
+# amiSelectorTerms are not hashed either, but new terms are assumed to select another image.
+UNHASHED_FIELDS = (
+    "subnetSelectorTerms",
+    "securityGroupSelectorTerms",
+    "capacityReservationSelectorTerms",
+    "amiFamily",
+    "ipPrefixCount",
+)
 OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt", "Gte", "Lte")
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 POLICIES = ("WhenEmpty", "WhenEmptyOrUnderutilized", "WhenUnderutilized", "Balanced")  # the third is from v1beta1
@@ -145,6 +155,7 @@ class KarpenterReader:
             taints=tuple(map(_read_taint, template["taints"])),
             startup_taints=tuple(map(_read_taint, template["startupTaints"])),
             node_class=reference["name"].text(""),
+            written_fields=self._read_written_fields(documents[-1], reference["name"].text("")),
             disruption=_read_disruption(spec),
             has_unknown_offerings=True,
         )
@@ -157,6 +168,18 @@ class KarpenterReader:
             offerings=tuple(self._build_offerings(pool, shapes, self._read_node_class(class_kind, pool.node_class))),
             has_unknown_offerings=not _names_only(requirements, shapes),
         )
+
+    def _read_written_fields(self, pool: Document, node_class: str) -> dict[str, dict[str, str]]:
+        """Return the template's annotations and the fields of the EC2NodeClass, as far as they come from manifests."""
+        annotations = value_at(pool.value, ("spec", "template", "metadata", "annotations")) or {}
+        specs = {} if pool.is_live else {"NodePool": {"annotations": annotations}}
+        for document in self._documents["EC2NodeClass"].get(node_class, [])[-1:]:
+            if not document.is_live and isinstance(spec := document.value.get("spec"), Mapping):
+                specs["EC2NodeClass"] = {name: value for name, value in spec.items() if name not in UNHASHED_FIELDS}
+        return {
+            kind: {str(name): json.dumps(value, sort_keys=True, default=str) for name, value in spec.items()}
+            for kind, spec in specs.items()
+        }
 
     def _read_node_class(self, kind: str, name: str) -> _NodeClass:
         """Read the zones and the pod limit of a node class. A manifest has no status, so that is the snapshot's."""

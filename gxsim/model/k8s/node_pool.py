@@ -182,6 +182,8 @@ class NodePool:
         True if the cloud launches a replacement for each terminated instance.
     weight, requirements, labels, taints, startup_taints, node_class, disruption
         As in a NodePool and its template. ``disruption`` is None for other pools, and if the input lacks the NodePool.
+    written_fields
+        Further fields whose change makes nodes drift, as text, by kind and name. Only manifests show them all.
     custom_requirements
         The requirements on labels that no instance type sets. New nodes get the value that their pods ask for.
     """
@@ -209,6 +211,7 @@ class NodePool:
     taints: tuple[Taint, ...] = ()
     startup_taints: tuple[Taint, ...] = ()
     node_class: str = ""
+    written_fields: Mapping[str, Mapping[str, str]] = field(default_factory=dict, repr=False)
     disruption: DisruptionSettings | None = None
     source: str = field(default="", compare=False)
 

@@ -12,13 +12,16 @@ import numpy as np
 
 from gxsim.kube.controllers.common.sync_offsets import draw_sync_offsets
 from gxsim.kube.controllers.node.lease import Leases
+from gxsim.kube.controllers.workloads.daemon_set import DaemonSet
 from gxsim.kube.kubelet.disks import DiskContents
 from gxsim.kube.kubelet.memory import MemoryUse
 from gxsim.kube.kubelet.memory_pressure import MemoryChecks
 from gxsim.kube.node_pools.trial import add_offered_nodes
-from gxsim.kube.state import Event
+from gxsim.kube.state import PENDING, Event
 from gxsim.kube.state.control_plane import MonitoredNodes, SeenTaints
+from gxsim.kube.state.node_pools import NODE_REGISTERED
 from gxsim.kube.state.node_resources import DiskUse, FullDisks, PressureState
+from gxsim.kube.state.records import SCHEDULER
 from gxsim.simulation.engine.components import Components
 from gxsim.simulation.engine.heartbeats import Renewals
 from gxsim.simulation.engine.setup import Setup
@@ -35,7 +38,8 @@ def join_nodes(components: Components, setup: Setup, streams: Streams, now: floa
     launches = components.node_pools.take_joining(now)
     rows = add_offered_nodes(state, [(launch.node, launch.offering) for launch in launches])
     for launch in launches:
-        state.emit(Event(now, "Node", launch.node.name, "RegisteredNode", f"pool {launch.pool} added the node"))
+        state.emit(Event(now, "Node", launch.node.name, NODE_REGISTERED, f"from pool {launch.pool}"))
+    _extend_partitions(components, rows)
     phases = draw_sync_offsets(streams, state, setup.control_plane, setup.kubelet)
     _extend(leases, Leases(phases.leases_s, leases.period_s))
     if setup.contents:
@@ -52,14 +56,29 @@ def join_nodes(components: Components, setup: Setup, streams: Streams, now: floa
     state.records.put({key: _extend(record, initial[key]) for key, record in records.items()})
     larger = create_components()
     larger.update(now)
-    # A real node is not Ready while its DaemonSet pods are bound, so that other pods cannot take their place.
-    for row in rows:
-        state.cordon(row)
-    for controller in larger.active_controllers(now):
-        controller.reconcile(state, now)
-    for row in rows:
-        state.uncordon(row)
+    _start_daemon_pods(larger, now)
     return larger, setup
+
+
+def _start_daemon_pods(components: Components, now: float) -> None:
+    """Create and bind the DaemonSet pods of new nodes. A real node is not Ready yet, so no other pod goes first."""
+    state, framework = components.state, components.framework
+    first = len(state.pod_names)
+    for controller in components.active_controllers(now):
+        if isinstance(controller, DaemonSet):
+            controller.reconcile(state, now)
+    for pod in range(first, len(state.pod_names)) if SCHEDULER in components.processes else ():
+        if state.pod_node[pod] == PENDING and (decision := framework.decide(pod)).scheduled:
+            framework.bind(pod, decision.node)
+
+
+def _extend_partitions(components: Components, rows: range) -> None:
+    """Put the new nodes in *rows* on the far side of each partition that separates some nodes from all others."""
+    for partition in components.state.degradations.open:
+        if partition.severs and partition.near.nodes and partition.far is None:
+            near = frozenset(partition.near.nodes)
+            components.heal((near, frozenset(range(rows.start)) - near))
+            components.cut((near, frozenset(range(rows.stop)) - near))
 
 
 def _extend(record: Record, initial: Record) -> Record:

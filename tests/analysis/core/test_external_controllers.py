@@ -1,4 +1,4 @@
-"""Operators and node autoscalers are named beside the verdict if they manage something that it affects."""
+"""Operators without a profile are named beside the verdict if they manage something that it affects."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from gxsim.model.base.notes import NOT_MODELLED
 from tests.support import builders
 from tests.support.builders import daemon_set, deployment, node, owner_reference, running, service
 
-ON_A = {"karpenter", "Cache shop/main", "Database shop/main"}
+ON_A = {"Cache shop/main", "Database shop/main"}
 
 
 def owned_by(kind):
@@ -40,11 +40,11 @@ def cluster(tmp_path):
         pytest.param(lambda path: gxsim.whatif(path, remove_node="a"), ON_A, id="remove-node"),
         pytest.param(lambda path: gxsim.whatif(path, scale="deploy/queue=2"), {"Queue shop/main"}, id="scale"),
         pytest.param(lambda path: gxsim.survive(path, sizes=1, score=False), {*ON_A, "Queue shop/main"}, id="survive"),
-        pytest.param(lambda path: gxsim.drain(path, "b"), {"karpenter", "Queue shop/main"}, id="blocked-drain"),
+        pytest.param(lambda path: gxsim.drain(path, "b"), {"Queue shop/main"}, id="blocked-drain"),
         pytest.param(lambda path: gxsim.cluster(path).add_nodes("like=c").lose("a").answer, ON_A, id="after-edit"),
         pytest.param(gxsim.advise, {*ON_A, "Queue shop/main"}, id="advise"),
         pytest.param(gxsim.check, {"Cache shop/main", "Database shop/main", "Queue shop/main"}, id="check"),
-        pytest.param(gxsim.headroom, {"karpenter"}, id="headroom"),
+        pytest.param(gxsim.headroom, set(), id="headroom"),
     ],
 )
 def test_controllers_beside_the_verdict(cluster, ask, expected):

@@ -14,6 +14,7 @@ from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.workloads.deployment import resolve_fenceposts, resolve_int_or_percent
+from gxsim.kube.node_pools.scale_up import can_get_new_node
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState
@@ -229,7 +230,9 @@ class SurgeCheck:
             return False
         template = replace(template, labels={**template.labels, HASH_LABEL: "next"}, ephemeral_volumes=())
         pod = framework.state.create(f"{key[2]}-next", template)
-        return not framework.feasible(pod).any() and framework.preempt(pod, framework.decide(pod)) is None
+        if framework.feasible(pod).any() or framework.preempt(pod, framework.decide(pod)) is not None:
+            return False
+        return not can_get_new_node(framework.state, pod, framework.profile)
 
 
 def describe_stuck_rollout(*, has_node_autoscaler: bool) -> tuple[str, str]:

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from gxsim.analysis.core.reschedule import choose_node_sets
+from gxsim.analysis.core.reschedule import choose_node_sets, pending_despite_pools
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
 from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
@@ -64,7 +64,7 @@ def _fix(inspection: Inspection, down: Sequence[Vertex]) -> str:
     points, titles = inspection.single_points, dict[str, str]()
     for vertex in (vertex for vertex in down if vertex in points.members):
         groups = (template_of(inspection.state, pod).managed for pod in points.members[vertex].pods)
-        titles |= {vertex.name: group.profile.title for group in groups if group}
+        titles.update((vertex.name, group.profile.title) for group in groups if group)
         is_spread = len(set(inspection.state.pod_node[list(points.members[vertex].pods)].tolist())) > 1
         if is_spread and any(needed.kind in PROVIDER_NAMES for needed in points.graph.serving_closure(vertex)):
             titles.setdefault(vertex.name, "the operator of its volumes")
@@ -84,7 +84,8 @@ def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
     for (node,) in choose_node_sets(state, 1):
         if state.node_ready[node] == READY and not precheck.all_pods_fit((node,)):
             after = inspection.side.fail_nodes((node,))
-            if pending := [decision for decision in after.pending if _lacks_capacity(after.state, decision)]:
+            refused = pending_despite_pools(after, inspection.case.profile)
+            if pending := [decision for decision in refused if _lacks_capacity(after.state, decision)]:
                 shortages[state.nodes[node].name] = [(pod_workload_key(after.state, d.pod), d) for d in pending]
     if not shortages:
         return

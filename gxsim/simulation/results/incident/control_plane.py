@@ -12,6 +12,7 @@ from gxsim.kube.kubelet.wiped_disks import FAILED_MOUNT
 from gxsim.kube.state import PENDING, READY, Event
 from gxsim.kube.state.columns import NOT_CREATED, REPLICA_SET_CREATE_ERROR
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST, DISK_LOST
+from gxsim.kube.state.node_pools import INSTANCE_TERMINATED, NODE_REGISTERED
 from gxsim.model.k8s.node import Taint
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Cause, Reason
@@ -62,6 +63,8 @@ EVENT_TEMPLATES: dict[str, tuple[str, str, str]] = {
     "NodeHasInsufficientMemory": (CONTROL_PLANE, "noticed", "{who} report{s} MemoryPressure"),
     "NodeHasSufficientMemory": (CONTROL_PLANE, "returned", "{who} no longer report{s} MemoryPressure"),
     "DeletingNode": (CONTROL_PLANE, "deleted", "{who}: Node{n} deleted by the cloud controller manager"),
+    INSTANCE_TERMINATED: (TRUTH, "dead", "{who}: instance{n} terminated {message}"),
+    NODE_REGISTERED: (CONTROL_PLANE, "revived", "{who} join{s} the cluster {message}"),
     "EvictionThresholdMet": (CONTROL_PLANE, "noticed", "the kubelet{n} on {who} hit{s} an eviction threshold"),
     "ImageGarbageCollected": (CONTROL_PLANE, "event", "the kubelet{n} on {who} garbage-collect{s} images"),
     "SystemOOM": (TRUTH, "dead", "{who} run{s} out of memory and invoke{s} the OOM killer"),

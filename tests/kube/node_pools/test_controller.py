@@ -1,0 +1,169 @@
+"""Node pools add and replace nodes during a run."""
+
+import pytest
+
+import gxsim
+from tests.support.builders import daemon_set, document, node, pdb, running, snapshot, write_yaml
+from tests.support.node_pools import (
+    SPOT,
+    app,
+    autoscaler,
+    autoscaler_status,
+    cloud_node,
+    eks_node,
+    karpenter_node,
+    node_claim,
+    node_pool,
+)
+
+SYSTEM = node("system", ready=True, taints=[{"key": "system", "effect": "NoSchedule"}])
+GKE = {"cloud.google.com/gke-nodepool": "main"}
+
+
+def fault(action, *nodes, kind="NodeChaos", **fields):
+    return {"kind": kind, "action": action, "selector": {"nodes": list(nodes)}, "at": "100s", **fields}
+
+
+def karpenter(version="1.8.0", **variables):
+    return [*snapshot(SYSTEM), *autoscaler("karpenter", f"karpenter/controller:{version}", ["system"], **variables)]
+
+
+@pytest.fixture
+def simulate(tmp_path):
+    def simulate(objects, *faults, model=None):
+        files = [
+            write_yaml(tmp_path / "cluster.yaml", snapshot(*objects)),
+            write_yaml(tmp_path / "model.yaml", [document("Model", **model or {})]),
+        ]
+        scenario = document("Scenario", "test", manifests=["cluster.yaml"], horizon="30m", faults=list(faults))
+        return gxsim.simulate([write_yaml(tmp_path / "scenario.yaml", [scenario]), files[1]])
+
+    return simulate
+
+
+def new_nodes(result, *columns):
+    return [tuple(row[column] for column in columns) for row in result.tables["new_nodes"].rows()]
+
+
+def causes(result):
+    return [row["cause"] for row in result.tables["pool_refusals"].rows()]
+
+
+def downtime_s(result):
+    return next(row["none_s"] for row in result.tables["services"].rows() if row["service"] == "shop/api")
+
+
+def test_an_evicted_pod_waits_for_the_batch_window_and_the_measured_start_time(simulate):
+    objects = [karpenter_node("a"), node_pool(), node_claim("a", 90), *app("api", ["a"])]
+    result = simulate(objects, fault("node-drain", "a"))
+    assert new_nodes(result, "requested_s", "wait_s", "pods") == [(101, 90, 1)]
+    assert 91 <= downtime_s(result) < 100
+
+
+def test_daemon_set_pods_go_first_on_a_new_node(simulate):
+    agents = running(daemon_set("kube-system/agent", cpu="1"), ["a"])
+    objects = [karpenter_node("a"), node_pool(limits={"cpu": 8}), *agents, *app("api", ["a"] * 3, cpu="1")]
+    scale = {"kind": "Operation", "action": "scale", "selector": {"workloads": ["api"]}, "parameters": {"replicas": 8}}
+    state = simulate(objects, scale).state
+    assert [state.pod_names[pod][:3] for pod in state.pending_pods()] == ["api", "api"]
+
+
+def test_a_hung_node_counts_towards_the_limit(simulate):
+    objects = [
+        karpenter_node("a"),
+        karpenter_node("b"),
+        node_pool(limits={"cpu": 8}),
+        *app("api", "a"),
+        *app("web", "b"),
+    ]
+    result = simulate(objects, fault("node-stop", "a"))
+    assert (new_nodes(result), causes(result)) == ([], ["at-limit"])
+    assert len(new_nodes(simulate(objects, fault("node-terminate", "a")))) == 1
+
+
+@pytest.mark.parametrize(("version", "shortest_s", "longest_s"), [("1.8.0", 400, 430), ("1.13.0", 250, 330)])
+def test_newer_karpenter_terminates_a_stopped_instance(simulate, version, shortest_s, longest_s):
+    objects = [karpenter_node("a"), node_pool(), *karpenter(version), *app("api", "a")]
+    assert shortest_s < downtime_s(simulate(objects, fault("node-stop", "a"))) < longest_s
+
+
+def test_no_node_is_added_until_the_autoscaler_is_back(simulate):
+    objects = [karpenter_node("a"), node_pool(), *karpenter(), *app("api", "a")]
+    result = simulate(objects, fault("node-stop", "system", at="50s", duration="200s"), fault("node-drain", "a"))
+    ((requested_s,),) = new_nodes(result, "requested_s")
+    assert 250 < requested_s < 280
+
+
+def test_no_node_starts_in_a_lost_zone(simulate):
+    objects = [karpenter_node("a"), karpenter_node("b", zone="b"), node_pool(), *app("web", "b")]
+    outage = fault("zone-outage", "a", kind="ZoneChaos")
+    assert new_nodes(simulate([*objects, *app("api", "a")], outage), "zone") == [("b",)]
+    pinned = app("api", "a", pod_spec={"nodeSelector": {"topology.kubernetes.io/zone": "a"}})
+    assert causes(simulate([*objects, *pinned], outage)) == ["zone-down"]
+    assert new_nodes(simulate([*objects, *pinned], fault("node-stop", "a")), "zone") == [("a",)]
+
+
+@pytest.mark.parametrize(
+    ("failure", "requested_s"),
+    [
+        (fault("node-stop", "a"), [(220,)]),
+        (fault("node-terminate", "a"), [(220,)]),
+        (fault("node-stop", "a", duration="100s"), []),
+        (fault("node-reboot", "a", duration="200s"), []),
+        (fault("kubelet-stop", "a"), []),
+        (fault("node-delete", "a"), []),
+        (fault("partition", "a", kind="NetworkChaos", duration="10m"), []),
+    ],
+)
+def test_an_eks_group_replaces_only_dead_instances(simulate, failure, requested_s):
+    objects = [eks_node("a"), eks_node("b"), *app("api", "a"), *app("web", "b")]
+    assert new_nodes(simulate(objects, failure), "requested_s") == requested_s
+
+
+def test_gke_repairs_a_node_that_is_not_ready_for_ten_minutes(simulate):
+    objects = [cloud_node(name, GKE, provider="gce") for name in "ab"]
+    result = simulate([*objects, *app("api", "a"), *app("web", "b")], fault("kubelet-stop", "a"))
+    ((requested_s, replaced),) = new_nodes(result, "requested_s", "replaces")
+    assert (replaced, 730 < requested_s < 760) == ("a", True)
+
+
+def test_cluster_autoscaler_halts_when_too_many_nodes_are_not_ready(simulate):
+    names = [f"n{number}" for number in range(8)]
+    nodes = [cloud_node(name, GKE, provider="gce", zone="ab"[number % 2]) for number, name in enumerate(names)]
+    outage = fault("zone-outage", *names[::2], kind="ZoneChaos")
+    result = simulate([*nodes, *app("api", names)], outage, model={"nodePools": [{"name": "main", "maxNodes": 9}]})
+    assert (new_nodes(result), causes(result)) == ([], ["too-many-unready", "zone-down"])
+
+
+def test_a_group_grows_at_the_next_scan(simulate):
+    objects = [eks_node("a"), autoscaler_status(workers=(1, 1, 2)), *app("api", "a")]
+    assert new_nodes(simulate(objects, fault("node-drain", "a", at="103s")), "requested_s", "wait_s") == [(110, 120)]
+
+
+@pytest.mark.parametrize(("queue", "from_s", "requested_by_s"), [("events", 220, 102), ("", 220, 400)])
+def test_a_spot_instance_ends_after_its_notice_whatever_the_pdb_says(simulate, queue, from_s, requested_by_s):
+    objects = [karpenter_node("a", labels=SPOT), node_pool(), *karpenter(INTERRUPTION_QUEUE=queue), *app("api", "a")]
+    result = simulate([*objects, pdb("shop/api", minAvailable=1)], fault("spot-interruption", "a"))
+    (service,), ((requested_s,),) = result.tables["services"].rows(), new_nodes(result, "requested_s")
+    assert service["none_from_s"] == from_s
+    assert (requested_s < from_s) == bool(queue)
+    assert requested_s < requested_by_s
+
+
+def test_a_spot_interruption_needs_no_pool(simulate):
+    objects = [cloud_node("a", {}, provider="gce"), cloud_node("b", {}), *app("api", "a")]
+    result = simulate(objects, fault("spot-interruption", "a"))
+    assert result.tables["services"].columns["none_from_s"][0] == 130
+    assert "new_nodes" not in result.tables
+
+
+def test_nodes_join_while_other_faults_are_active(simulate):
+    nodes = [karpenter_node(name, disk="50Gi") for name in "abc"]
+    faults = [
+        fault("partition", "b", kind="NetworkChaos", duration="10m"),
+        fault("disk-fill", "c", kind="IOChaos", duration="10m", parameters={"percent": "50%"}),
+        fault("node-drain", "a"),
+    ]
+    result = simulate([*nodes, node_pool(), *app("api", "abc")], *faults)
+    assert new_nodes(result, "pods") == [(1,), (1,)]
+    assert result.state.pending_pods() == []
