@@ -117,8 +117,9 @@ def read_prediction(answer):
     }
     for race in tables["races"]:
         if race["outcome"] in possible:
-            counts = list(range(race["min"], race["max"] + 1))
-            possible[race["outcome"]][race["object"]] = counts if race["outcome"] == "Pending pods" else [False, True]
+            values = dict.fromkeys((race["value"], *range(race["min"], race["max"] + 1)))
+            convert = int if race["outcome"] == "Pending pods" else bool
+            possible[race["outcome"]][race["object"]] = list(map(convert, values))
     return Prediction(
         goes_down=possible["goes down"],
         stays_down=possible["stays down"],

@@ -6,7 +6,7 @@ them, so such answers are counted too. Downtime is reported, but does not decide
 
 import statistics
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 
@@ -31,7 +31,10 @@ class Outcome:
 
 @dataclass(frozen=True, kw_only=True)
 class Prediction:
-    """gxsim's default answer. Each list holds the outcomes that it calls possible; a missing key means "unaffected"."""
+    """gxsim's default answer. A missing key means that the object is unaffected.
+
+    Each list holds the outcomes that the answer calls possible, starting with that of the run that it describes.
+    """
 
     goes_down: dict[str, list[bool]] = field(default_factory=dict)
     stays_down: dict[str, list[bool]] = field(default_factory=dict)
@@ -49,6 +52,14 @@ class Prediction:
         """Whether the answer names exactly one outcome."""
         choices = (*self.goes_down.values(), *self.stays_down.values(), *self.pending.values(), self.drain_finishes)
         return all(len(outcomes) <= 1 for outcomes in choices)
+
+    def without_alternatives(self):
+        """Return the Prediction of only the run that the answer describes."""
+        narrowed = {
+            name: {key: outcomes[:1] for key, outcomes in getattr(self, name).items()}
+            for name in ("goes_down", "stays_down", "pending")
+        }
+        return replace(self, drain_finishes=self.drain_finishes[:1], **narrowed)
 
 
 def find_errors(prediction, outcome):
@@ -75,6 +86,7 @@ def summarise(results):
     errors = [find_errors(prediction, outcome) for prediction, outcome in results]
     counts = Counter(error for trial in errors for error, _ in trial)
     definite = [not trial for trial, (prediction, _) in zip(errors, results, strict=True) if prediction.is_definite]
+    is_exact = [not find_errors(prediction.without_alternatives(), outcome) for prediction, outcome in results]
     at_risk = [
         service in outcome.downtime_s for prediction, outcome in results for service in prediction.services_at_risk
     ]
@@ -82,6 +94,7 @@ def summarise(results):
         f"Right: {sum(not trial for trial in errors)} of {len(results)} trials",
         f"Answers with one outcome: {len(definite)}, of which {sum(definite)} right",
         f"Answers with several possible outcomes: {len(results) - len(definite)}",
+        f"Right without counting the alternatives that they name: {sum(is_exact)} of {len(results)}",
         f"Answers with a Service at risk: {sum(bool(prediction.services_at_risk) for prediction, _ in results)}",
         f"Services at risk: {len(at_risk)}, of which {sum(at_risk)} went down",
         f"Real outages: {sum(len(outcome.downtime_s) for _, outcome in results)}",

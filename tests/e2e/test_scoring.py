@@ -37,7 +37,12 @@ def test_errors(prediction, outcome, errors):
 def test_answers_with_several_outcomes_are_counted_separately():
     lines = summarise([(AT_RISK, UNAFFECTED), (DOWN, BRIEF_OUTAGE), (DOWN, UNAFFECTED)])
     assert lines[:2] == ["Right: 2 of 3 trials", "Answers with one outcome: 2, of which 1 right"]
+    assert "Right without counting the alternatives that they name: 2 of 3" in lines
     assert "Services at risk: 1, of which 0 went down" in lines
+
+
+def test_without_alternatives_only_the_described_run_counts():
+    assert find_errors(AT_RISK.without_alternatives(), BRIEF_OUTAGE) == [(Error.MISSED_OUTAGE, "web")]
 
 
 def test_seeds_cover_all_kinds_and_fix_the_cluster():
