@@ -51,6 +51,22 @@ def test_a_scaled_object_keeps_its_minimum(tmp_path, written):
     assert workload.replicas == 3
 
 
+def test_scaling_to_zero_under_keda_is_no_outage(tmp_path):
+    old, new = (
+        b.write_yaml(
+            tmp_path / f"{count}.yaml", [b.deployment("shop/jobs", replicas=count), AT_ZERO[-1], scaled_object()]
+        )
+        for count in (1, 0)
+    )
+    assert list(gxsim.diff(old, new).findings.columns["rule"]) == []
+
+
+def test_an_idle_workload_does_not_hide_a_broken_one_behind_the_same_service(tmp_path):
+    broken = b.deployment("shop/canary", labels={"app": "jobs"}, pod_spec={"nodeSelector": {"no": "node"}})
+    case = load(tmp_path, *WEB, *AT_ZERO, KEDA_HPA, also=[b.write_yaml(tmp_path / "canary.yaml", [broken])])
+    assert list(gxsim.survive(case).failing_before.columns["service"]) == ["shop/jobs"]
+
+
 def proxy(key, on, image="envoy:1", **labels):
     name = key.partition("/")[2]
     return [*operator(key, on, image, {"app": name, **labels}), b.service(key)]

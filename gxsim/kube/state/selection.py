@@ -245,12 +245,21 @@ def idle_workloads(state: ClusterState) -> list[Owner]:
 
 
 def idle_services(state: ClusterState) -> set[str]:
-    """Return the keys of the Services that select an idle workload."""
-    return {
-        service.key
+    """Return the keys of the Services that select an idle workload, and no workload with replicas."""
+    services = [
+        service
         for owner in idle_workloads(state)
         for service in service_index(state).in_namespace.get(owner.namespace, {}).values()
         if service.selects(owner.template)
+    ]
+    running = defaultdict[str, list[Owner]](list)
+    for owner in state.owners if services else ():
+        if owner.replicas and owner.parent == NO_OWNER and not owner.deleted:
+            running[owner.namespace].append(owner)
+    return {
+        service.key
+        for service in services
+        if not any(service.selects(owner.template) for owner in running[service.namespace])
     }
 
 
@@ -261,7 +270,9 @@ def long_running_services(state: ClusterState) -> dict[str, MemberPeriods]:
     """
     members = service_member_periods(state)
     if (internal := internal_pods(state)).any():
-        for name in [name for name, periods in members.items() if (pods := all_member_pods(periods)) and internal[pods].all()]:
+        for name in [
+            name for name, periods in members.items() if (pods := all_member_pods(periods)) and internal[pods].all()
+        ]:
             del members[name]
     owned = [service.key for service in state.cluster.services if service.owner is not None]
     one_off = one_off_pods(state) if owned else np.zeros(0, bool)

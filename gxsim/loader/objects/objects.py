@@ -19,6 +19,7 @@ from gxsim.kube.decode.pods import (
     decode_pod,
     decode_pod_template,
     epoch_s,
+    newest_timestamp_s,
     owner_reference,
     requested_bytes,
     storage_class_name,
@@ -26,6 +27,7 @@ from gxsim.kube.decode.pods import (
 from gxsim.kube.decode.selectors import equal_labels, label_selector, node_selector
 from gxsim.kube.decode.structs import decode_struct
 from gxsim.loader.files.cache import cache_for
+from gxsim.loader.files.live_pods import DecodedPod
 from gxsim.loader.objects.denials import parse_denial
 from gxsim.loader.objects.endpoints import api_server_addresses, parse_endpoints, with_endpoints
 from gxsim.loader.objects.ingresses import ROUTING_KINDS
@@ -464,7 +466,7 @@ READERS: dict[str, tuple[str, Callable[[Object, str], Any]]] = {
 
 
 def assemble_cluster(
-    objects: Iterable[Object | tuple[Object, str]],
+    objects: Iterable[Object | tuple[Object, str] | DecodedPod],
     on_error: Callable[[int, Exception], None] | None = None,
 ) -> Cluster:
     """Convert *objects*, each optionally paired with its ``file:line``, into a Cluster.
@@ -482,6 +484,13 @@ def assemble_cluster(
     taken_unix_s = 0.0
     index, cached = 0, cache_for("objects")
     for entry in objects:
+        if isinstance(entry, DecodedPod):
+            namespace = entry.pod.template.namespace
+            fields["pods"].append(entry.pod)
+            implied_namespaces[namespace] = {NAMESPACE_LABEL: namespace}
+            taken_unix_s = max(taken_unix_s, entry.newest_unix_s)
+            index += 1
+            continue
         obj, source = entry if isinstance(entry, tuple) else (entry, "")
         try:
             newest_s, typed = _convert(obj, source, cached)
@@ -566,32 +575,9 @@ def index_configurations(objects: Iterable[Object]) -> Configurations:
 
 
 def newest_unix_s(obj: Object) -> float:
-    """Return the newest timestamp in *obj* in Unix seconds, or 0 if it has none.
-
-    The deletion timestamp is ignored, because it lies one grace period ahead. So are custom resources, whose times may
-    mean anything.
-    """
-    kind, status, spec = obj["kind"], obj.get("status") or {}, obj.get("spec") or {}
-    if kind not in READERS and kind not in PASSIVE_KINDS and kind != "Namespace":
-        return 0.0
-    times = [(obj.get("metadata") or {}).get("creationTimestamp")]
-    if kind == "Lease":
-        times.append(spec.get("renewTime"))
-    elif kind == "Event":
-        times += [obj.get("lastTimestamp"), obj.get("eventTime"), (obj.get("series") or {}).get("lastObservedTime")]
-    else:
-        times += status.get("startTime"), status.get("completionTime"), status.get("lastScheduleTime")
-    for condition in status.get("conditions") or ():
-        times += (
-            condition.get("lastHeartbeatTime"),
-            condition.get("lastTransitionTime"),
-            condition.get("lastUpdateTime"),
-        )
-    for container in status.get("containerStatuses") or ():
-        for state in (container.get("state") or {}, container.get("lastState") or {}):
-            for change in state.values():
-                times += change.get("startedAt"), change.get("finishedAt")
-    return max([epoch_s(time) or 0.0 for time in set(times) if time] or [0.0])
+    """Return the newest timestamp in *obj* in Unix seconds, or 0. The times of custom resources may mean anything."""
+    kind = obj["kind"]
+    return newest_timestamp_s(obj) if kind in READERS or kind in PASSIVE_KINDS or kind == "Namespace" else 0.0
 
 
 def _or_default(value: Any, default: Any) -> Any:

@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.selection import idle_services
 from gxsim.loader.objects.ingress_annotations import AUTH_URL, NGINX
 from gxsim.loader.objects.ingresses import HTTP_ROUTE, RouteBackend
 from gxsim.model.k8s.cluster import WEB_PORTS, Service
@@ -77,8 +78,9 @@ class EntryPointFinder:
         )
 
     def routed_entries(self) -> list[EntryPoint]:
-        """Return an entry point for each route to a Service with pods."""
-        return [self._entry_for_route(backend) for backend in self.backends if backend.service in self.services]
+        """Return an entry point for each route to a Service with pods. Idle Services get no requests."""
+        services = self.services.keys() - idle_services(self.state)
+        return [self._entry_for_route(backend) for backend in self.backends if backend.service in services]
 
     def auth_service(self, entry: EntryPoint) -> Vertex | None:
         """Return the Service named in the route's ``auth-url``, or None. Its errors fail the request (auth_request)."""

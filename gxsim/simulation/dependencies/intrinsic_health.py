@@ -104,6 +104,8 @@ class IntrinsicHealth:
                 vertex.kind, IntrinsicHealth._workload_state if vertex in self.graph.workloads else None
             )
             steps = compute(self, vertex) if compute else WORKING
+            if steps.states[-1] == FAILS and vertex in self._idle:
+                steps = StateSeries.from_changes(steps.times_s, np.append(steps.states[:-1], WORKS))
             self._cache[vertex] = steps if steps is not WORKING and steps.states.any() else WORKING
         return self._cache[vertex]
 
@@ -182,17 +184,16 @@ class IntrinsicHealth:
 
     @cached_property
     def _idle(self) -> set[Vertex]:
-        """The workloads and Services that have no pod during the run, because nothing demands one."""
+        """The workloads and Services that end the run without pods because nothing demands one, which is no failure."""
         workloads = (Vertex(*owner.full_key) for owner in idle_workloads(self.state))
-        vertices = (*workloads, *map(service_vertex, idle_services(self.state)))
-        return {vertex for vertex in vertices if not self.pods(vertex)}
+        return {*workloads, *map(service_vertex, idle_services(self.state))}
 
     def _workload_state(self, workload: Vertex) -> StateSeries:
         """Return FAILS while no pod of *workload* serves, and DEGRADED while fewer do than at first or writes fail.
 
-        Jobs, CronJobs and idle workloads always work.
+        Jobs and CronJobs always work.
         """
-        if workload.kind in BATCH_KINDS or workload in self._idle:
+        if workload.kind in BATCH_KINDS:
             return WORKING
         pods = self.pods(workload)
         times_s, _, step = self.serving_changes_for(pods)
@@ -226,8 +227,8 @@ class IntrinsicHealth:
     def _service_state(self, service: Vertex) -> StateSeries:
         """Return FAILS while no endpoint of *service* serves, and DEGRADED while fewer do than at first.
 
-        A Service that never has a pod fails throughout if it has a selector and no owner, unless it is idle or the
-        input lacks the pods of its namespace.
+        A Service that never has a pod fails throughout if it has a selector and no owner, unless the input lacks the
+        pods of its namespace.
         """
         series = self.series.get(service.key)
         if series is not None and len(series.times_s) == 1 and series.answering[0]:
@@ -236,8 +237,6 @@ class IntrinsicHealth:
             # a new Service fails only after it has served
             is_new = series.added & (np.maximum.accumulate(series.answering) == 0)
             return _state_from_counts(series.times_s, np.where(is_new, 1, series.answering), 1)
-        if service in self._idle:
-            return WORKING
         known = self.services.get(service.key)
         is_empty = known is not None and known.selector is not None and known.owner is None and not self.pods(service)
         return FAILING if is_empty and not self.state.cluster.lacks("Pod", service.namespace) else WORKING

@@ -112,6 +112,8 @@ def _replica_findings(pair: WorkloadChange) -> Iterator[Finding]:
         min(hpa.min_replicas, owner.replicas) if hpa else owner.replicas
         for hpa, owner in zip(hpas, (pair.old, pair.new), strict=True)
     )
+    if hpas[1] and hpas[1].wakes_from_zero:  # idle, until demand starts a pod
+        new = max(new, 1)
     if new < old:
         cause = pair.change.edits.first((AUTOSCALER, pair.key[1], hpa.name) for hpa in hpas if hpa)
         text = f"{old} → {new} {'minimum replicas' if hpas[1] else 'replicas'}"
