@@ -71,7 +71,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.disruption.eviction import NodeDrain
 from gxsim.kube.node_pools.upgrades import DrainPolicy, find_drain_policy
 from gxsim.kube.scheduler import SchedulerProfile
-from gxsim.kube.state import ClusterState, Event
+from gxsim.kube.state import ClusterState, Event, pod_top_owner, pod_top_owners
 from gxsim.loader.case import Case
 from gxsim.loader.files.size_limits import check_jobs
 from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
@@ -157,6 +157,7 @@ MAX_SCHEDULER_BACKOFF_S = 10.0  # a pod that is Pending for less than this is no
 NOT_READY = "not Ready"
 LOST_VOLUME = Reason(ReasonCode.VOLUME_LOST_WITH_NODE)
 KEEP_VOLUME = "move the data first, or reboot in place without --surge"
+SPEED_UP = "let the PDB allow more evictions at a time, or make the pods start faster"
 UPGRADES = TableSchema(
     "upgrades",
     "Nodes in upgrade order; times count from the start and exclude waits for blocked drains",
@@ -569,16 +570,30 @@ def _find_blockers(
     pods = (state.pod_active & (state.pod_node == drain.node)).nonzero()[0].tolist()
     for pod in (pod for pod in pods if pod in drain.next_try_s or state.pod_key(pod) in drain.failed):
         key, remedy = state.pod_key(pod), pdb_remedy(state, pod, batch, profile)
+        is_slow = _awaits_starting_pods(state, pod)
         yield Obstacle(
             node,
             key,
             "budget",
             Reason(ReasonCode.NEVER_EVICTED, details={"message": messages.get(key, "")}),
-            remedy.text,
+            SPEED_UP if is_slow else remedy.text,
             blocks=True,
-            patches=remedy.patches,
+            patches=() if is_slow else remedy.patches,
         )
     yield from (build_terminating_obstacle(state, pod) for pod in drain.evicted)
+
+
+def _awaits_starting_pods(state: ClusterState, pod: int) -> bool:
+    """Return True if the workload of *pod* lacks only replacement pods that run, and have yet to become Ready."""
+    is_sibling = state.pod_active & (pod_top_owners(state) == pod_top_owner(state, pod))
+    unready = (is_sibling & ~state.pod_ready).nonzero()[0].tolist()
+    return bool(unready) and all(
+        state.pod_created_s[row] >= BEGIN_S
+        and state.pod_running[row]
+        and not state.pod_restarts[row]
+        and not state.templates[state.pod_template[row]].why_never_ready
+        for row in unready
+    )
 
 
 def _build_eviction_table(run: CompletedRun) -> Table:

@@ -6,14 +6,14 @@ from typing import Any
 
 from gxsim.analysis.core.rollout import APPLY_AT_S, Rollout
 from gxsim.analysis.core.runner import SimulationStart
-from gxsim.analysis.drain.node_removal import describe_data_loss
+from gxsim.analysis.drain.node_removal import describe_data_loss, find_running_jobs
 from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import summarise_rollout
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.placement.scale_down import describe_blockers, list_causes, list_workloads
 from gxsim.kube.node_pools.disruption import pods_to_move
 from gxsim.kube.node_pools.drift import Drift
-from gxsim.kube.state import ClusterState
+from gxsim.kube.state import ClusterState, pod_workload_kind
 from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
 from gxsim.simulation.drift import DriftReplacement
@@ -50,7 +50,7 @@ def _build_rows(initial: ClusterState, final: ClusterState, replacement: DriftRe
     for node, drift in sorted(replacement.drifts.items(), key=lambda entry: entry[1].node):
         blockers = () if node in ends_s else replacement.blockers.get(node, ())
         is_unknown = bool(blockers) and all(blocker.cause.is_unknown for blocker in blockers)
-        losses = describe_data_loss(initial, [drift.node]) if node in ends_s else ()
+        losses = _describe_losses(initial, node) if node in ends_s else ()
         yield {
             "node": drift.node,
             "pool": drift.pool.name,
@@ -61,5 +61,15 @@ def _build_rows(initial: ClusterState, final: ClusterState, replacement: DriftRe
             "causes": list_causes(blockers),
             "why": describe_blockers(blockers),
             "workloads": list_workloads(final, blockers),
-            "loses": "; ".join(loss for _, loss in losses),
+            "loses": "; ".join(losses),
         }
+
+
+def _describe_losses(state: ClusterState, node: int) -> Iterator[str]:
+    """Describe the local data, bare pods and running Jobs that are lost with *node*."""
+    name = state.nodes[node].name
+    yield from (loss for _, loss in describe_data_loss(state, [name]))
+    bare = (pod for pod in pods_to_move(state, [node]) if pod_workload_kind(state, pod) == "Pod")
+    yield from (f"{state.pod_key(pod)} has no controller and is not recreated" for pod in bare)
+    jobs = sorted(find_running_jobs(state, [name]).get(name, ()))
+    yield from (f"a pod of {job} loses its work unless it finishes first" for job in jobs)

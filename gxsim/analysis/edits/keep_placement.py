@@ -49,8 +49,8 @@ def roll_out_change(
 ) -> RolloutResult:
     """Change the cluster of *before* into *cluster*, and simulate until the rollout completes or is stuck.
 
-    Nodes that are missing from *cluster* are then drained and deleted, and drifted ones are replaced. Objects whose keys
-    are in *rejected* stay unchanged. *start* returns a cached Start of *before*.
+    Nodes that are missing from *cluster* are then drained and deleted, and drifted ones are replaced. Objects whose
+    keys are in *rejected* stay unchanged. *start* returns a cached Start of *before*.
     """
     state, start = before.state, start or partial(SimulationStart, before.case, state=before.state)
     kept = {node.name for node in cluster.nodes}

@@ -115,8 +115,8 @@ class Sizing(CommandResult):
     limit : SizeLimit or None
         Why fewer nodes are not enough.
     pool_limits : Table or None
-        The limits of node pools that the cheapest plan breaks. The recommended plan keeps the upper limits; if none can,
-        ``state`` is None. The table is None without node pools.
+        The limits of node pools that the cheapest plan breaks. The recommended plan keeps the upper limits. If none
+        can, ``state`` is None. The table is None without node pools.
     resilience, levels
         With ``resilience=True``, a table with one row per failure, and the full result for each row by its name.
     """

@@ -34,9 +34,11 @@ from gxsim.analysis.headroom.requested_increment import median_pod
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
-from gxsim.analysis.placement.scale_down import describe_scale_down_blockers
+from gxsim.analysis.placement.scale_down import build_scale_down_table, describe_keeping, describe_scale_down_blockers
 from gxsim.analysis.review.diff import DiffResult, diff_revisions
 from gxsim.analysis.review.findings import has_failing_finding
+from gxsim.kube.node_pools.disruption import NodeDecision
+from gxsim.kube.node_pools.scale_down import plan_scale_down
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
@@ -81,7 +83,7 @@ EMPTYING = TableSchema(
         Column("refused", int, "Pods whose replacements admission rejects"),
         Column("out_of_memory", str, "Nodes that would run out of memory at actual usage; null: unknown"),
         Column("held_by_budgets", int, "Pods whose eviction a PDB currently blocks"),
-        Column("keep_autoscaler", str, "Annotations and pods for which an autoscaler keeps the node; empty: none"),
+        Column("keep_autoscaler", str, "Why its autoscaler keeps it even if all others stay; null: unknown"),
         Column("can", bool, "Whether the node can be emptied alone"),
         Column("together", bool, "Whether it can be emptied with all others marked so"),
     ),
@@ -103,8 +105,6 @@ class WhatIf(CommandResult):
         One row per metric, with its value before and after each change.
     steps : Table
         Number of pods that each change moves, creates or deletes.
-    emptying : Table
-        Whether each node could be emptied after the changes.
     usage : UsageCoverage
         Number of pods with known usage after the changes.
     difference : Difference
@@ -118,7 +118,6 @@ class WhatIf(CommandResult):
     names: tuple[str, ...]
     figures: Table
     steps: Table
-    emptying: Table
     usage: UsageCoverage = UsageCoverage()
     difference: Difference
     typical: str = ""
@@ -129,6 +128,23 @@ class WhatIf(CommandResult):
     def review(self) -> DiffResult:
         """The result of ``diff`` for the same change. It simulates node failures, so it is computed on first use."""
         return diff_revisions(*self.revisions)
+
+    @cached_property
+    def emptying(self) -> Table:
+        """Whether each node could be emptied after the changes. It is computed on first use."""
+        after = self.after
+        return build_emptying_table(after.state, after.case.model, after.framework.profile, self._decisions)
+
+    @cached_property
+    def scale_down(self) -> Table | None:
+        """What the node autoscalers do with each node after the changes, or None if there is no autoscaler."""
+        return build_scale_down_table(self.after.state, self._decisions) if self._decisions else None
+
+    @cached_property
+    def _decisions(self) -> list[NodeDecision]:
+        state = self.after.state
+        is_scaled = any(pool.autoscaler and any(map(pool.has, state.nodes)) for pool in state.cluster.node_pools)
+        return plan_scale_down(state, self.after.framework.profile) if is_scaled else []
 
     @cached_property
     def races(self) -> Table:
@@ -162,6 +178,7 @@ class WhatIf(CommandResult):
             **tables_by_name(self.figures, self.steps),
             **self.difference.tables,
             **tables_by_name(self.emptying, self.findings, self.races),
+            **(tables_by_name(self.scale_down) if self.scale_down else {}),
         }
 
     def more_waiting(self, namespace: str = "") -> int:
@@ -288,7 +305,6 @@ def compare_revisions(first: Revision, last: Revision) -> WhatIf:
             {"figure": metric, **dict(zip(names, values, strict=True))} for metric, values in rows.items()
         ),
         steps=STEPS.table(steps),
-        emptying=build_emptying_table(placed[-1].state, placed[-1].case.model, placed[-1].framework.profile),
         usage=usage_coverage(placed[-1].state, placed[-1].case.model.usage),
         difference=compare_placements(
             placed[0],
@@ -316,12 +332,15 @@ def _summarise_moves(name: str, moves: Table) -> dict[str, Any]:
 
 
 def build_emptying_table(
-    state: ClusterState, model: Model | None = None, profile: SchedulerProfile = DEFAULT_PROFILE
+    state: ClusterState,
+    model: Model | None = None,
+    profile: SchedulerProfile = DEFAULT_PROFILE,
+    decisions: Sequence[NodeDecision] = (),
 ) -> Table:
     """Build the ``emptying`` table: for each node, whether its pods fit on the other nodes.
 
     ``together`` marks a set of nodes that can all be removed, chosen emptiest first. In a very large cluster, only the
-    emptiest nodes are checked.
+    emptiest nodes are checked. *decisions* are those of the cluster's autoscalers, if it has any.
     """
     pod_nodes = state.pod_node[state.pod_active & (state.pod_node != PENDING)]
     pods = np.bincount(pod_nodes, minlength=len(state.nodes))
@@ -335,6 +354,8 @@ def build_emptying_table(
         [(node,) for node in emptiest],
     )
     rows = dict(zip(emptiest, node_rows, strict=True))
+    for decision in (decision for decision in decisions if decision.node in rows):
+        rows[decision.node]["keep_autoscaler"] = describe_keeping(decision)
     removed: list[int] = []
     for node in sorted((node for node, row in rows.items() if row["can"]), key=lambda node: (rows[node]["pods"], node)):
         rescheduled = simulate_rescheduling(state, (*removed, node), profile, disruption=Disruption.DRAIN)

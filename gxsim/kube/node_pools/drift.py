@@ -49,7 +49,7 @@ def find_drift(old_pools: Sequence[NodePool], new_pools: Sequence[NodePool], nod
 
 
 def find_changed_fields(old: NodePool, new: NodePool) -> list[str]:
-    """List the changed fields of the NodePool's template that make all its nodes drift (Hash in apis/v1)."""
+    """List the changed fields of the NodePool's template and node class that make all its nodes drift."""
     if not (old.disruption and new.disruption):
         return []
     grace_periods_s = old.disruption.termination_grace_period_s, new.disruption.termination_grace_period_s
@@ -61,7 +61,11 @@ def find_changed_fields(old: NodePool, new: NodePool) -> list[str]:
         "expireAfter": (old.disruption.expire_after_s, new.disruption.expire_after_s),
         "terminationGracePeriod": grace_periods_s,
     }
-    return [name for name, (before, after) in pairs.items() if before != after]
+    changed = [name for name, (before, after) in pairs.items() if before != after]
+    for kind in sorted(old.written_fields.keys() & new.written_fields.keys()):
+        names = {name for name, _ in old.written_fields[kind].items() ^ new.written_fields[kind].items()}
+        changed += [f"{kind} {name}" for name in sorted(names)]
+    return changed
 
 
 def _with_instance_labels(node: Node, pool: NodePool) -> Mapping[str, str]:

@@ -6,6 +6,7 @@ from typing import Any
 from gxsim.analysis.edits.rollouts import DRIFTED_NODES
 from gxsim.analysis.placement.scale_down import SCALE_DOWN
 from gxsim.kube.node_pools.disruption import Action, KeepCause
+from gxsim.kube.node_pools.drift import DELETED
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.text.formatting import approximate_duration, counted, listed
@@ -70,6 +71,7 @@ def scale_down_facts(scale_down: Table) -> Iterator[str]:
 
 def drift_facts(drifted: Table | None) -> Iterator[str]:
     """Yield a sentence on how many nodes drift, and how long their replacement takes."""
+    drifted = drifted and drifted.where(lambda node: node["fields"] != DELETED)
     if drifted and (times_s := [node["ends_s"] for node in drifted.rows() if node["replaced"]]):
         count = f"{len(times_s)} of " if len(times_s) < len(drifted) else ""
         nodes = counted(len(drifted), "drifted node")

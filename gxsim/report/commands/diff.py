@@ -30,6 +30,7 @@ from gxsim.loader.files.documents import dotted_path
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
+from gxsim.report.capacity.scale_down import drift_facts, drift_grids
 from gxsim.report.ci.findings import (
     LEVELS,
     MAX_HEADLINE_LENGTH,
@@ -83,6 +84,7 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
                 _plan(scoped),
                 _rollout(scoped),
                 _side_effects(scoped),
+                *drift_facts(scoped.drifted_nodes),
                 *pool_facts(*pools, with_price=False),
                 *_cost(scoped),
             )
@@ -90,7 +92,11 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
         ],
         fixes=_fixes(scoped.all_findings),
         caveats=list(_caveats(review, scoped, drift)),
-        details=lambda: [*_detail_grids(scoped, drift, is_complete=is_complete), *pool_grids(*pools)],
+        details=lambda: [
+            *_detail_grids(scoped, drift, is_complete=is_complete),
+            *drift_grids(scoped.drifted_nodes),
+            *pool_grids(*pools),
+        ],
         document=lambda: _document(review, scoped, drift),
         main_table="moves",
         beginning=_relevant_input(review),

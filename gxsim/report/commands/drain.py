@@ -65,7 +65,11 @@ def drain_answer(
         command=command,
         with_fixes=with_fixes,
         headline=first_that_fits(*(f"{subject} {outcome}." for subject in subjects)),
-        facts=[*race_facts(_races(plan, namespace)), *pool_facts(*_pool_tables(plan)), *_drain_facts(plan, impacts)],
+        facts=[
+            *race_facts(_races(plan, namespace)),
+            *pool_facts(plan.new_nodes, plan.pool_refusals),
+            *_drain_facts(plan, impacts),
+        ],
         document=lambda: tables_document("DrainResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=ABOUT_OUTAGES,
     )
@@ -90,7 +94,7 @@ def upgrade_answer(
         command=command,
         with_fixes=with_fixes,
         headline=headline,
-        facts=course if plan.keeps_quorum is False else [*course, quorum],
+        facts=[*course, *pool_facts(plan.new_nodes, None), *([] if plan.keeps_quorum is False else [quorum])],
         document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=(*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES),
     )
@@ -106,7 +110,7 @@ def _answer(
     **fields: Any,
 ) -> Answer:
     """Build the Answer for a drain or an upgrade. *fields* are further fields of it, such as the headline."""
-    advice, (new_nodes, refusals) = plan.advice if with_fixes else {}, _pool_tables(plan)
+    advice, new_nodes, refusals = plan.advice if with_fixes else {}, plan.new_nodes, plan.pool_refusals
     down = [impact.name for impact in impacts if impact.verdict is Verdict.PERMANENT_OUTAGE]
     endpoints = {pod for service in down for pod in plan.affected_pods.endpoints.get(service, ())}
     # The row of a Service that stays down already names the cause of its Pending pods.
@@ -127,11 +131,6 @@ def _answer(
         unfiltered_tables=("impacts", "obstacles", "upgrade_quorums"),
         **fields,
     )
-
-
-def _pool_tables(plan: Plan) -> tuple[Table | None, Table | None]:
-    """Return the tables ``new_nodes`` and ``pool_refusals`` of a drain."""
-    return (plan.new_nodes, plan.pool_refusals) if isinstance(plan, DrainPlan) else (None, None)
 
 
 def _races(plan: Plan, namespace: str) -> Table:
@@ -175,6 +174,8 @@ def _outcome(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> str:
         harm = race_clause(_races(plan, namespace)) or harm
     if plan.done_runs < plan.runs:
         return f"{_blockage(plan)} and {harm}" if harm else _blockage(plan)
+    if isinstance(plan, UpgradePlan) and plan.is_forced:
+        return f"deletes pods by force and {harm}" if harm else "deletes pods by force"
     if harm:
         return harm
     services = f"no Service in {namespace}" if namespace else "no Service"
@@ -261,7 +262,12 @@ def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
     stops = [node for node in nodes if node["blocked"] or node["ends_s"] is None]
     if stops:
         first, reason = stops[0], STOP_REASONS.get(stops[0]["outcome"], "its drain is blocked")
+        if first["blocked"] and first["provider"]:
+            reason = f"{first['provider']} gives up on a drain after {duration(first['timeout_s'])}"
         yield f"It stops at {first['node']} (node {nodes.index(first) + 1} of {len(nodes)}): {reason}."
+    if forced := [node for node in nodes if node["forced"]]:
+        names, wait = join_nodes([node["node"] for node in forced], 40), duration(forced[0]["timeout_s"])
+        yield f"{forced[0]['provider']} waits {wait} for {names}, and then ignores PDBs."
     if stops[1:]:
         yield f"It would stop again at {join_nodes([node['node'] for node in stops[1:]], 70)}."
     if not nodes or any(node["ends_s"] is None for node in nodes):

@@ -196,7 +196,7 @@ def _facts_with_pools(result: Headroom, fits: Fits, namespace: str) -> Iterator[
         yield f"With one node down and no new one, {_fit_phrase(fits.n_minus_1)}."
     yield from _qualifying_facts(result, fits)
     if hpas := _capped_hpas(result, namespace):
-        yield f"At peak, {counted(len(hpas), 'HPA')} {plural(len(hpas), 'needs', 'need')} new nodes: {join_names(hpas, 50)}."
+        yield f"Without new nodes, {counted(len(hpas), 'HPA')} cannot reach maxReplicas: {join_names(hpas, 40)}."
 
 
 def _pool_limit_fact(result: Headroom, fits: Fits) -> str:

@@ -16,6 +16,13 @@ from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
+from gxsim.report.capacity.scale_down import (
+    drift_facts,
+    drift_grids,
+    scale_down_facts,
+    scale_down_grid,
+    scale_down_headline,
+)
 from gxsim.report.capacity.whatif import (
     effects_grid,
     emptying_grid,
@@ -40,6 +47,7 @@ from gxsim.simulation.results.node_pools import uncertain_workloads
 
 MAX_SIMILAR_FINDINGS = 2
 COLUMN_GAPS = 4
+NO_CHANGE_HINT = "Describe a change with --scale, --set, --apply, --add-node or --remove-node."
 
 
 def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
@@ -54,13 +62,21 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         cluster_wide_parts="headroom, totals and nodes",
         beginning=beginning.with_notes(doubts),
     )
+    if not len(result.steps) and result.scale_down:
+        return replace(
+            answer,
+            headline=scale_down_headline(result.scale_down),
+            table=scale_down_grid(result.scale_down),
+            facts=[*scale_down_facts(result.scale_down), NO_CHANGE_HINT],
+            details=lambda: [emptying_grid(result)],
+        )
     if not len(result.steps):
         emptiable = sum(result.emptying.columns["together"])
         return replace(
             answer,
             headline=f"No change was given. {counted(emptiable, 'node').capitalize()} can be emptied.",
             table=emptying_grid(result),
-            facts=["Describe a change with --scale, --set, --apply, --add-node or --remove-node."],
+            facts=[NO_CHANGE_HINT],
         )
     has_findings = len(review.findings) > 0
     return replace(
@@ -72,6 +88,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         facts=[
             *race_facts(races),
             *_cause_facts(difference),
+            *drift_facts(difference.drifted_nodes),
             *pool_facts(difference.new_nodes, difference.pool_refusals, with_price=False),
             *_outage_facts(difference),
             *_capacity_facts(result, review),
@@ -86,6 +103,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         ],
         details=lambda: [
             *race_grids(races),
+            *drift_grids(difference.drifted_nodes),
             *pool_grids(difference.new_nodes, difference.pool_refusals),
             *_details(result, review),
         ],
@@ -274,3 +292,5 @@ def _details(result: WhatIf, review: DiffResult) -> Iterator[Grid]:
         yield steps_grid(result)
     yield from (effects_grid(result.difference), unready_grid(result.difference), metrics_grid(result))
     yield from (changed_nodes_grid(result.difference), emptying_grid(result))
+    if result.scale_down:
+        yield scale_down_grid(result.scale_down)

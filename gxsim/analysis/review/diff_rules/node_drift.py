@@ -16,6 +16,7 @@ from gxsim.util.units import counted, listed
 
 Row = Mapping[str, Any]
 NODE_CLASSES = [kind for kind in KINDS if kind.endswith("NodeClass")]
+ADD_SNAPSHOT = "Add a snapshot to see which Services go down while the nodes are drained"
 TEMPLATE_ANNOTATIONS = ("spec", "template", "metadata", "annotations")
 
 
@@ -30,6 +31,9 @@ def node_drift_findings(change: Change) -> Iterator[Finding]:
     for pool in change.sides.new.cluster.node_pools:
         if pool.disruption and pool.name in old_pools and pool.name not in by_pool:
             yield from _unsimulated_findings(change, old_pools[pool.name], pool)
+    for (kind, _, name), edit in change.edits.items() if change.has_assumed_nodes else ():
+        if kind == "NodePool" and name in old_pools and not edit.new:
+            yield _finding(name, "unknown", "Karpenter deletes all its nodes", detail=DELETED, fix=ADD_SNAPSHOT)
 
 
 def _finding(pool: str, nodes: str, text: str, *, detail: str = "", fix: str = "") -> Finding:
@@ -75,8 +79,7 @@ def _unsimulated_findings(change: Change, old: NodePool, new: NodePool) -> Itera
         fields = find_changed_fields(old, new)
         if fields or old.requirements != new.requirements:
             text = "Karpenter replaces all its nodes" if fields else "Karpenter replaces the nodes that no longer match"
-            fix = "Add a snapshot to see which Services go down while the nodes are replaced"
-            yield _finding(new.name, "unknown", text, detail=", ".join(fields) or "requirements", fix=fix)
+            yield _finding(new.name, "unknown", text, detail=", ".join(fields) or "requirements", fix=ADD_SNAPSHOT)
             return
     elif not has_nodes:
         return
