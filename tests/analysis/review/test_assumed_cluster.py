@@ -132,3 +132,10 @@ def test_a_config_map_that_other_workloads_use_is_assumed_to_exist(in_use, expec
 
     result = review([reading("shop/web", in_use)], [reading("shop/web", in_use), reading("shop/api", "settings")])
     assert (rules(result), result.lacking) == (expected, ())
+
+
+def test_a_new_database_is_not_told_to_spread():
+    result = review([web()], [web(), stateful_set("shop/db", 1, storage=pvc_spec()), service("shop/db")])
+    assert [(finding.rule, "replication" in finding.remediation) for finding in result.all_findings] == [
+        ("node-loss", True)
+    ]

@@ -379,6 +379,9 @@ class FailureComparison:
         if outage.why:
             dependencies = [qualified_name(key) for key in outage.down_workloads]
             exposed = listed(dependencies, 2) if dependencies else f"the dependencies of {subject.name}"
+        fix = f"Spread {exposed} across {outage.domain.kind}s, with spare capacity to reschedule it"
+        if is_new and not outage.why and _is_lone_stateful_pod(change.new, outage.workloads):
+            fix = f"Set up replication and failover for {exposed}"  # a second replica would not share its data
         return Finding(
             object=subject.name,
             rule=f"{outage.domain.kind}-loss",
@@ -387,7 +390,7 @@ class FailureComparison:
             after=after,
             message=f"{message}. {PLACEMENT_REMARK}" if is_due_to_scoring else message,
             summary=f"losing {label} now takes down {subject.name}{' for longer' if before else ''}",
-            fix=f"Spread {exposed} across {outage.domain.kind}s, with spare capacity to reschedule it",
+            fix=fix,
             failed_node=outage.domain.name if outage.domain.kind == NODE and not change.has_assumed_nodes else "",
             downtime=Downtime(label, None if is_new else before_s, outage.duration_s),
             cause=parse_key(f"Service {subject.name}") if subject.kind == OutageKind.SERVICE else None,
@@ -405,6 +408,12 @@ def _lookup_outage(
         outage for other, outage in outages.items() if other.kind == OutageKind.SERVICE and not outage.why
     )
     return next((outage for outage in service_outages if set(workloads) <= set(outage.workloads)), None)
+
+
+def _is_lone_stateful_pod(side: ClusterView, workloads: Sequence[Key]) -> bool:
+    """Return True if *workloads* have a single pod in all, and that pod mounts a PVC."""
+    pods = [pod for key in workloads for pod in side.pods.get(key, ())]
+    return len(pods) == 1 and bool(side.state.templates[side.state.pod_template[pods[0]]].claims)
 
 
 def _has_service(side: ClusterView, name: str) -> bool:
