@@ -455,7 +455,7 @@ def _keys_without_replicas(objects: Iterable[Document]) -> set[tuple[str, str, s
 def _keys_without_namespace(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
     """Return the kind, ``"default"`` and name of each object that omits its namespace."""
     keys = set()
-    for value in (document.value for document in objects):
+    for value in (document.outline for document in objects):
         metadata = value.get("metadata") if isinstance(value, dict) else None
         if isinstance(metadata, dict) and metadata.get("name") and not metadata.get("namespace"):
             keys.add((str(value.get("kind")), "default", str(metadata["name"])))

@@ -45,11 +45,8 @@ class Interner:
         self.share(obj, self._previous.get(obj["kind"], {}))
         self._previous[obj["kind"]] = obj
 
-    def share(self, value: dict[str, Any], earlier: dict[str, Any], skip: str = "") -> None:
-        """Replace the parts of *value* with those of *earlier* that are equal and at the same path.
-
-        The field *skip* is only replaced as a whole.
-        """
+    def share(self, value: dict[str, Any], earlier: dict[str, Any]) -> None:
+        """Replace the parts of *value* with those of *earlier* that are equal and at the same path."""
         for key, part in value.items():
             other = earlier.get(key)
             if part == other:
@@ -60,7 +57,7 @@ class Interner:
                 value[key] = self._known.setdefault(encode(part), part)
             elif type(part) is dict is type(other):
                 self.share(part, other)
-            elif type(part) is list is type(other) and key != skip:
+            elif type(part) is list is type(other):
                 for index, (element, other_element) in enumerate(zip(part, other, strict=False)):
                     if element == other_element:
                         part[index] = other_element

@@ -14,13 +14,13 @@ from gxsim.kube.apiserver.field_errors import UNDECODABLE, FieldError
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.schema import structs
 
-_WHOLE = int | Annotated[float, msgspec.Meta(multiple_of=1)]  # Some tools write 2 as 2.0.
+WHOLE = int | Annotated[float, msgspec.Meta(multiple_of=1)]  # Some tools write 2 as 2.0.
 _QUANTITY = (
     Annotated[str, msgspec.Meta(pattern=r"^\s*[+-]?(\d+\.?\d*|\.\d+)([KMGTPE]i|[eE][+-]?\d{1,3}|[numkMGTPE]?)\s*$")]
     | int
     | float
 )
-_SCALARS = {"bool": bool, "int32": _WHOLE, "int64": _WHOLE, "quantity": _QUANTITY, "intOrString": _WHOLE | str}
+_SCALARS = {"bool": bool, "int32": WHOLE, "int64": WHOLE, "quantity": _QUANTITY, "intOrString": WHOLE | str}
 _SCALARS |= dict.fromkeys(("string", "time"), str)
 _WORDS = {
     "object": "a mapping",
@@ -47,7 +47,7 @@ class _Condition(msgspec.Struct, gc=False):
 class _ContainerStatus(msgspec.Struct, gc=False):
     name: str | None = None
     ready: bool | None = None
-    restartCount: _WHOLE | None = None
+    restartCount: WHOLE | None = None
     state: dict[str, dict[str, Any] | None] | None = None
     lastState: dict[str, dict[str, Any] | None] | None = None
 
@@ -59,7 +59,7 @@ class _Address(msgspec.Struct, gc=False):
 
 class _Image(msgspec.Struct, gc=False):
     names: list[str] | None = None
-    sizeBytes: _WHOLE | None = None
+    sizeBytes: WHOLE | None = None
 
 
 class _Status(msgspec.Struct, gc=False):
@@ -80,9 +80,9 @@ class _Status(msgspec.Struct, gc=False):
     completionTime: str | None = None
     lastScheduleTime: str | None = None
     lastSuccessfulTime: str | None = None
-    observedGeneration: _WHOLE | None = None
-    replicas: _WHOLE | None = None
-    updatedReplicas: _WHOLE | None = None
+    observedGeneration: WHOLE | None = None
+    replicas: WHOLE | None = None
+    updatedReplicas: WHOLE | None = None
 
 
 def find_type_error(obj: Mapping[str, Any]) -> FieldError | None:

@@ -72,12 +72,19 @@ def parse_pre_stop(command: Iterable[Any]) -> PreStop:
 
 Object = Mapping[str, Any]
 MIRROR = "kubernetes.io/config.mirror"  # Annotation on the mirror of a static pod (pkg/kubelet/types/pod_update.go).
+RESIZING = ("PodResizePending", "PodResizeInProgress")  # Conditions of a pod during an in-place resize.
+_CONDITION_TIMES = ("lastHeartbeatTime", "lastTransitionTime", "lastUpdateTime")
 WRITTEN = "written"  # Key under which the loader keeps a spec as it was before admission.
 
 
 def decode_pod(obj: Object, source: str = "") -> Pod:
     """Decode a Pod manifest, including what its status shows about startup and restarts. *source* is its location."""
     decoded = decode_struct(kubernetes.Pod, obj)
+    return build_pod(obj, decoded, decode_shared_fields(decoded.spec or kubernetes.PodSpec()), source)
+
+
+def build_pod(obj: Object, decoded: kubernetes.Pod, shared_fields: dict[str, Any], source: str) -> Pod:
+    """Build the Pod *obj* from its *decoded* form and the result of ``decode_shared_fields``."""
     metadata, spec, status = (
         decoded.metadata,
         decoded.spec or kubernetes.PodSpec(),
@@ -91,7 +98,7 @@ def decode_pod(obj: Object, source: str = "") -> Pod:
     ips = [status.pod_ip, *[address.ip for address in status.pod_ips or ()]]
     return Pod(
         name=metadata.name,
-        template=_build_template(obj, metadata, spec),
+        template=_build_template(obj, metadata, spec, shared_fields),
         uid=metadata.uid or "",
         node_name=spec.node_name or "",
         owner=owner,
@@ -263,17 +270,19 @@ def decode_pod_template(namespace: str, metadata: Object, spec: Object, written:
     """Decode a pod template from its *metadata* and *spec*. *written* is the spec before admission, if known."""
     obj = {"metadata": {**metadata, "namespace": namespace}, "spec": spec, WRITTEN: written or {}}
     decoded = decode_struct(kubernetes.PodSpec, spec)
-    return _build_template(obj, decode_struct(ObjectMeta, obj["metadata"]), decoded, decoded.node_name or "")
+    fields, node_name = decode_shared_fields(decoded), decoded.node_name or ""
+    return _build_template(obj, decode_struct(ObjectMeta, obj["metadata"]), decoded, fields, node_name)
 
 
-def _build_template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, node_name: str = "") -> PodTemplate:
-    """Build the template of the pod *obj* from its decoded *metadata* and *spec*, allowing for in-place resizes."""
+def _build_template(
+    obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, fields: dict[str, Any], node_name: str = ""
+) -> PodTemplate:
+    """Build the template of the pod *obj* from its decoded parts and shared *fields*, allowing for in-place resizes."""
     namespace = metadata.namespace
     plain_metadata, plain, status = obj["metadata"], obj.get("spec") or {}, obj.get("status")
     if plain_metadata.get("namespace") != namespace:
         plain_metadata = {**plain_metadata, "namespace": namespace}
     labels = _strings(metadata.labels)
-    fields = _shared_fields(replace(spec, node_name=None, affinity=None, volumes=None))
     if spec.affinity:
         fields = fields | _affinity_fields(namespace, labels, spec.affinity)
     if status and (resized := resized_spec(plain, status)) is not plain:
@@ -296,9 +305,13 @@ def _build_template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec,
     )
 
 
+def decode_shared_fields(spec: kubernetes.PodSpec) -> dict[str, Any]:
+    """Decode the PodTemplate fields that a workload shares with all its pods, once per distinct *spec*."""
+    return _shared_fields(replace(spec, node_name=None, affinity=None, volumes=None))
+
+
 @cache_by_content
 def _shared_fields(spec: kubernetes.PodSpec) -> dict[str, Any]:
-    """Decode the PodTemplate fields that a workload shares with all its pods, once per distinct *spec*."""
     containers, init_containers = spec.containers or (), spec.init_containers or ()
     return {
         **_resource_totals(_resource_fields(to_builtins(spec))),
@@ -423,6 +436,27 @@ def _units(quantities: tuple[tuple[str, Any], ...]) -> Mapping[str, int]:
 def epoch_s(timestamp: str | None) -> float | None:
     """Convert an RFC 3339 timestamp to Unix seconds, or return None if it is empty."""
     return None if not timestamp else datetime.fromisoformat(timestamp).timestamp()
+
+
+def newest_timestamp_s(obj: Object) -> float:
+    """Return the newest timestamp of the built-in object *obj* in Unix seconds, or 0 if it has none.
+
+    The deletion timestamp is ignored, because it lies one grace period ahead.
+    """
+    kind, status = obj["kind"], obj.get("status") or {}
+    times = {condition.get(name) for condition in status.get("conditions") or () for name in _CONDITION_TIMES}
+    times.add((obj.get("metadata") or {}).get("creationTimestamp"))
+    if kind == "Lease":
+        times.add((obj.get("spec") or {}).get("renewTime"))
+    elif kind == "Event":
+        times |= {obj.get("lastTimestamp"), obj.get("eventTime"), (obj.get("series") or {}).get("lastObservedTime")}
+    else:
+        times |= {status.get("startTime"), status.get("completionTime"), status.get("lastScheduleTime")}
+    for container in status.get("containerStatuses") or ():
+        for state in (container.get("state") or {}, container.get("lastState") or {}):
+            for change in state.values():
+                times |= {change.get("startedAt"), change.get("finishedAt")}
+    return max(filter(None, map(epoch_s, times)), default=0.0)
 
 
 def _latest(timestamps: Sequence[str | None]) -> float | None:

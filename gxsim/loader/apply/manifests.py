@@ -51,8 +51,9 @@ from gxsim.loader.control_plane.flags import (
 )
 from gxsim.loader.control_plane.releases import tolerates_extended_resources
 from gxsim.loader.files.cache import cache_for
-from gxsim.loader.files.documents import Document, describe_document
+from gxsim.loader.files.documents import Document, PodDocument, describe_document
 from gxsim.loader.files.files import KUSTOMIZATIONS
+from gxsim.loader.files.live_pods import DecodedPod
 from gxsim.loader.files.monitoring_files import is_rule_test
 from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.files.size_limits import check_size
@@ -210,7 +211,7 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
         document, obj = objects.pop(index)
         flaws.reject(document, _explain_read_error(_without_written(obj), error), needed=obj["kind"] == "Node")
 
-    result = assemble_cluster([(obj, document.source) for document, obj in objects], leave_out)
+    result = assemble_cluster([_decoded_or_located(document, obj) for document, obj in objects], leave_out)
     result = _with_denials(result, denials)
     check_size(result)
     result = with_metrics(result, metrics, flaws)
@@ -239,6 +240,13 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
         has_all_pods=any("Pod" in origin.kinds and not origin.namespace for origin in origins),
         notes=(*flaws.notes, *result.notes),
     )
+
+
+def _decoded_or_located(document: Document, obj: Object) -> DecodedPod | tuple[Object, str]:
+    """Return the decoded pod if *obj* is its unchanged outline, and otherwise *obj* with its source."""
+    if isinstance(document, PodDocument) and obj is document.outline:
+        return document.decoded
+    return obj, document.source
 
 
 def _from_manifests(applied: Applied, replaced: Applied) -> Applied:
@@ -465,11 +473,15 @@ def _index_objects(
 ) -> dict[Identity, tuple[Document, Object]]:
     """Return the last object for each identity, in order of first appearance, named and in its current API version.
 
-    Live objects that a manifest supersedes are added to *replaced*.
+    Live objects that a manifest supersedes are added to *replaced*. A decoded pod needs no checks, and its outline
+    stands for it.
     """
     objects: Applied = {}
     converted: dict[tuple[str, str], list[Document]] = defaultdict(list)
     for index, document in enumerate((*documents, *overlays)):
+        if isinstance(document, PodDocument) and (key := document.identity) and key not in objects:
+            objects[key] = document, document.outline
+            continue
         if not _is_object(document, documents, flaws):
             continue
         obj = convert_to_current_version(document.value)
@@ -491,6 +503,8 @@ def _index_objects(
                 _with_generated_name(key, obj, objects) if _is_modelled(obj) else ((*key[:3], document.source), obj)
             )
         before = objects.get(key)
+        if before is not None and isinstance(before[0], PodDocument):
+            before = before[0], before[0].value
         if before is not None and is_from_server(before[1]) and not is_from_server(obj):
             replaced[key] = before
         elif before is not None and index < len(documents) and before[1] != obj:

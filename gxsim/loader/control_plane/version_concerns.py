@@ -5,8 +5,9 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from gxsim.kube.apiserver.cron import EVERY
+from gxsim.kube.decode.pods import RESIZING
 from gxsim.loader.control_plane.releases import has_control_plane_label, node_releases
-from gxsim.loader.files.documents import Document, describe_document
+from gxsim.loader.files.documents import Document, PodDocument, describe_document
 from gxsim.model.base.notes import ABOUT_PRESSURE, ABOUT_RUN_TIMES
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.fault import Fault
@@ -18,7 +19,6 @@ ROLLOUTS = ("roll", "undo")
 SHORTAGES = ("fill", "memory")
 OUTAGES = ("partition", "component-stop", "quorum-loss", "zone", "region")
 NODE_STOPS = ("node-stop", "node_stop", "node-crash", "node_crash", "poweroff", "kubelet", *REBOOTS)
-RESIZING = ("PodResizePending", "PodResizeInProgress")  # pod conditions
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -108,7 +108,8 @@ def wide_outages(context: RuleContext) -> list[Concern]:
 def resizing_pods(context: RuleContext) -> list[Concern]:
     """Return a Concern for each pod of the snapshot with an unfinished in-place resize."""
     pods = (document for document in context.documents if document.kind == "Pod")
-    return [Concern(describe_document(pod), pod.source) for pod in pods if _is_resizing(pod.value)]
+    undecoded = (pod for pod in pods if not isinstance(pod, PodDocument))  # no decoded pod is being resized
+    return [Concern(describe_document(pod), pod.source) for pod in undecoded if _is_resizing(pod.value)]
 
 
 def _is_resizing(obj: Any) -> bool:

@@ -30,6 +30,7 @@ from gxsim.loader.files.files import (
 )
 from gxsim.loader.files.list_metadata import PaginationTracker, read_snapshot_header
 from gxsim.loader.files.live_objects import LiveObjects, is_live_object
+from gxsim.loader.files.live_pods import DecodedPod
 from gxsim.loader.usage_formats.detect import QueriedUsage, is_usage, read_usage
 from gxsim.loader.usage_formats.series import USAGE_SERIES, UsageFile
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT, UNKNOWN, Note
@@ -135,6 +136,11 @@ class Document:
         )
 
     @property
+    def outline(self) -> Any:
+        """The value, except that a pod's status may have only its phase. Prefer it in passes over all documents."""
+        return self.value
+
+    @property
     def identity(self) -> Identity | None:
         """The object's group, kind, namespace and name in its current API version, or None if it is not an object."""
         if self._identity is None and isinstance(self.value, dict):
@@ -204,6 +210,33 @@ class Document:
         where = self.at(path)
         dotted = dotted_path(self.written_at(path)[1])
         return ScenarioError(f"{where}: {dotted}" if dotted else where, problem)
+
+
+class PodDocument(Document):
+    """A live pod that is already decoded. Its ``value`` is built on first use."""
+
+    def __init__(
+        self,
+        decoded: DecodedPod,
+        text: InputText,
+        line: int,
+        raw: msgspec.Raw | FileRange,
+        origin: SnapshotHeader | None,
+    ):
+        self.decoded, self.kind, self.is_live = decoded, "Pod", True
+        self.file, self.named, self.line, self.origin = text.name, text.named, line, origin
+        self._identity = "", "Pod", decoded.pod.template.namespace, decoded.pod.name
+        self._node, self._raw = None, raw
+
+    @functools.cached_property
+    def value(self) -> Any:
+        """The pod object."""
+        return self.decoded.to_object()
+
+    @property
+    def outline(self) -> Any:
+        """The pod object with only the phase in its status."""
+        return self.decoded.outline
 
 
 def dotted_path(path: Sequence[str | int]) -> str:
@@ -277,7 +310,8 @@ def read_documents(
                 continue
             first, counts_before = len(documents), (len(file_notes), len(damaged), pages.seen)
             for document in _parse_or_skip(text, variables or {}, file_notes, pages, live):
-                if is_live_object(document.value) and (problem := live.add(document.value)):
+                is_unchecked = not isinstance(document, PodDocument) and is_live_object(document.value)
+                if is_unchecked and (problem := live.add(document.value)):
                     damaged.append((document, problem))
                 else:
                     documents.append(document)
@@ -678,8 +712,8 @@ def _json_documents(
         line += data.count(b"\n", begin, offset)
         begin, end = offset, offset + len(raw)
         location = FileRange(text.stored, begin, end) if text.stored and data is text.data else raw
-        if pod := live.decode_pod(raw, header):
-            yield Document(pod, text.name, None, line, raw=location, named=text.named, origin=origin)
+        if pod := live.decode_pod(raw, header, f"{text.name}:{line}"):
+            yield PodDocument(pod, text, line, location, origin)
         elif isinstance(value := _decode(text.name, raw, line), list) or (isinstance(value, dict) and "items" in value):
             inner = _json_value(bytes(raw), 0, len(raw), line)
             yield from _json_documents(text, bytes(raw), inner, header, pages, live, origin)

@@ -8,6 +8,7 @@ from typing import Any, TypedDict
 
 import msgspec
 
+from gxsim.kube.apiserver.live_types import WHOLE
 from gxsim.kube.apiserver.merge import is_applier_entry
 
 # CRD schemas and old templates are among the largest objects in a cluster.
@@ -16,11 +17,11 @@ _HELM_RELEASE = "helm.sh/release.v1"  # the Secret type that holds a packed char
 
 
 class _Condition(TypedDict, total=False):
-    type: Any
-    status: Any
-    reason: Any
-    message: Any
-    lastTransitionTime: Any
+    type: str | None
+    status: str | None
+    reason: str | None
+    message: str | None
+    lastTransitionTime: str | None
 
 
 class _ContainerState(TypedDict, total=False):
@@ -30,9 +31,9 @@ class _ContainerState(TypedDict, total=False):
 
 
 class _ContainerStatus(TypedDict, total=False):
-    name: Any
-    ready: Any
-    restartCount: Any
+    name: str | None
+    ready: bool | None
+    restartCount: WHOLE | None
     state: dict[str, _ContainerState | None] | None
     lastState: dict[str, _ContainerState | None] | None
     resources: Any
@@ -40,14 +41,14 @@ class _ContainerStatus(TypedDict, total=False):
 
 
 class PodStatus(TypedDict, total=False):
-    """The fields of a pod's status that gxsim reads."""
+    """The fields of a pod's status that gxsim reads, with the types that ``find_type_error`` requires."""
 
-    phase: Any
-    podIP: Any
+    phase: str | None
+    podIP: str | None
     podIPs: Any
-    hostIP: Any
+    hostIP: str | None
     conditions: list[_Condition] | None
-    startTime: Any
+    startTime: str | None
     nominatedNodeName: Any
     resize: Any
     containerStatuses: list[_ContainerStatus] | None

@@ -86,8 +86,7 @@ def parse_hpas(documents: Sequence[Document]) -> Iterator[HorizontalPodAutoscale
     """Yield each HPA after merging all of its *documents*, which must be in the order of application."""
     specs: dict[tuple[str, str], tuple[dict[str, Any], Document]] = {}
     for document in documents:
-        value = document.value
-        if document.kind != KIND or find_hpa_violation(value):
+        if document.kind != KIND or find_hpa_violation(value := document.value):
             continue
         key = object_namespace(value), str((value.get("metadata") or {}).get("name"))
         if key in specs:

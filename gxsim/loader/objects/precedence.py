@@ -64,7 +64,7 @@ def snapshot_files(documents: Iterable[Document]) -> set[str]:
     """Return the files that contain both Nodes and Pods. No filtered export would have both."""
     kinds = defaultdict[str, set[str]](set)
     for document in documents:
-        kinds[document.file].add(document.value["kind"])
+        kinds[document.file].add(document.kind)
     return {file for file, names in kinds.items() if {"Node", "Pod"} <= names}
 
 

@@ -248,7 +248,7 @@ class InputDocuments:
 
         Raises ScenarioError for an unknown kind.
         """
-        value = document.value
+        value = document.outline
         version = str(value.get("apiVersion")) if isinstance(value, dict) else ""
         kind = str(value.get("kind")) if isinstance(value, dict) else ""
         if version.startswith("kubescheduler.config.k8s.io/") and kind == SCHEDULER:

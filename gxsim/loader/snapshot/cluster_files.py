@@ -148,10 +148,8 @@ def cluster_uid(document: Document) -> str:
     """Return the uid of kube-system from the snapshot header or the Namespace object, or ""."""
     if document.origin and document.origin.cluster:
         return document.origin.cluster
-    value = document.value
-    if document.kind != "Namespace" or not isinstance(value.get("metadata"), dict):
+    if document.kind != "Namespace" or not isinstance(metadata := document.value.get("metadata"), dict):
         return ""
-    metadata = value["metadata"]
     return str(metadata.get("uid") or "") if metadata.get("name") == CLUSTER_NAMESPACE else ""
 
 

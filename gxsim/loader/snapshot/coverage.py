@@ -22,7 +22,7 @@ def find_partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str
     origins = {}
     for document in documents:
         if document.is_live and document.kind in POD_NAMESPACE_KINDS:
-            files[document.file][document.kind].add(object_namespace(document.value))
+            files[document.file][document.kind].add(object_namespace(document.outline))
             origins[document.file] = document.origin
     with_pods = {namespace for kinds in files.values() for namespace in kinds.get("Pod", ())}
     lacking: dict[str, frozenset[str]] = {}

@@ -180,8 +180,8 @@ def _check_singletons(documents: Sequence[Document], origins: Mapping[str, Snaps
     """Raise ScenarioError if one file has two uids for an object that a cluster has once, so it mixes contexts."""
     nodes, uids = dict[tuple[str, str], Object](), dict[tuple[str, str], str]()
     for document in (document for document in documents if document.is_live and document.kind in _SINGLETON_KINDS):
-        named = _singleton_uids(document.value)
-        if document.value["kind"] == "Node":
+        named = _singleton_uids(document.outline)
+        if document.kind == "Node":
             subject = describe_document(document)
             first = nodes.setdefault((document.file, subject), document.value)
             with suppress(*READ_ERRORS):
