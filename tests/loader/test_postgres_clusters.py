@@ -131,5 +131,18 @@ def test_an_update_of_a_running_database_keeps_its_volumes_and_a_primary(tmp_pat
     assert pods(load(tmp_path, *running(), also=[manifest])) == {"main-2": "a", "main-4": "b", "main-7": "c"}
 
 
+@pytest.mark.slow
+def test_diff_over_a_snapshot_finds_the_line_and_no_drift(tmp_path):
+    load(tmp_path, *running(), *b.running(b.stateful_set("pg/other"), "d"))
+    snapshot = tmp_path / "cluster.json"
+    old, new = (b.write_yaml(tmp_path / f"{count}.yaml", [cluster(count, affinity=UNSPREAD)]) for count in (3, 2))
+    for before in ([snapshot], [snapshot, old]):
+        result = gxsim.diff(before, [snapshot, new])
+        (finding,) = (row for row in result.findings.rows() if row["rule"] == "replicas")
+        assert new.read_text().splitlines()[finding["line"] - 1] == "  instances: 2"
+        assert "StatefulSet pg/main" not in (*result.drift.only_in_manifests, *result.drift.different)
+        assert "pg/main-rw" not in result.interrupted_services.columns["service"]
+
+
 def test_a_live_cluster_object_adds_nothing(tmp_path):
     assert sorted(pods(load(tmp_path, *running(), cluster(5)))) == ["main-2", "main-4", "main-7"]

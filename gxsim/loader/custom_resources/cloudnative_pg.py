@@ -282,7 +282,8 @@ class _PostgresCluster:
         """Yield the default Services that are not disabled, and the additional ones."""
         managed = _mapping_at(self.spec, "managed", "services")
         disabled = _list_at(managed, "disabledDefaultServices")
-        entries = [(f"{self.name}-{role}", role, _mapping_at({})) for role in SERVICE_SELECTORS if role not in disabled]
+        roles = (role for role in SERVICE_SELECTORS if role not in disabled)
+        entries: list[tuple[str, str, Mapping[str, Any]]] = [(f"{self.name}-{role}", role, {}) for role in roles]
         for entry in _list_at(managed, "additional"):
             name, role = value_at(entry, ("serviceTemplate", "metadata", "name")), value_at(entry, ("selectorType",))
             if name and role in SERVICE_SELECTORS:

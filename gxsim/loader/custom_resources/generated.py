@@ -4,12 +4,18 @@ from collections.abc import Sequence
 
 from gxsim.loader.custom_resources import cloudnative_pg
 from gxsim.loader.custom_resources.keda import with_keda_hpas
-from gxsim.loader.files.documents import Document
+from gxsim.loader.files.documents import Document, value_at
+from gxsim.model.k8s.cluster import STAND_IN
 
 
 def with_generated_objects(documents: Sequence[Document], added: Sequence[Document] | None = None) -> list[Document]:
     """Return *documents* with the generated objects. If some were just *added*, only theirs are generated again."""
     return with_keda_hpas(cloudnative_pg.with_postgres_clusters(documents, added))
+
+
+def is_stand_in(document: Document) -> bool:
+    """Return True for a workload that gxsim added for a custom resource's pods. No cluster has such an object."""
+    return bool(value_at(document.value, ("metadata", "annotations", STAND_IN)))
 
 
 def find_unread_edits(old: Document, new: Document) -> list[str]:

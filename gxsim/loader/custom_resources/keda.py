@@ -9,7 +9,7 @@ from typing import Any
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
-from gxsim.loader.scenario.strategic_patch import PatchedDocument
+from gxsim.loader.scenario.strategic_patch import FieldSources, PatchedDocument
 from gxsim.model.k8s.hpa import SCALED_OBJECT
 
 GROUP = "keda.sh"
@@ -60,8 +60,9 @@ def _hpa(manifest: Document) -> Document:
             "metrics": [{"type": "External", "external": TRIGGERS}],
         },
     }
-    places = {
+    places: FieldSources = {
+        (): (manifest, ()),
         ("spec", "minReplicas"): (manifest, ("spec", "minReplicaCount")),
         ("spec", "maxReplicas"): (manifest, ("spec", "maxReplicaCount")),
     }
-    return PatchedDocument(value, manifest, {(): (manifest, ()), **places})
+    return PatchedDocument(value, manifest, places)

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.review.findings import FieldPath, Finding, Key
 from gxsim.analysis.review.source.sides import ChangeInputs
+from gxsim.loader.custom_resources.generated import is_stand_in
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.objects.precedence import identity_of
@@ -79,7 +80,7 @@ class ObjectEdits(dict[Key, ObjectEdit]):
             path = (*path, *differing_path(at_path(old.value, path), at_path(new.value, path)))
         document = new or old
         assert document is not None
-        file, line = self.sides.locate(document, path if old and new else ())
+        file, line = self.sides.locate(document, path if new and (old or is_stand_in(new)) else ())
         return replace(finding, cause=cause, file=file, line=line)
 
 

@@ -13,6 +13,7 @@ from gxsim.kube.apiserver.merge import LAST_APPLIED, last_applied, three_way_mer
 from gxsim.kube.apiserver.redaction import has_redactions, keep_redactions
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.case import Case
+from gxsim.loader.custom_resources.generated import is_stand_in
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import READ_ERRORS, WORKLOADS
 from gxsim.loader.objects.precedence import identity_of, snapshot_files
@@ -122,7 +123,7 @@ def _find_drift(case: Case, manifests: dict[Key, Document], live: dict[Key, Docu
             (missing if rolled_out[key] is NoteCode.MANIFEST_ADDS else different).append(key)
         elif kind in kinds and not cluster.lacks(kind, namespace) and document.source not in left_out:
             is_covered = not cluster.exported_namespaces or namespace in ("", *cluster.exported_namespaces)
-            if is_covered:
+            if is_covered and not is_stand_in(document):
                 missing.append(key)
     namespaces = {namespace for kind, namespace, _ in manifests if kind in WORKLOADS}
     running = (key for key in live if key[0] in USER_MANAGED_KINDS and key[1] in namespaces and key not in manifests)
