@@ -16,7 +16,12 @@ from gxsim.analysis.placement.restart_tables import build_not_restartable_table,
 from gxsim.analysis.rbac.add_ons import AddOn, classify_add_on
 from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED, on_assumed_nodes, with_assumption
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.base.unrendered import demote_unrendered_notes, unrendered_findings, with_file_names
+from gxsim.analysis.review.base.unrendered import (
+    demote_unrendered_notes,
+    group_by_release,
+    unrendered_findings,
+    with_file_names,
+)
 from gxsim.analysis.review.check_rules import (
     access_rules,
     database_rules,
@@ -58,6 +63,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
 from gxsim.loader.render.options import use_render_options
+from gxsim.loader.render.provenance import RenderedDocument
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
 from gxsim.model.base.table import Table
@@ -143,8 +149,8 @@ class CheckResult(CommandResult):
 
     ``workloads`` counts the user's workloads. ``lone_replicas`` are those with one ready pod and no known dependants.
     ``unknown`` has a sentence for each check that the input does not support. ``obstacles`` pairs each workload whose
-    pods could not restart with a short reason, worst first. ``unrendered`` are the releases whose pods are unknown,
-    and ``is_unseen`` means that there is no other workload. ``is_capacity_judged`` requires all nodes in the input.
+    pods could not restart with a short reason, worst first. ``unrendered`` are the releases whose pods are unknown, and
+    ``is_unseen`` means that too little else was seen to pass. ``is_capacity_judged`` requires all nodes in the input.
     With ``has_assumed_nodes`` it has none, and resilience was judged on made-up ones.
     """
 
@@ -173,7 +179,7 @@ class CheckResult(CommandResult):
 
     @property
     def fails(self) -> bool:
-        """Whether any finding has a severity that fails under ``fail_on``, or no workload could be rendered."""
+        """Whether any finding has a severity that fails under ``fail_on``, or too few releases could be rendered."""
         return has_failing_finding(self.findings, self.fail_on)
 
 
@@ -215,7 +221,7 @@ def check(
     fetch_charts : bool, default False
         Download the remote charts that the chart cache lacks.
     allow_unrendered : bool, default False
-        Do not set ``fails`` if no workload could be rendered.
+        Do not set ``fails`` if no release could be rendered, or the unrendered ones outnumber the workloads.
 
     Returns
     -------
@@ -262,7 +268,7 @@ def check(
     scheduled = inspection if assumed is case else Inspection(place_case(assumed), case.objects)
     findings = [finding for rule in RULES for finding in rule(scheduled if rule in RESILIENCE_RULES else inspection)]
     unrendered = _unrendered_in(inspection, namespace)
-    is_unseen = bool(unrendered) and not _has_rendered_workload(inspection, namespace)
+    is_unseen = bool(unrendered) and _is_mostly_unseen(inspection, unrendered, namespace)
     findings += unrendered_findings(unrendered) if is_unseen and not allow_unrendered else ()
     findings = [apply_exceptions(finding, exceptions) for finding in findings]
     findings = [finding for finding in findings if not namespace or finding.namespace in ("", namespace)]
@@ -314,10 +320,16 @@ def _unrendered_in(inspection: Inspection, namespace: str) -> tuple[Unrendered, 
     return tuple(entry for entry in entries if not namespace or entry.target_namespace in ("", namespace))
 
 
-def _has_rendered_workload(inspection: Inspection, namespace: str) -> bool:
-    """Return True if *namespace*, or else the cluster, has a workload other than the controllers of Flux or Argo CD."""
+def _is_mostly_unseen(inspection: Inspection, unrendered: Sequence[Unrendered], namespace: str) -> bool:
+    """Return True if no release was rendered, or the *unrendered* ones outnumber the workloads in *namespace*.
+
+    The controllers of Flux and Argo CD do not count. A snapshot shows the pods of releases without rendering them.
+    """
     groups = (group for group in inspection.groups if namespace in ("", group.workload[1]))
-    return any(classify_add_on(group) is not AddOn.GITOPS for group in groups)
+    workloads = {group.workload for group in groups if classify_add_on(group) is not AddOn.GITOPS}
+    has_output = any(isinstance(document, RenderedDocument) for document in inspection.case.objects)
+    is_snapshot = bool(workloads) and any(pod.uid for pod in inspection.cluster.pods)
+    return not is_snapshot and (not has_output or len(group_by_release(unrendered)) > len(workloads))
 
 
 def _sort_key(finding: Finding) -> tuple[int, float]:

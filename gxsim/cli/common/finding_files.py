@@ -45,10 +45,12 @@ class FindingFiles(NamedTuple):
 
         *file_names* are those of the input, or None if the paths already start at the repository root.
         """
+        if not any(self):
+            return
         from gxsim.report.ci import finding_files
         from gxsim.util.atomic_write import write_file
 
-        if any(self) and file_names is not None:
+        if file_names is not None:
             findings = finding_files.with_repository_paths(findings, file_names)
         if self.sarif:
             write_file(self.sarif, [finding_files.sarif(findings).encode()])

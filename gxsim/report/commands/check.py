@@ -51,7 +51,8 @@ def check_answer(checked: CheckResult) -> Answer:
     failure = next((finding for finding in problems if finding.failed_node), None)
     headline = _headline(problems[0], failure) if problems else f"No errors or warnings in {scope}."
     if checked.is_unseen and checked.verdict is Verdict.UNKNOWN:
-        headline = f"No workload was checked: {name_releases(checked.unrendered)} could not be rendered."
+        seen = f"Only {scope} checked" if checked.workloads else "No workload was checked"
+        headline = f"{seen}: {name_releases(checked.unrendered)} could not be rendered."
     facts = [f"{counts}.{_format_hidden(hidden)}"] if counts else []
     facts += [f"{CAPACITY_NOT_JUDGED}."] if checked.has_assumed_nodes and checked.workloads else []
     facts += idle_exceptions(checked.exceptions)

@@ -10,7 +10,18 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli import app
-from tests.support.builders import deployment, dump_yaml, resource, service, write_files, write_yaml
+from tests.support.builders import (
+    deployment,
+    dump_yaml,
+    node,
+    resource,
+    running,
+    service,
+    snapshot,
+    with_metadata,
+    write_files,
+    write_yaml,
+)
 
 WEB = deployment("shop/web", 3)
 CHARTS = resource(
@@ -97,11 +108,25 @@ def test_a_release_belongs_to_the_namespace_of_its_pods(namespace, code):
     assert [run(*words, "-n", namespace).exit_code for words in (DIFF, ["check", "-f", "new.yaml"])] == [code, code]
 
 
-@pytest.mark.parametrize(("image", "fails"), [("web:1", False), ("ghcr.io/fluxcd/helm-controller:v1.2.0", True)])
-def test_check_passes_only_if_it_saw_a_workload_besides_flux(image, fails):
+@pytest.mark.parametrize(
+    ("image", "releases", "fails"),
+    [("web:1", 1, False), ("web:1", 2, True), ("ghcr.io/fluxcd/helm-controller:v1.2.0", 1, True)],
+)
+def test_check_passes_only_if_it_saw_as_many_workloads_as_it_missed(kubectl, image, releases, fails):
     workload = deployment("flux/app", containers=[{"name": "app", "image": image}])
-    result = gxsim.check(write_yaml("apps.yaml", [release(), CHARTS, workload]))
-    assert (result.fails, len(result.unrendered)) == (fails, 1)
+    missing = [with_metadata(release(), name=f"queue-{number}") for number in range(releases)]
+    files = {
+        "all.yaml": dump_yaml([*missing, CHARTS, workload]),
+        "kustomization.yaml": "{resources: [all.yaml], namePrefix: ''}",
+    }
+    write_files(files, "apps")
+    result = gxsim.check("apps")
+    assert (result.fails, len(result.unrendered)) == (fails, releases)
+
+
+@pytest.mark.parametrize(("others", "fails"), [([WEB], True), (snapshot(node("a"), *running(WEB, "aaa")), False)])
+def test_check_needs_a_rendered_release_or_a_snapshot(others, fails):
+    assert gxsim.check([write_yaml("others.yaml", others), write_yaml("apps.yaml", [release(), CHARTS])]).fails == fails
 
 
 def test_a_release_may_create_the_service_of_a_route():
@@ -113,7 +138,7 @@ def test_a_release_may_create_the_service_of_a_route():
     )
     assert review([WEB], [WEB, route]).findings.columns["rule"] == ["no-endpoint"]
     assert len(review([WEB, release()], [WEB, release(), route]).findings) == 0
-    assert len(gxsim.check("new.yaml").findings) == 0
+    assert len(gxsim.check("new.yaml", allow_unrendered=True).findings) == 0
 
 
 def review_application(old_template, new_template, new_source=None):
