@@ -1,13 +1,15 @@
 """``headroom``, ``size``, ``explain`` and the scale-down of ``whatif`` in clusters with node pools."""
 
 import pytest
+from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.headroom.pool_limits import Bound
+from gxsim.cli import app as cli
 from gxsim.report.render import render
 from tests.support.answers import assert_fits_screen, screen
-from tests.support.builders import anti_affinity, deployment, resource, snapshot, write_list, write_yaml
+from tests.support.builders import anti_affinity, deployment, pod, resource, snapshot, write_list, write_yaml
 from tests.support.node_pools import app, autoscaler, autoscaler_status, eks_node, karpenter_node, node_pool
 
 NODES = snapshot(karpenter_node("a"), karpenter_node("b", zone="b"))  # 4 CPUs each
@@ -206,6 +208,19 @@ def test_the_node_pool_decides(tmp_path, disruption, expected):
     objects = [*NODES, *snapshot(eks_node("fixed"), node_pool(disruption=disruption)), *app("web", "a")]
     outcomes = scale_down(tmp_path, objects)
     assert [outcomes[name][1] or outcomes[name][0] for name in ("a", "b", "fixed")] == [*expected, "not-autoscaled"]
+
+
+@pytest.mark.slow
+def test_an_anonymised_snapshot_keeps_what_protects_a_pod(tmp_path):
+    marks = {
+        "a": {"karpenter.sh/do-not-disrupt": "4h"},
+        "c": {"cluster-autoscaler.kubernetes.io/safe-to-evict": "on-completion"},
+    }
+    pods = [pod(f"on-{name}", name, metadata={"annotations": mark}) for name, mark in marks.items()]
+    objects = snapshot(karpenter_node("a"), eks_node("c"), node_pool(), autoscaler_status(workers=(0, 1, 2)), *pods)
+    given, saved = write_list(tmp_path / "cluster.json", objects), tmp_path / "saved.json"
+    assert CliRunner().invoke(cli, ["snapshot", str(saved), "-f", str(given), "--anonymise"]).exit_code == 0
+    assert sorted(gxsim.whatif(saved).scale_down.columns["causes"]) == ["do-not-disrupt", "runs-to-completion"]
 
 
 @pytest.mark.parametrize(("budget", "merged"), [("3", ["b, c", "a, c", "a, b"]), ("1", ["", "", ""])])

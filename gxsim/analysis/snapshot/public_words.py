@@ -21,7 +21,7 @@ from gxsim.kube.kubelet.node_local_data import (
 )
 from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
 from gxsim.kube.node_pools.controller import TERMINATION_HANDLER
-from gxsim.kube.node_pools.group_scale_down import SAFE_TO_EVICT, SCALE_DOWN_DISABLED
+from gxsim.kube.node_pools.group_scale_down import DAEMON_SET_POD, SAFE_TO_EVICT, SCALE_DOWN_DISABLED
 from gxsim.loader.control_plane.flags import PROCESSES
 from gxsim.loader.control_plane.nodes import API_SERVER, CONTROL_PLANE_ROLE_LABELS, CONTROLLERS, ETCD_PROGRAMS
 from gxsim.loader.node_pools.autoscalers import FLAG_FIELDS, KARPENTER_FLAGS
@@ -204,10 +204,11 @@ VERSION = re.compile(r"v?\d+\.\d+\.\d+([+-](k3s|k0s|rke2r|gke|eks|aks)[\w.-]*)?"
 
 ANNOTATIONS = (  # their values are constants or numbers
     *(DELETION_COST, SKIP_MIRROR, *TOPOLOGY_MODES, "pv.kubernetes.io/bind-completed"),
-    *(SAFE_TO_EVICT, SCALE_DOWN_DISABLED, DO_NOT_DISRUPT, COMPLETION_INDEX, INDEX_FAILURES),
+    *(SAFE_TO_EVICT, SCALE_DOWN_DISABLED, DAEMON_SET_POD, DO_NOT_DISRUPT, COMPLETION_INDEX, INDEX_FAILURES),
     *("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"),
     DEFAULT_CLASS,
 )
+EVICTION_RULE = re.compile(r"on-completion|(\d{1,6}(\.\d{1,3})?[hms]){1,3}")
 BARE_ANNOTATIONS = (LEADER, VPA_UPDATES)  # only their presence matters
 COUNTED = frozenset(kind.qualified_plural for kind in KINDS.values())  # resources that follow count/ in quotas
 

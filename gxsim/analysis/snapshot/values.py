@@ -19,7 +19,8 @@ from gxsim.kube.apiserver import pod_security_checks as checks
 from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.kube.datastores.catalog import NO_SAVE
 from gxsim.kube.decode.pods import MIRROR, parse_pre_stop
-from gxsim.kube.node_pools.group_scale_down import SAFE_TO_EVICT_VOLUMES
+from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
+from gxsim.kube.node_pools.group_scale_down import SAFE_TO_EVICT, SAFE_TO_EVICT_VOLUMES
 from gxsim.loader.apply.storage_classes import PROVISIONER_ANNOTATIONS
 from gxsim.loader.control_plane.flags import FIELDS, K3S_FLAG, NOT_READY, NUMBER, UNREACHABLE
 from gxsim.loader.control_plane.nodes import ETCD_SERVERS
@@ -345,6 +346,11 @@ def _autoscaler_settings(value: Any, context: Context) -> Any:
     return " ".join(kept)
 
 
+def _eviction_rule(value: Any, context: Context) -> Any:
+    """Keep ``on-completion`` and durations, which tell an autoscaler how long to leave a pod alone."""
+    return value if public.EVICTION_RULE.fullmatch(str(value)) else setting(value, context)
+
+
 ANNOTATIONS: Mapping[str, Action] = {
     SAVED_SETTINGS: _autoscaler_settings,
     REVISION: setting,
@@ -355,6 +361,7 @@ ANNOTATIONS: Mapping[str, Action] = {
     SAFE_TO_EVICT_VOLUMES: lambda value, context: ",".join(name(volume, context) for volume in value.split(",")),
     "volume.beta.kubernetes.io/storage-class": storage_class,
     **dict.fromkeys(public.ANNOTATIONS, setting),
+    **dict.fromkeys((SAFE_TO_EVICT, DO_NOT_DISRUPT), _eviction_rule),
     **dict.fromkeys((MIRROR, *public.BARE_ANNOTATIONS), lambda value, context: ""),
 }
 

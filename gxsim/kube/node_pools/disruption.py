@@ -93,7 +93,7 @@ class NodeDecision:
 
 def pods_on(state: ClusterState, nodes: Collection[int]) -> list[int]:
     """Return the rows of the pods on *nodes* that have neither finished nor begun to terminate."""
-    return np.flatnonzero(state.pod_active & np.isin(state.pod_node, [*nodes])).tolist()  # type: ignore[no-any-return]
+    return np.flatnonzero(state.pod_active & np.isin(state.pod_node, [*nodes])).tolist()
 
 
 def pods_to_move(state: ClusterState, nodes: Collection[int]) -> list[int]:

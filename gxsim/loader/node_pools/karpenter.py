@@ -171,7 +171,7 @@ class KarpenterReader:
 
     def _read_written_fields(self, pool: Document, node_class: str) -> dict[str, dict[str, str]]:
         """Return the template's annotations and the fields of the EC2NodeClass, as far as they come from manifests."""
-        annotations = value_at(pool.value, ("spec", "template", "metadata", "annotations")) or {}
+        annotations: object = value_at(pool.value, ("spec", "template", "metadata", "annotations")) or {}
         specs = {} if pool.is_live else {"NodePool": {"annotations": annotations}}
         for document in self._documents["EC2NodeClass"].get(node_class, [])[-1:]:
             if not document.is_live and isinstance(spec := document.value.get("spec"), Mapping):

@@ -34,13 +34,15 @@ def scale_down_headline(scale_down: Table) -> str:
 
 def scale_down_grid(scale_down: Table) -> Grid:
     """Tabulate what happens to each autoscaled node. Nodes with the same outcome share a row."""
-    groups: dict[tuple[str, str, str], list[str]] = {}
+    groups: dict[tuple[str, str, str, frozenset[str]], list[str]] = {}
     for node in sorted(scale_down.rows(), key=lambda node: [*TONES].index(node["action"])):
         if node["causes"] != KeepCause.NOT_AUTOSCALED:
-            groups.setdefault((node["pool"].partition("/")[0], node["action"], _explain(node)), []).append(node["node"])
+            merged = frozenset([node["node"], *node["merged_with"].split(", ")] if node["merged_with"] else ())
+            key = node["pool"].partition("/")[0], node["action"], _explain(node), merged
+            groups.setdefault(key, []).append(node["node"])
     rows = tuple(
         row(join_nodes(names, 24), pool, Cell(action, TONES[action]), why)
-        for (pool, action, why), names in groups.items()
+        for (pool, action, why, _), names in groups.items()
     )
     columns = (
         Heading("Node"),
@@ -54,7 +56,8 @@ def _explain(node: Row) -> str:
     if node["action"] == Action.REMOVE:
         return "its pods fit on the other nodes" if node["to_move"] else "it is empty"
     if node["action"] == Action.REPLACE:
-        return f"one {node['replacement'] or 'new node'} is cheaper{' than these' if node['merged_with'] else ''}"
+        new = f"one cheaper {node['replacement'] or 'node'}"
+        return f"{new} replaces them all" if node["merged_with"] else f"its pods fit on the others plus {new}"
     return _with_workloads(node)
 
 

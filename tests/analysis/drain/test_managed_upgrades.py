@@ -6,6 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.drain.upgrade import SPEED_UP
 from gxsim.cli import app as cli
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import container, pdb, snapshot, write_list
@@ -37,6 +38,11 @@ def cluster(folder, labels, *, start_s=0, unavailable=1):
 def test_the_timeout(tmp_path, labels, start_s, options, timeout_s, is_done):
     plan = gxsim.upgrade(cluster(tmp_path, labels, start_s=start_s), surge=1, advise=False, **options)
     assert (plan.nodes.columns["timeout_s"], plan.done, plan.is_forced) == ([timeout_s], is_done, False)
+
+
+def test_slow_pods_are_not_reported_as_broken(tmp_path):
+    plan = gxsim.upgrade(cluster(tmp_path, EKS, start_s=1200), surge=1, advise=False)
+    assert [row["remedy"] for row in plan.obstacles.rows() if row["blocks"]] == [SPEED_UP]
 
 
 def test_gke_deletes_the_pods_after_an_hour(tmp_path):
