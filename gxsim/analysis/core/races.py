@@ -14,6 +14,7 @@ import numpy as np
 from gxsim.analysis.core.runner import SimulationStart, create_simulation
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.kube.state import PENDING, PHASE_PENDING, ClusterState, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint
@@ -135,7 +136,7 @@ def _is_capacity_contested(start: SimulationStart, timeline: Timeline, from_s: f
     That is assumed unless no pod lacked resources, and one more copy of each new pod would still fit at the end.
     """
     state = timeline.state
-    new_pods = np.flatnonzero(state.pod_created_s >= from_s).tolist()
+    new_pods = _competing_pods(state, from_s)
     new_keys = {state.pod_key(pod) for pod in new_pods}
     for event in timeline.events:
         if event.reason == "Preempted" and event.time_s >= from_s:
@@ -152,10 +153,17 @@ def _is_capacity_contested(start: SimulationStart, timeline: Timeline, from_s: f
     return not all(scheduler.feasible(pod).any() for pod in pod_by_template.values())
 
 
+def _competing_pods(state: ClusterState, from_s: float) -> list[int]:
+    """List the pods created from *from_s* on, without the DaemonSet pods that a pool's new node starts with."""
+    rows = {state.node_index[launch.node.name] for launch in state.records.read(PoolActivity).joined}
+    pods = np.flatnonzero(state.pod_created_s >= from_s).tolist()
+    return [pod for pod in pods if state.pod_node[pod] not in rows or pod_workload_kind(state, pod) != "DaemonSet"]
+
+
 def _can_preempt(state: ClusterState, from_s: float) -> bool:
     """Return True if a pod created from *from_s* on has a higher priority than some other pod."""
     priorities = np.array([template.priority for template in state.templates])[state.pod_template]
-    return bool(priorities[state.pod_created_s >= from_s].max(initial=priorities.min()) > priorities.min())
+    return bool(priorities[_competing_pods(state, from_s)].max(initial=priorities.min()) > priorities.min())
 
 
 def _has_enough_runs(runs: Sequence[Outcomes], *, can_preempt: bool) -> bool:
