@@ -105,8 +105,8 @@ def diff(
     outputs = filter(None, (markdown, *files))
     check_not_input(outputs, (*(path for side in sides for path in side), *(values or ())), "name another file")
     # Options that add to the answer, or that may reject the input, need the cluster even if the documents are equal.
-    needs_cluster = view.is_data or view.verbose or view.namespace or markdown or suites or strict or scheduler_config
-    needs_cluster = needs_cluster or any(files) or view.output == Format.markdown
+    detailed = (view.is_data, view.verbose, view.output == Format.markdown, markdown, *files)
+    needs_cluster = any((*detailed, view.namespace, suites, strict, scheduler_config))
     with (
         step(SIMULATE, "the change"),
         open_sides(
