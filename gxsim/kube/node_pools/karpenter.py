@@ -93,7 +93,7 @@ class _Provisioner:
         if not len(probes):
             return False
         usage.remove(trial.offering_of(node).node)
-        probes = self._within_limits(node.pool, probes)
+        probes = self._skip_over_limits(node.pool, probes)
         if len(probes):
             node.probes = probes
         usage.add(trial.offering_of(node).node)
@@ -103,19 +103,21 @@ class _Provisioner:
         """Plan a node of *pool* for the pod, or return None if no offering suits it."""
         trial = self._trial
         probes = trial.in_live_zones(trial.suitable(fit, pool))
-        probes = self._within_limits(pool, probes[fit.coexists[probes]])
-        if not len(probes):
-            return None
+        probes = probes[fit.coexists[probes]]
         ranked = sorted(probes.tolist(), key=lambda probe: self._rank(pool, trial.offerings[probe]))
+        ranked = self._skip_over_limits(pool, np.array(ranked, np.intp)).tolist()
+        if not ranked:
+            return None
         site = _site(pool, trial.offerings[ranked[0]])
         alternatives = np.array([probe for probe in ranked if _site(pool, trial.offerings[probe]) == site])
         self._nodes.append(trial.add_node(pool, trial.open_row(ranked[0]), alternatives))
         return self._nodes[-1]
 
-    def _within_limits(self, pool: NodePool, probes: NDArray[np.intp]) -> NDArray[np.intp]:
-        """Drop the *probes* that are larger than what the limits leave (filterByRemainingResources)."""
+    def _skip_over_limits(self, pool: NodePool, probes: NDArray[np.intp]) -> NDArray[np.intp]:
+        """Return *probes* from the first one that fits into what the limits leave (filterByRemainingResources)."""
         usage, offerings = self._trial.usage[pool.name], self._trial.offerings
-        return probes[np.array([not usage.exceeded_limit(offerings[probe].node) for probe in probes.tolist()], bool)]
+        fitting = (index for index, probe in enumerate(probes) if not usage.exceeded_limit(offerings[probe].node))
+        return probes[next(fitting, len(probes)) :]
 
     def _rank(self, pool: NodePool, offering: Offering) -> tuple[object, ...]:
         """Return a sort key that puts Spot first, then the cheapest type, then the zone with the fewest nodes.
@@ -123,7 +125,7 @@ class _Provisioner:
         Source of the first two: getCapacityType in karpenter-provider-aws pkg/providers/instance/instance.go.
         """
         price = math.inf if offering.price_per_hour is None else offering.price_per_hour
-        size = [offering.node.allocatable.get(name, 0) for name in ("cpu", "memory")]
+        size = offering.node.allocatable.get("cpu", 0), offering.node.allocatable.get("memory", 0)
         return not is_spot(offering.node), price, size, self._trial.usage[pool.name].by_zone[offering.zone]
 
 

@@ -79,10 +79,16 @@ def plan_scale_up(
     """
     pools = state.cluster.node_pools if pools is None else pools
     pods = [pod for pod in state.pending_pods() if can_trigger_scale_up(state, pod)] if pods is None else list(pods)
-    if not pods or not pools:
+    if not pools:
         return ScaleUpPlan(refusals=dict.fromkeys(pods, ()))
+    starting = state.records.read(PoolActivity).starting
+    awaited_rows = {pod: row for row, launch in enumerate(starting, len(state.nodes)) for pod in launch.pods}
+    if all(pod in awaited_rows for pod in pods):
+        return ScaleUpPlan()
     trial = Trial(state, pools, pods, profile, leaving)
     originals = {trial.unbind(pod): pod for pod in pods}
+    for pod in [pod for pod in originals if originals[pod] in awaited_rows]:
+        trial.framework.bind(pod, awaited_rows[originals.pop(pod)])
     blockers = {pool.name: _find_blocker(state, pool) for pool in pools}
     stuck = [pod for pod in originals if _was_left_pending(state, originals[pod])]
     left = [pod for pod in originals if pod not in set(stuck)] if stuck else [*originals]
