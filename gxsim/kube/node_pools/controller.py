@@ -219,7 +219,8 @@ class NodePoolController:
             return PoolUsage(state, pool).size > pool.min_nodes
         if node in self._activity.stopped_s and math.isfinite(pool.replace_stopped_after_s):
             return True
-        return np.count_nonzero(state.node_ready[members] != READY) <= math.ceil(MAX_UNHEALTHY_FRACTION * len(members))
+        unready = int(np.count_nonzero(state.node_ready[members] != READY))
+        return unready <= math.ceil(MAX_UNHEALTHY_FRACTION * len(members))
 
     def _replace(self, state: ClusterState, pool: NodePool, node: int, now: float) -> None:
         """Launch a node in place of *node*: in the same zone, or else in the group's zone with the fewest nodes."""

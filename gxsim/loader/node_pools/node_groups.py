@@ -59,7 +59,7 @@ GROUP_LABELS = {
     "doks.digitalocean.com/node-pool-id": Cloud.OTHER,
 }
 # azure-aks-docs, cluster-autoscaler.md
-AKS_FLAGS = AutoscalerFlags(skip_nodes_with_local_storage=False, expander="random", enforce_node_group_min_size=True)
+AKS_FLAGS = AutoscalerFlags(skip_nodes_with_local_storage=False, expander="random")
 _TEXT_GROUP = re.compile(r"^\s*Name:\s+(\S+)\s*$((?:\n(?!\s*Name:).*)*)", re.MULTILINE)  # the status before 1.30
 _TEXT_SIZES = re.compile(r"cloudProviderTarget=(\d{1,9}) \(minSize=(\d{1,9}), maxSize=(\d{1,9})\)")
 _NODES_FLAG = re.compile(r"(\d{1,9}):(\d{1,9}):(.+)")

@@ -53,12 +53,9 @@ class AutoscalerFlags:
     ok_total_unready_count: int = 3
     max_total_unready_percentage: float = 45.0
     balance_similar_node_groups: bool = False
-    enforce_node_group_min_size: bool = False
     scale_down_enabled: bool = True
     scale_down_utilization_threshold: float = 0.5
     scale_down_gpu_utilization_threshold: float = 0.5
-    scale_down_unneeded_time_s: float = 600.0
-    scale_down_delay_after_add_s: float = 600.0
     scale_down_unready_time_s: float = 1200.0
     skip_nodes_with_local_storage: bool = True
     skip_nodes_with_system_pods: bool = True
