@@ -27,6 +27,7 @@ from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.nodes import KINDS_OF_LOAD, allocatable_resources
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.simulation.results.services import service_table
+from gxsim.simulation.results.unrecovered import unrecovered_table
 from gxsim.simulation.results.workloads import count_serving_by_owner
 
 # Values of the column ``loss``.
@@ -300,7 +301,7 @@ def _count_missing_pods(tables: RunTables, namespace: str) -> int:
 def _pod_metrics(tables: RunTables, begin_s: float, namespace: str) -> dict[str, Any]:
     """Count the pods that never recover, by cause. DaemonSet pods and pods that were Pending before do not count."""
     by_cause = Counter[str]()
-    for row in tables["unrecovered"].rows():
+    for row in unrecovered_table(tables.timeline, tables.causes, with_daemon_sets=False).rows():
         if row["kind"] in SCALABLE_KINDS and row["since_s"] >= begin_s and is_in_namespace(row["workload"], namespace):
             by_cause[row["cause"]] += row["pods"]
     return {

@@ -17,7 +17,6 @@ from gxsim.analysis.outage.failure_screen import FailureRisk, FailureScreen
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.loader.scenario.targets import ObjectTarget
-from gxsim.model.k8s.names import split_key
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP
 from gxsim.simulation.dependencies.health import Health
@@ -191,11 +190,11 @@ def build_faults(state: ClusterState, failure: Failure, at_s: float, duration_s:
         return (fault(kind="ComponentChaos", action="quorum-loss"),)
     if failure.kind == FailureKind.COMPONENT:
         return (fault(kind="ComponentChaos", action="component-stop", parameters={"component": failure.name}),)
-    if failure.kind == FailureKind.CRASH_LOOP:
-        namespace, name = split_key(state.pod_key(failure.pods[0]))
-        return (fault(kind="PodChaos", action="crash-loop", selector=FaultSelector(pods={namespace: (name,)})),)
     if failure.kind == FailureKind.SPOT:
         selector = FaultSelector(nodes=tuple(state.nodes[node].name for node in failure.nodes))
         return (fault(kind="NodeChaos", action="spot-interruption", selector=selector, duration_s=None),)
     target = ObjectTarget(kind=failure.kind, name=failure.name, nodes=failure.nodes, pods=failure.pods)
-    return simulated_failure.build_target_faults(state, [target], at_s, duration_s)
+    faults = simulated_failure.build_target_faults(state, [target], at_s, duration_s)
+    if failure.kind == FailureKind.CRASH_LOOP:
+        return (fault(kind="PodChaos", action="crash-loop", selector=faults[0].selector),)
+    return faults

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from functools import cached_property, partial
 from typing import NamedTuple
 
@@ -220,11 +219,9 @@ class FailureRuns:
         Return their impact on *services*, and the Services that may fail later.
         """
         at_s = min(self.begin_s, max(self._last_change_s[name] for name in services) + SHARED_RUN_S)
-        faults = (
-            fault for failure in failures for fault in build_faults(self.start.settled, failure, at_s, DURATION_S)
-        )
-        named = [replace(fault, name=f"loss-{number}") for number, fault in enumerate(faults)]
-        health = self.sweep.run(named, at_s + SHARED_RUN_S)
+        merged = _merge_pod_failures(failures)
+        faults = [fault for failure in merged for fault in build_faults(self.start.settled, failure, at_s, DURATION_S)]
+        health = self.sweep.run(faults, at_s + SHARED_RUN_S)
         return _find_impact(health, services, at_s), self._services_depending_on(_find_delayed_failures(health, at_s))
 
 
@@ -269,6 +266,14 @@ def _find_delayed_failures(health: Health, from_s: float) -> Iterator[Vertex]:
         yield from (
             group for group in health.intrinsic.groups if _worst_status(health.intrinsic(group), from_s) != WORKS
         )
+
+
+def _merge_pod_failures(failures: Iterable[Failure]) -> list[Failure]:
+    """Merge pod *failures* into one per kind, because every controller is reconciled after each fault begins."""
+    pods_by_kind = defaultdict[FailureKind, list[int]](list)
+    for failure in failures:
+        pods_by_kind[failure.kind] += failure.pods
+    return [Failure(kind, "", pods=tuple(pods)) for kind, pods in pods_by_kind.items()]
 
 
 def _batch_disjoint(reaches: Mapping[int, Services]) -> list[tuple[list[int], set[str]]]:

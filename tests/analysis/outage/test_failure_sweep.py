@@ -12,7 +12,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage import failure_sweep, service_impact
 from gxsim.analysis.outage.failure_screen import FailureRisk
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.service_impact import FailureRuns
+from gxsim.analysis.outage.service_impact import FailureRuns, simulate_impact
 from gxsim.report.render import render
 from tests.support import builders
 from tests.support.builders import Object
@@ -130,6 +130,15 @@ def test_screening_does_not_change_the_score(tmp_path, monkeypatch, seed):
     simulated = runs.evaluate()
     monkeypatch.setattr(service_impact, "MAX_EXHAUSTIVE", 0)
     assert runs.evaluate() == simulated
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(8))
+def test_pod_failures_that_share_a_fault_have_the_impact_of_separate_runs(tmp_path, seed):
+    runs = FailureRuns(SimulationStart(resolve_case(random_cluster(seed).write(tmp_path))))
+    shared = {failure: impact for failure, impact in zip(runs.failures, runs.evaluate(), strict=True) if failure.pods}
+    assert shared == {failure: simulate_impact(runs.sweep, failure, runs.working) for failure in shared}
+    assert runs.full_run_count < len(runs.failures)
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from gxsim.analysis.core.runner import node_stop_fault
 from gxsim.kube.apiserver.quota import add_usage, usage_by_quota
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionCache
 from gxsim.kube.controllers.workloads.stateful_set import StatefulSet
@@ -119,6 +120,16 @@ def test_results_for_the_affected_objects_equal_those_for_all(monkeypatch, seed)
         service.key: [(0.0, np.flatnonzero(service_pod_mask(state, service)).tolist())]
         for service in state.cluster.services
     }
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_leaving_out_daemon_sets_changes_no_other_unrecovered_row(seed):
+    simulation = random_simulation(seed)
+    simulation.at(SIZE.faults_s / 2, lambda _: simulation.begin(node_stop_fault((), 0.0, None), 0))
+    timeline = simulation.run(END_S)
+    rows = list(unrecovered.unrecovered_table(timeline, PodReasons(timeline)).rows())
+    others = list(unrecovered.unrecovered_table(timeline, PodReasons(timeline), with_daemon_sets=False).rows())
+    assert others == [row for row in rows if row["kind"] != "DaemonSet"]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
