@@ -466,8 +466,11 @@ def _latest(timestamps: Sequence[str | None]) -> float | None:
     return max([epoch_s(timestamp) or 0.0 for timestamp in timestamps if timestamp], default=None)
 
 
-def _strings(mapping: Object | None) -> dict[str, str]:
-    return {key: "" if value is None else str(value) for key, value in mapping.items()} if mapping else {}
+def _strings(mapping: Object | None) -> Mapping[str, str]:
+    """Return *mapping* with text values, without copying it if it has no others."""
+    if mapping and not {str}.issuperset(map(type, mapping.values())):
+        return {key: "" if value is None else str(value) for key, value in mapping.items()}
+    return mapping or {}
 
 
 def _container(container: kubernetes.Container) -> Container:

@@ -33,7 +33,7 @@ class LiveObjects:
             return problem
         if not self._whole:
             drop_unread(obj)
-        if lookup_kind(obj):
+        if lookup_kind(obj) or obj["kind"] in ("Endpoints", "EndpointSlice"):
             self._interner.add(obj)
         return None
 

@@ -66,6 +66,7 @@ class _SpecPart(NamedTuple):
 
 
 _ITEM = msgspec.json.Decoder(_Item)
+_PACKER = msgspec.msgpack.Encoder()
 _TEXT = msgspec.json.Decoder(str)
 _VALUE = msgspec.json.Decoder()
 
@@ -75,6 +76,7 @@ class PodDecoder:
 
     def __init__(self, interner: Interner) -> None:
         self._interner = interner
+        self._buffer = bytearray()
         self._last_metadata: Object = {}
         self._last_spec: Object = {}
         # By JSON text without the token volume's name. A template comes with its PodTemplate fields.
@@ -107,11 +109,13 @@ class PodDecoder:
             return None
         obj["spec"] = spec
         typed = kubernetes.Pod(msgspec.convert(metadata, kubernetes.ObjectMeta), typed_spec, typed_status)
+        typed.metadata.labels, typed.metadata.annotations = metadata.get("labels"), metadata.get("annotations")
+        _PACKER.encode_into(status, self._buffer)  # the result of encode() would keep its spare capacity
         return DecodedPod(
             pod=build_pod(obj, typed, shared_fields, source),
             newest_unix_s=newest_timestamp_s({**obj, "status": status}),
             outline={**obj, "status": _status_with_phase(typed_status.phase)},
-            packed_status=msgspec.msgpack.encode(status),
+            packed_status=bytes(self._buffer),
         )
 
     def _share_metadata(self, metadata: Object) -> None:
@@ -158,7 +162,7 @@ class PodDecoder:
         return volumes
 
     def _decode_template(self, fields: Mapping[str, msgspec.Raw], token: bytes) -> tuple[_SpecPart, dict[str, Any]]:
-        key = _without(b",".join(fields.values()), token), tuple(fields)  # type: ignore[arg-type]
+        key = _without(b",".join(fields.values()), token), tuple(fields)
         if (template := self._templates.get(key)) is None:
             part = self._decode_part(fields, token)
             template = part, decode_shared_fields(part.typed)
