@@ -25,10 +25,6 @@ from gxsim.loader.apply.required_objects import with_required_objects
 from gxsim.loader.apply.storage_classes import notes_on_unprovisionable_pvcs
 from gxsim.loader.control_plane.defaults import configured_field_names, with_cluster_defaults
 from gxsim.loader.control_plane.nodes import with_control_plane_nodes
-from gxsim.loader.control_plane.scheduler_configuration import (
-    parse_scheduler_configuration,
-    read_scheduler_configuration,
-)
 from gxsim.loader.control_plane.version_concerns import RuleContext
 from gxsim.loader.cost_warnings import warn_of_placement, warn_of_requests
 from gxsim.loader.custom_resources.argo_rollouts import with_rollouts_as_deployments
@@ -316,6 +312,8 @@ def build_case(
     inputs.notes += notes_on_shadowed_entries(placement, placement_document) if placement and placement_document else ()
     profile = DEFAULT_PROFILE
     if configuration:
+        from gxsim.loader.control_plane.scheduler_configuration import parse_scheduler_configuration  # start-up time
+
         scheduling = parse_scheduler_configuration(configuration)
         profile = scheduling.profile()
         cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *scheduling.unmodelled))
@@ -574,6 +572,8 @@ def with_scheduler(
     path: str | Path, cluster: Cluster, digests: dict[str, str] | None = None
 ) -> tuple[SchedulerProfile, Cluster]:
     """Read a KubeSchedulerConfiguration file. Return its default profile, and *cluster* with its unmodelled parts."""
+    from gxsim.loader.control_plane.scheduler_configuration import read_scheduler_configuration  # start-up time
+
     configuration = read_scheduler_configuration(path, digests)
     unmodelled = (*cluster.unmodelled, *configuration.unmodelled)
     return configuration.profile(), dataclasses.replace(cluster, unmodelled=unmodelled)

@@ -8,6 +8,8 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from msgspec import Struct
+
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.disruption.eviction import NodeDrain
 from gxsim.kube.node_pools.upgrades import DrainPolicy
@@ -23,8 +25,7 @@ REBOOTED, REPLACED, REMOVED, NOT_BACK, NO_API = "rebooted", "replaced", "removed
 Process = Generator[Any, Any, Any]
 
 
-@dataclass(slots=True)
-class NodeUpgrade:
+class NodeUpgrade(Struct):
     """The progress of one node through the upgrade. A time is None if that step was not reached."""
 
     node: int

@@ -1,13 +1,12 @@
 """Versions of the files that gxsim writes and reads back."""
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from gxsim.errors import ScenarioError
 from gxsim.version import VERSION
 
 
-@dataclass(frozen=True, slots=True)
-class FileFormat:
+class FileFormat(Struct, frozen=True):
     """A stored format. gxsim writes *version* and reads every version up to it."""
 
     name: str

@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.analysis.placement.admission_denials import find_recorded_denial, locate_denial, locate_in_pod_spec
@@ -47,8 +48,7 @@ POD_FIELDS = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class RestartObstacle:
+class RestartObstacle(Struct, frozen=True):
     """A problem that a replacement pod meets at one ``stage``, with the ``place`` of the field that causes it.
 
     If ``stops`` is False, it is only a warning. ``denial`` is set for admission, and ``constraint`` for a volume that

@@ -9,6 +9,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cache, cached_property
 
+from msgspec import Struct
+
 from gxsim.loader.case import partial_snapshot_namespaces
 from gxsim.loader.objects.rbac import BOOTSTRAP_VERSION, bootstrap_policy, parse_roles_and_bindings
 from gxsim.model.base.notes import ASSUMED, Note
@@ -79,8 +81,7 @@ def _transitive_selection(name: str, selected: Mapping[str, list[str]]) -> dict[
 _URLS = ""  # index key for the rules with non-resource URLs
 
 
-@dataclass(frozen=True, slots=True)
-class Grant:
+class Grant(Struct, frozen=True):
     """One rule that a binding gives to one of its subjects."""
 
     subject: RbacSubject

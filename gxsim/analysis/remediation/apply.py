@@ -5,7 +5,6 @@ from dataclasses import replace
 from functools import cache
 
 from gxsim.analysis.core.edit import Edit
-from gxsim.analysis.core.rollout import roll_out
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.placement.local_images import pin_local_images
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, apply_control_plane_layout, plan_control_plane
@@ -164,6 +163,8 @@ def _fix_workload(case: Case, target: ObjectTarget, fixes: Sequence[Fix]) -> Cas
     cluster = _merge(cluster, patched, target, kinds)
     fixed = _add_note(replace(case, cluster=cluster), f"{target.kind} {workload.key}", effect)
     if any(other.live or other.added for other in cluster.workloads):
+        from gxsim.analysis.core.rollout import roll_out  # start-up time
+
         fixed = roll_out(fixed)
     served, ran = case.served_before | fixed.served_before, case.ran_before | fixed.ran_before
     return replace(fixed, served_before=served, ran_before=ran)

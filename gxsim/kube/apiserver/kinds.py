@@ -1,17 +1,17 @@
 """The built-in kinds of Kubernetes 1.33/1.34 that gxsim reads, and the identity of an API object."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from difflib import get_close_matches
 from functools import lru_cache
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.model.k8s.export_command import EXPORTED_KINDS
 
 
-@dataclass(frozen=True, slots=True)
-class Kind:
+class Kind(Struct, frozen=True):
     """The API group, resource name, versions and scope of a kind."""
 
     name: str

@@ -2,8 +2,9 @@
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from functools import cache
+
+from msgspec import Struct
 
 from gxsim.kube.apiserver.field_errors import FieldErrors, invalid
 from gxsim.kube.apiserver.pod_security_checks import (
@@ -26,8 +27,7 @@ VERSION = re.compile(r"v1\.(0|[1-9][0-9]*)")
 NEWEST_MINOR = 37  # The last version in which a check changed.
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PodViolation:
+class PodViolation(Struct, frozen=True, kw_only=True):
     """A failed Pod Security ``check`` and the ``level`` that it belongs to.
 
     ``reason`` and ``detail`` use the API server's wording. ``fixes`` lists the offending fields with advice.
@@ -48,8 +48,7 @@ class PodViolation:
         return f"{self.reason} ({self.detail})"
 
 
-@dataclass(frozen=True, slots=True)
-class PodSecurityStandard:
+class PodSecurityStandard(Struct, frozen=True):
     """A Pod Security Standards ``level`` as defined in a ``version``, such as ``v1.33``."""
 
     level: str = PRIVILEGED

@@ -8,6 +8,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass
 from typing import Any
 
+from msgspec import Struct
+
 Object = Mapping[str, Any]
 FieldSteps = tuple[str | int, ...]
 
@@ -69,8 +71,7 @@ class FieldFix:
         return f"{self.path}: {self.advice}"
 
 
-@dataclass(frozen=True, slots=True)
-class CheckFailure:
+class CheckFailure(Struct, frozen=True):
     """A failed check: the API server's ``reason`` and ``detail``, and the fields to change."""
 
     reason: str
@@ -126,8 +127,7 @@ class CheckedPod:
         return self.minor >= USER_NAMESPACES_SINCE and self.at("spec", "hostUsers") is False
 
 
-@dataclass(frozen=True, slots=True)
-class PodSecurityCheck:
+class PodSecurityCheck(Struct, frozen=True):
     """A check that applies at ``level`` from the version ``since`` on, replacing the check it ``overrides``."""
 
     name: str

@@ -1,10 +1,11 @@
 """Track the images on each node, and delay pods whose images must be pulled from a registry."""
 
 import math
-from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import lru_cache
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from gxsim.kube.state import ClusterState, Event
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
@@ -58,15 +59,14 @@ class Unpullable(NamedTuple):
     why: str
 
 
-@dataclass(slots=True)
-class Images:
+class Images(Struct):
     """State record of the images on each node and of the pods that are waiting for a pull."""
 
     registry_back_s: float = -math.inf  # Since when pulls succeed, or inf while the registry is down.
-    pulled: set[tuple[int, str]] = field(default_factory=set)  # (node, full image name)
-    waiting: set[int] = field(default_factory=set)  # Pods waiting for a registry.
+    pulled: set[tuple[int, str]] = set()  # (node, full image name)
+    waiting: set[int] = set()  # Pods waiting for a registry.
     local: tuple[LocalImage, ...] = ()  # Images that are in no registry.
-    emptied: set[int] = field(default_factory=set)  # Nodes that have lost their initial images.
+    emptied: set[int] = set()  # Nodes that have lost their initial images.
     before: frozenset[tuple[str, str]] | None = None  # See ``Case.images_before``.
 
     def find_local_image(self, image: str) -> LocalImage | None:

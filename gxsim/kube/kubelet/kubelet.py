@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from operator import attrgetter
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.kube.controllers.common.deletion import remove_pod
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, LogCursor, next_tick_s
@@ -40,11 +41,10 @@ from gxsim.model.k8s.control_plane import Kubelet as Parameters
 PodPlan = tuple[float, str]  # (time, key in ACTIONS)
 
 
-@dataclass(slots=True)
-class StoppedKubelets:
+class StoppedKubelets(Struct):
     """State record of the nodes whose kubelet was stopped and has not reported its pods since."""
 
-    nodes: set[int] = field(default_factory=set)
+    nodes: set[int] = set()
 
 
 @dataclass(slots=True)

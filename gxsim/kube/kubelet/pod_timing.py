@@ -13,6 +13,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from msgspec import Struct
+
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor
 from gxsim.kube.state import NO_OWNER, ClusterState, owner_name, pod_top_owner
 from gxsim.kube.state.columns import EXIT_KILLED, EXIT_TERMINATED
@@ -60,11 +62,10 @@ class ObservedStartup:
     shown_s: float | None = None  # From Running to Ready, including short times that mostly reflect probes.
 
 
-@dataclass(slots=True)
-class ObservedStartups:
+class ObservedStartups(Struct):
     """State record of the observed startup durations by top-level owner. Replacement pods take the same time."""
 
-    by_owner: dict[int, ObservedStartup] = field(default_factory=dict)
+    by_owner: dict[int, ObservedStartup] = {}
 
     def copy(self) -> "ObservedStartups":
         return ObservedStartups(self.by_owner.copy())
@@ -75,18 +76,16 @@ class ObservedStartups:
         return (start_up.pull_s or 0.0) + (start_up.init_s or 0.0) + (start_up.ready_s or 0.0)
 
 
-@dataclass(slots=True)
-class RunTimes:
+class RunTimes(Struct):
     """State record of the Job pod durations observed in a snapshot, by top-level owner."""
 
-    run_s: dict[int, float] = field(default_factory=dict)
+    run_s: dict[int, float] = {}
 
 
-@dataclass(slots=True)
-class StopSignals:
+class StopSignals(Struct):
     """State record of when each terminating pod receives SIGTERM, which is after its preStop hook."""
 
-    signal_s: dict[int, float] = field(default_factory=dict)
+    signal_s: dict[int, float] = {}
 
     def send(self, pod: int, at_s: float) -> None:
         """Record a SIGTERM for *pod* at *at_s*, keeping the earliest."""

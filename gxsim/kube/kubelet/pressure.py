@@ -2,9 +2,9 @@
 
 import math
 from collections.abc import Callable
-from dataclasses import dataclass
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, next_tick_s
@@ -17,8 +17,7 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.kernels.pressure import CRITICAL_PRIORITY, has_pressure_condition
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PressureKind:
+class PressureKind(Struct, frozen=True, kw_only=True):
     """A kind of node pressure: its condition, its taint, and the Event reasons for its (end, start)."""
 
     condition: str

@@ -9,6 +9,8 @@ import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from msgspec import Struct
+
 from gxsim.model.k8s.pod import Probe
 
 
@@ -25,8 +27,7 @@ class ContainerRun:
     share: float = 0.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ProbeFailure:
+class ProbeFailure(Struct, frozen=True, kw_only=True):
     """When a probe reaches its failure threshold (inf if never), and its grace period (None for the pod's)."""
 
     time_s: float = math.inf

@@ -6,10 +6,10 @@ The WAL is released as soon as the standby is back; its catch-up time is not sim
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
 from gxsim.kube.kubelet.disks import NETWORK, Disks, Replication, ReplicaVolume
@@ -28,8 +28,7 @@ class WalGrowth(NamedTuple):
     standbys: tuple[str, ...]
 
 
-@dataclass(slots=True)
-class ReplicationSlot:
+class ReplicationSlot(Struct):
     """The replication state of one datastore."""
 
     primary: int = 0
@@ -40,11 +39,10 @@ class ReplicationSlot:
     fillings: tuple[WalGrowth, ...] = ()
 
 
-@dataclass(slots=True)
-class ReplicationSlotStates:
+class ReplicationSlotStates(Struct):
     """State record of the replication state of each datastore, by its index."""
 
-    by_store: dict[int, ReplicationSlot] = field(default_factory=dict)
+    by_store: dict[int, ReplicationSlot] = {}
 
     def fillings(self, time_s: float) -> list[WalGrowth]:
         """Return an entry for each primary whose disk growth at *time_s* is mostly retained WAL."""

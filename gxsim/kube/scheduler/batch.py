@@ -9,10 +9,10 @@ score normalization. Pods that are spread over zones change the scores of a whol
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.active_plugins import ActivePlugins
@@ -82,8 +82,7 @@ def prepare_batch(
     return PodBatch(plugins.nodes, demand, cached, feasible, pods_per_node, scales, steady)
 
 
-@dataclass(frozen=True, slots=True)
-class PodBatch:
+class PodBatch(Struct, frozen=True):
     """A batch of identical pods. ``steady`` is the constant part of each node's rank, from normalized node scores."""
 
     nodes: NodeTable

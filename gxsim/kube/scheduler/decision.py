@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, FilterVerdict, Rejection
@@ -98,8 +99,7 @@ class Diagnosis:
         return count_violations(zip((rejection.violations for rejection in self.rejections), counts, strict=True))
 
 
-@dataclass(frozen=True, slots=True)
-class PreemptionCandidate:
+class PreemptionCandidate(Struct, frozen=True):
     """A node on which preemption would make the pod fit, with its victims, most important first."""
 
     node: int
@@ -175,8 +175,7 @@ class Decision:
                 yield name, rejection
 
 
-@dataclass(frozen=True, slots=True)
-class SchedulingExplanation:
+class SchedulingExplanation(Struct, frozen=True):
     """A scheduling attempt in full detail: each node's first rejection, and the scores of the feasible nodes.
 
     ``scores`` maps each plugin that scored the pod to its weighted scores, with shape (nodes,). ``total`` is their sum,

@@ -1,11 +1,11 @@
 """Node names, labels and images encoded as integer arrays for the scheduler plugins."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state import ClusterState
@@ -83,8 +83,7 @@ class NodeIndex:
         return images
 
 
-@dataclass(slots=True)
-class KnownNodes:
+class KnownNodes(Struct):
     """State record that lets copies of a state share one NodeIndex until a node's labels change."""
 
     index: NodeIndex | None = None

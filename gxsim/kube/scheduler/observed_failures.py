@@ -4,9 +4,8 @@ The capacity may be used by pods in namespaces that were not exported, or a cust
 rejected a pod keeps rejecting all pods of the same owner.
 """
 
-from dataclasses import dataclass, field
-
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.status import UNRESOLVABLE, Rejection
@@ -17,11 +16,10 @@ RejectionKey = tuple[int, int]  # (owner row, pod row for a bare pod or else -1)
 OBSERVED_REJECTION = Rejection.of("RefusedBefore", UNRESOLVABLE, Constraint.REJECTED_IN_SNAPSHOT)
 
 
-@dataclass(slots=True)
-class ObservedRejections:
+class ObservedRejections(Struct):
     """State record of each node's requested resources when it rejected a pod, by the pod's owner."""
 
-    requested: dict[RejectionKey, dict[int, NDArray[np.int64]]] = field(default_factory=dict)
+    requested: dict[RejectionKey, dict[int, NDArray[np.int64]]] = {}
 
 
 def record_observed_rejection(state: ClusterState, pod: int, nodes: NDArray[np.bool_]) -> None:

@@ -19,10 +19,10 @@ Base class          Result depends on                                   Computed
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Mapping
-from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.binding_log import BindingLog, PodCounts
@@ -50,8 +50,7 @@ class FilterContext(NamedTuple):
     nominated: tuple[int, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Constraints:
+class Constraints(Struct, frozen=True, kw_only=True, eq=False):
     """Results that depend only on a template's rules and on node properties, keyed by plugin name."""
 
     verdicts: Mapping[str, FilterVerdict]
@@ -61,8 +60,7 @@ class Constraints:
     unnormalised: Mapping[str, NDArray[np.int64]]  # (nodes,) raw scores, to be normalized over the feasible nodes
 
 
-@dataclass(slots=True, kw_only=True)
-class Demand:
+class Demand(Struct, kw_only=True):
     """Everything the plugins need to schedule the pods of one template and owner.
 
     ``prepared`` holds the working data of each plugin that depends on other pods.
@@ -79,7 +77,7 @@ class Demand:
     verdicts: Mapping[str, FilterVerdict]  # From the node property filters and the PVC filters.
     mask: NDArray[np.bool_]  # (nodes,) passes all of those verdicts
     rejection: Rejection | None
-    prepared: dict[str, Any] = field(default_factory=dict)
+    prepared: dict[str, Any] = {}
     filters: tuple["PodFilter", ...] = ()  # Pod filters that may reject it, except NodeResourcesFit.
     node_scores: tuple[tuple["NodeScore", int], ...] = ()  # (plugin, weight) for the plugins that score this pod
     pod_scores: tuple[tuple["PodScore", int], ...] = ()

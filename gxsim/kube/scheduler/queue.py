@@ -3,9 +3,11 @@
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from itertools import chain
 from typing import ClassVar, Protocol
+
+from msgspec import Struct
 
 from gxsim.kube.scheduler.decision import Decision, Nomination, SchedulingExplanation
 from gxsim.kube.scheduler.plugin import ANY_EVENT, NODE_CHANGED, NODE_RESTRICTED, POD_ADDED, POD_REMOVED, VOLUME_CHANGED
@@ -46,13 +48,12 @@ class Framework(Protocol):
     def bind(self, pod: int, node: int) -> None: ...
 
 
-@dataclass(slots=True)
-class Backoffs:
+class Backoffs(Struct):
     """State record of each unschedulable pod's last back-off: its length and its end."""
 
     process: ClassVar[str] = SCHEDULER
-    duration_s: dict[int, float] = field(default_factory=dict)
-    until_s: dict[int, float] = field(default_factory=dict)
+    duration_s: dict[int, float] = {}
+    until_s: dict[int, float] = {}
 
 
 class Scheduler:

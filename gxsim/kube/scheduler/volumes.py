@@ -1,10 +1,11 @@
 """Match, provision and bind PVs for PVCs with the WaitForFirstConsumer binding mode."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.free_volumes import FreeVolumes, can_bind
@@ -26,8 +27,7 @@ class PodVolumes(NamedTuple):
     provisioned: tuple[Claim, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class VolumeChoice:
+class VolumeChoice(Struct, frozen=True):
     """The PV that a PVC would bind to on each node. ``chosen`` indexes ``volumes``, or is -1 if none matches."""
 
     claim: Claim

@@ -2,10 +2,12 @@
 
 import math
 from collections.abc import Callable, Hashable, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from itertools import pairwise
 from operator import attrgetter
 from typing import TypeVar
+
+from msgspec import Struct
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.state.cluster_state import ClusterState
@@ -16,8 +18,7 @@ Stored = TypeVar("Stored")
 TITLE = attrgetter("title")  # Uniquely identifies a network policy.
 
 
-@dataclass(slots=True)
-class ServiceChange:
+class ServiceChange(Struct):
     """A change to a Service during a run.
 
     ``before`` is None for a new Service. ``seen_s`` is when the EndpointSlice controller noticed the change.
@@ -28,8 +29,7 @@ class ServiceChange:
     seen_s: float = math.inf
 
 
-@dataclass(slots=True)
-class AppliedObjects:
+class AppliedObjects(Struct):
     """State record of the objects applied during the run.
 
     ``services`` lists changes to the selector or ports of Services, oldest first. ``has_defaults`` is True once a
@@ -37,12 +37,11 @@ class AppliedObjects:
     templates.
     """
 
-    services: list[ServiceChange] = field(default_factory=list)
+    services: list[ServiceChange] = []
     has_defaults: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class PolicyBackup:
+class PolicyBackup(Struct, frozen=True):
     """Network policies (by title) and namespace labels as they were before a change.
 
     A policy is None if it did not exist.
@@ -52,11 +51,10 @@ class PolicyBackup:
     namespaces: Mapping[str, Mapping[str, str]]
 
 
-@dataclass(slots=True)
-class PolicyBackups:
+class PolicyBackups(Struct):
     """State record of the policy backups of temporary faults, in the order the faults started."""
 
-    by_fault: dict[str, PolicyBackup] = field(default_factory=dict)
+    by_fault: dict[str, PolicyBackup] = {}
 
 
 def back_up_policies(objects: Cluster, cluster: Cluster) -> PolicyBackup:

@@ -1,8 +1,9 @@
 """State records of the HPA controller: its recommendation history and its scaling decisions."""
 
 import math
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
+
+from msgspec import Struct
 
 from gxsim.kube.state.records import CONTROLLERS
 from gxsim.kube.state.workloads import Resize, Resized
@@ -37,8 +38,7 @@ class ScalingDecision(NamedTuple):
     from_start: bool
 
 
-@dataclass(slots=True)
-class HPAStatus:
+class HPAStatus(Struct):
     """HPA data that survives a restart of kube-controller-manager.
 
     The dictionaries are keyed by the workload's owner row. ``first_replicas`` is the replica count when the HPA first
@@ -46,14 +46,13 @@ class HPAStatus:
     ``were_ready`` holds the pods that have ever been Ready.
     """
 
-    first_replicas: dict[int, int] = field(default_factory=dict)
-    first_recommended: dict[int, int | None] = field(default_factory=dict)
-    were_ready: set[int] = field(default_factory=set)
-    scalings: list[ScalingDecision] = field(default_factory=list)
+    first_replicas: dict[int, int] = {}
+    first_recommended: dict[int, int | None] = {}
+    were_ready: set[int] = set()
+    scalings: list[ScalingDecision] = []
 
 
-@dataclass(slots=True)
-class SyncHistory:
+class SyncHistory(Struct):
     """Recent syncs of one HPA, which occur at ``phase_s`` plus a multiple of the sync period.
 
     A sync that would repeat the previous decision is skipped; the next one simulated is the first at or after
@@ -65,18 +64,17 @@ class SyncHistory:
     wake_s: float
     synced_s: float = -math.inf
     replicas: int = 0  # Replica count after the last sync.
-    recommendations: list[tuple[float, int]] = field(default_factory=list)
+    recommendations: list[tuple[float, int]] = []
     stands: bool = False
-    changes: list[tuple[float, int]] = field(default_factory=list)
+    changes: list[tuple[float, int]] = []
     limited_by: str = ""
 
 
-@dataclass(slots=True)
-class SyncHistories:
+class SyncHistories(Struct):
     """Sync history of each HPA by ``namespace/name``. It is lost when kube-controller-manager restarts."""
 
     process: ClassVar[str] = CONTROLLERS
-    by_key: dict[str, SyncHistory] = field(default_factory=dict)
+    by_key: dict[str, SyncHistory] = {}
 
 
 def replica_changes(state: "ClusterState") -> list[ScalingDecision | Resize]:

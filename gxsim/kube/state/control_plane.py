@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state.columns import Event
@@ -176,8 +177,7 @@ class ProvisionedClaims:
 # ---- kube-scheduler: lost when the process restarts -----------------------------------------------------------------
 
 
-@dataclass(slots=True)
-class UnschedulablePod:
+class UnschedulablePod(Struct):
     """An unschedulable pod's last attempt, the cluster events that trigger a retry, and its FailedScheduling Event."""
 
     tried_s: float
@@ -185,8 +185,7 @@ class UnschedulablePod:
     failure: Event | None = None
 
 
-@dataclass(slots=True)
-class WaitingPod:
+class WaitingPod(Struct):
     """A pod that has been assigned a node and is waiting for its volumes to be provisioned."""
 
     node: int

@@ -1,14 +1,14 @@
 """State record of the faults that are active or scheduled."""
 
 import math
-from dataclasses import dataclass, field
+
+from msgspec import Struct
 
 # The fault name, followed by the row of an independently failing target or by workflow steps.
 FaultKey = tuple[str | int, ...]
 
 
-@dataclass(slots=True, kw_only=True)
-class FaultRun:
+class FaultRun(Struct, kw_only=True):
     """Progress of one fault or workflow step.
 
     ``due_s`` is its start time or, once it is ``open``, its end time. The end is inf if the fault is permanent or waits
@@ -27,10 +27,9 @@ class FaultRun:
     refused_s: float = math.inf
 
 
-@dataclass(slots=True)
-class FaultRuns:
+class FaultRuns(Struct):
     """Progress of all faults by key. ``planned`` names the faults whose first occurrence has been scheduled."""
 
-    by_key: dict[FaultKey, FaultRun] = field(default_factory=dict)
+    by_key: dict[FaultKey, FaultRun] = {}
     turns: int = 0
-    planned: set[str] = field(default_factory=set)
+    planned: set[str] = set()

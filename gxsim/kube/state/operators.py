@@ -1,9 +1,9 @@
 """The pods that operator profiles describe: their groups, whether their operator runs, and their released PDBs."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
@@ -11,25 +11,23 @@ from gxsim.model.k8s.operator_profile import ON_SAME_NODE, GroupKey, ManagedGrou
 from gxsim.model.k8s.pod import PodTemplate
 
 
-@dataclass(slots=True)
-class ManagedPods:
+class ManagedPods(Struct):
     """State record that indexes the pods of each group, and the operator's own pods by profile name.
 
     The rows include deleted pods. A profile has an entry in ``operator_pods`` if the input has its operator.
     """
 
-    groups: dict[GroupKey, ManagedGroup] = field(default_factory=dict)
-    members: dict[GroupKey, tuple[int, ...]] = field(default_factory=dict)
-    operator_pods: dict[str, tuple[int, ...]] = field(default_factory=dict)
+    groups: dict[GroupKey, ManagedGroup] = {}
+    members: dict[GroupKey, tuple[int, ...]] = {}
+    operator_pods: dict[str, tuple[int, ...]] = {}
     is_used: bool = False  # Some template is marked.
     seen: tuple[int, int, int] = (0, 0, 0)  # The numbers of templates, owners and pods that have been indexed.
 
 
-@dataclass(slots=True)
-class ReleasedPDBs:
+class ReleasedPDBs(Struct):
     """State record of the pods that their operator's PDBs no longer protect."""
 
-    pods: set[int] = field(default_factory=set)
+    pods: set[int] = set()
 
 
 def managed_pods(state: ClusterState) -> ManagedPods:

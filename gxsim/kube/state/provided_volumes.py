@@ -2,8 +2,9 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from functools import cached_property
+
+from msgspec import Struct
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import PENDING
@@ -16,8 +17,7 @@ from gxsim.util.units import listed
 Domains = Mapping[str, tuple[int, ...]]  # pod rows by failure domain
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class VolumeProvider:
+class VolumeProvider(Struct, frozen=True, kw_only=True, eq=False):
     """The pods of one *group* that some volumes depend on. A failure domain is up while all its pods are.
 
     Attributes

@@ -12,6 +12,8 @@ from dataclasses import dataclass, field, fields, is_dataclass
 from functools import cache
 from typing import Any, ClassVar, TypeVar
 
+from msgspec import Struct
+
 from gxsim.kube.state.columns import Event
 
 TOLERANCE_S = 1e-6  # Tolerance for floating-point rounding when comparing times.
@@ -72,7 +74,7 @@ def copy_record(value: Any) -> Any:
         return value.copy()
     kind: type = type(value)
     if names := _mutable_fields(kind):
-        record = copy.copy(value) if hasattr(value, "__dict__") else object.__new__(kind)
+        record = copy.copy(value) if isinstance(value, Struct) or hasattr(value, "__dict__") else object.__new__(kind)
         for name in names:
             setattr(record, name, copy_record(getattr(value, name)))
         return record
@@ -81,7 +83,10 @@ def copy_record(value: Any) -> Any:
 
 @cache
 def _mutable_fields(kind: type) -> tuple[str, ...]:
-    """Return the field names of a mutable dataclass, or an empty tuple for any other class."""
+    """Return the field names of a mutable Struct or dataclass, or an empty tuple for any other class."""
+    if issubclass(kind, Struct):
+        config = kind.__struct_config__
+        return kind.__struct_fields__ if config.eq and not config.frozen else ()
     return tuple(attribute.name for attribute in fields(kind)) if is_dataclass(kind) and kind.__hash__ is None else ()
 
 

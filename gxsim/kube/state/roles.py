@@ -6,10 +6,11 @@ them.
 
 import math
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
@@ -27,11 +28,10 @@ class Term(NamedTuple):
     is_serving: bool = True
 
 
-@dataclass(slots=True)
-class RoleHistory:
+class RoleHistory(Struct):
     """State record of the terms of each group whose role has moved, oldest first."""
 
-    terms: dict[GroupKey, tuple[Term, ...]] = field(default_factory=dict)
+    terms: dict[GroupKey, tuple[Term, ...]] = {}
 
 
 def initial_leader(state: ClusterState, group: ManagedGroup) -> int | None:

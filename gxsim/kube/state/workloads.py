@@ -4,6 +4,8 @@ import math
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple
 
+from msgspec import Struct
+
 from gxsim.kube.state.records import CONTROLLERS, LogCursor, NodeLogCursor
 from gxsim.model.k8s.job import JobEnd
 from gxsim.model.k8s.node import Taint
@@ -15,28 +17,25 @@ RolloutProgress = tuple[int, int, int, int]  # (revision, old replicas, new repl
 # ---- stored in the API server, so it survives controller restarts ---------------------------------------------------
 
 
-@dataclass(slots=True)
-class Rollouts:
+class Rollouts(Struct):
     """Rollout status of each Deployment. ``desired`` is its replica count when its ReplicaSets were last scaled."""
 
-    desired: dict[int, int] = field(default_factory=dict)
-    progress: dict[int, tuple[RolloutProgress, float]] = field(default_factory=dict)  # Last progress and its time.
-    complete: dict[int, int] = field(default_factory=dict)  # ReplicaSet of the last completed rollout.
-    revisions: dict[int, int] = field(default_factory=dict)  # ReplicaSet -> last revision that used it
+    desired: dict[int, int] = {}
+    progress: dict[int, tuple[RolloutProgress, float]] = {}  # Last progress and its time.
+    complete: dict[int, int] = {}  # ReplicaSet of the last completed rollout.
+    revisions: dict[int, int] = {}  # ReplicaSet -> last revision that used it
 
 
-@dataclass(slots=True)
-class ReplicaSetStatuses:
+class ReplicaSetStatuses(Struct):
     """The (replicas, ready replicas) that each ReplicaSet last wrote to its status after a rejected pod."""
 
-    counts: dict[int, tuple[int, int]] = field(default_factory=dict)
+    counts: dict[int, tuple[int, int]] = {}
 
 
-@dataclass(slots=True)
-class ScaledDown:
+class ScaledDown(Struct):
     """Each StatefulSet's ordinals that are being scaled down and whose PVCs are deleted with their pods."""
 
-    ordinals: dict[int, set[int]] = field(default_factory=dict)
+    ordinals: dict[int, set[int]] = {}
 
 
 class Resize(NamedTuple):
@@ -48,52 +47,48 @@ class Resize(NamedTuple):
     after: int
 
 
-@dataclass(slots=True)
-class Resized:
+class Resized(Struct):
     """Manual changes to replica counts, oldest first."""
 
-    resizes: list[Resize] = field(default_factory=list)
+    resizes: list[Resize] = []
 
 
-@dataclass(slots=True)
-class EarlierTemplates:
+class EarlierTemplates(Struct):
     """The template of each StatefulSet and DaemonSet before its last rollout, as kept in ControllerRevisions."""
 
-    templates: dict[int, PodTemplate] = field(default_factory=dict)
+    templates: dict[int, PodTemplate] = {}
 
 
-@dataclass(slots=True)
-class JobStatus:
+class JobStatus(Struct):
     """Status of a Job, with times in simulation seconds."""
 
     started_s: float | None = None
-    pods: dict[int, float] = field(default_factory=dict)  # Uncounted pod -> when it became not Ready
-    counted: set[int] = field(default_factory=set)  # Pods whose job-tracking finalizer was removed.
+    pods: dict[int, float] = {}  # Uncounted pod -> when it became not Ready
+    counted: set[int] = set()  # Pods whose job-tracking finalizer was removed.
     succeeded: int = 0
     failed: int = 0
     failures: int = 0  # Failures since the last success.
     last_failure_s: float = -math.inf
     disrupted: bool = False  # A disrupted pod matched a FailJob rule of the podFailurePolicy.
     suspended: bool = False
-    completed_indexes: set[int] = field(default_factory=set)
-    failed_indexes: set[int] = field(default_factory=set)
+    completed_indexes: set[int] = set()
+    failed_indexes: set[int] = set()
     # The next three are keyed by completion index and used with backoffLimitPerIndex: (counted, ignored) failures, the
     # time of the last failure, and the failed pod, which keeps its finalizer until it is replaced.
-    index_failures: dict[int, tuple[int, int]] = field(default_factory=dict)
-    index_failure_s: dict[int, float] = field(default_factory=dict)
-    awaiting_replacement: dict[int, int] = field(default_factory=dict)
+    index_failures: dict[int, tuple[int, int]] = {}
+    index_failure_s: dict[int, float] = {}
+    awaiting_replacement: dict[int, int] = {}
     end: JobEnd | None = None  # Set with the FailureTarget or SuccessCriteriaMet condition.
     ended_s: float | None = None  # Time of the Complete or Failed condition.
     complete: bool = False
 
 
-@dataclass(slots=True)
-class Jobs:
+class Jobs(Struct):
     """The status of every Job, and the Unix times of each CronJob's last started and last skipped run."""
 
-    statuses: dict[int, JobStatus] = field(default_factory=dict)
-    scheduled_unix_s: dict[int, float] = field(default_factory=dict)
-    skipped_unix_s: dict[int, float] = field(default_factory=dict)
+    statuses: dict[int, JobStatus] = {}
+    scheduled_unix_s: dict[int, float] = {}
+    skipped_unix_s: dict[int, float] = {}
 
     def is_finished(self, job: int) -> bool:
         """Return True if *job* has completed or failed."""

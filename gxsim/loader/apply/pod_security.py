@@ -8,6 +8,8 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from msgspec import Struct
+
 from gxsim.kube.apiserver.pod_security import ENFORCE, PREFIX, PodSecurityStandard, standard_from_labels
 from gxsim.kube.apiserver.pod_security_enforcement import (
     enforced_standard,
@@ -67,8 +69,7 @@ class NamespaceIndex:
         return list({pod.owner_key: pod for pod in pods}.values())
 
 
-@dataclass(frozen=True, slots=True)
-class ClusterBeforeEdit:
+class ClusterBeforeEdit(Struct, frozen=True):
     """A cluster and its documents before an edit. Running pods were created from these templates, not edited ones."""
 
     cluster: Cluster

@@ -5,7 +5,7 @@ are extenders, and plugin settings that do not affect simulated placement.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -34,8 +34,7 @@ _GATES, _PREEMPTION = "SchedulingGates", "DefaultPreemption"
 _OTHERS = (_GATES, "PrioritySort", _PREEMPTION, "DefaultBinder", "DynamicResources")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SchedulerConfiguration:
+class SchedulerConfiguration(Struct, frozen=True, kw_only=True):
     """The profiles of a configuration file, and its settings that are not simulated."""
 
     profiles: tuple[SchedulerProfile, ...]

@@ -6,8 +6,9 @@ repository is named.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.loader.control_plane import version_concerns as where
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_FAILURE
@@ -18,8 +19,7 @@ FIRST, NEVER = (0, 0), (1000, 0)
 MEBIBYTE = 2**20
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class VersionRule:
+class VersionRule(Struct, frozen=True, kw_only=True):
     """The behaviour of ``distributions`` in the versions from ``since`` up to ``before``, each as (minor, patch).
 
     Rules with the same ``name`` are mutually exclusive. ``values`` sets Model fields by their YAML names, and
@@ -36,7 +36,7 @@ class VersionRule:
     effect: str
     source: str
     status: str = SIMULATED
-    values: Mapping[str, Any] = field(default_factory=dict)
+    values: Mapping[str, Any] = {}
     setting: str = ""
     concerns: where.ConcernFinder | None = None
     fields: tuple[str, ...] = ()

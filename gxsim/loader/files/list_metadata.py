@@ -1,8 +1,9 @@
 """Read the metadata of Lists: the header that ``gxsim snapshot`` writes, and the continue tokens of paginated lists."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.kinds import KINDS
@@ -31,8 +32,7 @@ def _strings(value: Any) -> tuple[str, ...]:
     return tuple(map(str, value)) if isinstance(value, list) else ()
 
 
-@dataclass(frozen=True, slots=True)
-class ListPage:
+class ListPage(Struct, frozen=True):
     """One page of a list. ``rest`` is the number of remaining objects, or None if the server does not say."""
 
     kind: str

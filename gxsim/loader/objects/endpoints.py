@@ -2,8 +2,10 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.kube.decode.structs import decode_struct
@@ -17,8 +19,7 @@ MIRRORING = "endpointslicemirroring-controller.k8s.io"
 SKIP_MIRROR, LEADER = "endpointslice.kubernetes.io/skip-mirror", "control-plane.alpha.kubernetes.io/leader"
 
 
-@dataclass(frozen=True, slots=True)
-class EndpointAddress:
+class EndpointAddress(Struct, frozen=True):
     """One ready endpoint: its IP addresses and, if it has a targetRef, the target's kind and ``namespace/name``."""
 
     ips: tuple[str, ...]
@@ -26,8 +27,7 @@ class EndpointAddress:
     key: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class ServiceEndpoints:
+class ServiceEndpoints(Struct, frozen=True):
     """The ready endpoints of one Endpoints object or EndpointSlice.
 
     ``mirrored`` marks a slice that was mirrored from Endpoints. ``is_live`` means that an API server returned it.

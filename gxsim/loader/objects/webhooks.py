@@ -5,6 +5,8 @@ from dataclasses import astuple, dataclass, replace
 from itertools import chain
 from typing import Any
 
+from msgspec import Struct
+
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.kube.decode.selectors import label_selector
 from gxsim.kube.decode.structs import decode_struct
@@ -44,8 +46,7 @@ RULE_WORDS = frozenset(  # every word that can make a rule match one of these re
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FailClosedConfiguration:
+class FailClosedConfiguration(Struct, frozen=True, kw_only=True):
     """A webhook configuration. ``closed`` holds its webhooks with ``failurePolicy: Fail``."""
 
     kind: str

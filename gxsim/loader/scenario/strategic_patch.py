@@ -5,8 +5,9 @@ including a Model, lists are replaced unless their first item is ``{$patch: merg
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.merge import MERGE_KEYS
@@ -76,8 +77,7 @@ def _merge_keys(original: Document) -> Mapping[str, tuple[str, ...]]:
     return keys | {"ports": ("port",)} if original.kind == "Service" else keys
 
 
-@dataclass(frozen=True, slots=True)
-class _MergePaths:
+class _MergePaths(Struct, frozen=True):
     """The path of one field in the result, the original and the patch. They differ because list items move."""
 
     result: Path = ()
@@ -88,14 +88,13 @@ class _MergePaths:
         return _MergePaths((*self.result, result), (*self.original, original), (*self.patch, patch))
 
 
-@dataclass(frozen=True, slots=True)
-class _Merge:
+class _Merge(Struct, frozen=True):
     """One merge of ``patch`` into ``original``. It records each field's source in ``places``."""
 
     original: Document
     patch: Document
     keys: Mapping[str, tuple[str, ...]]
-    places: dict[Path, tuple[Document, Path]] = field(default_factory=dict)
+    places: dict[Path, tuple[Document, Path]] = {}
 
     def merge_value(self, old: Any, new: Any, at: _MergePaths) -> Any:
         """Merge the patch value *new* into *old*, which is None if the original lacks the field."""

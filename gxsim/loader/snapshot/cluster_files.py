@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
 from ipaddress import ip_address, ip_network
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.decode.pods import epoch_s
@@ -21,8 +22,7 @@ WITH_STATUS = (*WORKLOADS, "PodDisruptionBudget")  # kinds whose status reveals 
 DOCUMENTATION_NETWORKS = tuple(map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24")))
 
 
-@dataclass(slots=True)
-class ClusterFile:
+class ClusterFile(Struct):
     """The identifying facts in one file. A folder with one file per object counts as a single file.
 
     Attributes
@@ -56,19 +56,19 @@ class ClusterFile:
     name: str
     cluster: str = ""
     context: str = ""
-    nodes: dict[str, Object] = field(default_factory=dict)
-    node_uids: dict[str, str] = field(default_factory=dict)
-    workloads: dict[str, Object] = field(default_factory=dict)
-    controllers: dict[str, str] = field(default_factory=dict)
-    host_ips: dict[str, str] = field(default_factory=dict)
-    uids: set[str] = field(default_factory=set)
+    nodes: dict[str, Object] = {}
+    node_uids: dict[str, str] = {}
+    workloads: dict[str, Object] = {}
+    controllers: dict[str, str] = {}
+    host_ips: dict[str, str] = {}
+    uids: set[str] = set()
     seen_unix_s: float = 0.0
     api_uid: str = ""
-    referred: dict[str, str] = field(default_factory=dict)
-    references: dict[str, str] = field(default_factory=dict)
-    pod_nodes: dict[str, str] = field(default_factory=dict)
-    claim_nodes: dict[str, str] = field(default_factory=dict)
-    volume_hosts: dict[str, Sequence[str]] = field(default_factory=dict)
+    referred: dict[str, str] = {}
+    references: dict[str, str] = {}
+    pod_nodes: dict[str, str] = {}
+    claim_nodes: dict[str, str] = {}
+    volume_hosts: dict[str, Sequence[str]] = {}
     is_state: bool = False
 
     def add(self, obj: Object) -> None:

@@ -12,6 +12,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
+from msgspec import Struct
+
 from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.apiserver.kinds import Identity, identity
 from gxsim.loader.apply.inferred_workloads import TERMINAL_PHASES
@@ -47,8 +49,7 @@ class _Export:
         return "Node" in self.kinds and "Pod" in self.kinds
 
 
-@dataclass(frozen=True, slots=True)
-class _Outdated:
+class _Outdated(Struct, frozen=True):
     """A ``document`` of the ``older`` export that ``newer`` supersedes. ``gone`` means that the object was deleted."""
 
     document: Document

@@ -2,9 +2,11 @@
 
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import compress
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.report.text.grid import Grid
 from gxsim.simulation.results.scope import NamespaceScope
@@ -28,8 +30,7 @@ def is_out_of_scope(sentence: str, scope: NamespaceScope, namespaces: Collection
     return bool(in_scope) and not any(in_scope)
 
 
-@dataclass(frozen=True, slots=True)
-class NamespaceFilter:
+class NamespaceFilter(Struct, frozen=True):
     """Drops the rows about objects in the namespaces ``others``, unless they also mention ``namespace``.
 
     A row is about an object if one of its first two text cells is that object's name. Rows about nodes or the cluster

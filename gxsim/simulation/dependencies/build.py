@@ -6,8 +6,10 @@ one workload and one Service, the first of these sources wins.
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
+
+from msgspec import Struct
 
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.loader.scenario.targets import node_location
@@ -82,8 +84,7 @@ POD_LIFECYCLE_KINDS = (START, READY, ALIVE)  # dependency kinds that affect pods
 JOB_EXIT_DELAY_S = 1.0  # assumed: connection refused; a timeout takes longer but has the same result
 
 
-@dataclass(slots=True)
-class GraphCache:
+class GraphCache(Struct):
     """State record that caches the graph, with the Model, cluster and owner count that it was built from.
 
     ``ever_inferred`` holds every edge that the manifests have implied at any time in the run.

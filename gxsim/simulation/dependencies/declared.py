@@ -2,7 +2,9 @@
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import suggest_name
@@ -31,18 +33,17 @@ PROBES = {READY: "readiness_probe", ALIVE: "liveness_probe"}  # Container attrib
 INFERRED_KINDS = (ANSWER, START, TELEMETRY)  # an entry of another kind was edited by the user, whatever its label says
 
 
-@dataclass(slots=True)
-class DeclaredDependencies:
+class DeclaredDependencies(Struct):
     """The resolved ``needs`` of a Model.
 
     ``excluded`` holds the (source, target) pairs declared with ``kind: none``. ``complete`` holds the workloads
     declared to have no further dependencies.
     """
 
-    dependencies: list[Dependency] = field(default_factory=list)
-    excluded: set[tuple[Vertex, Vertex]] = field(default_factory=set)
-    complete: set[Vertex] = field(default_factory=set)
-    notes: list[Note] = field(default_factory=list)
+    dependencies: list[Dependency] = []
+    excluded: set[tuple[Vertex, Vertex]] = set()
+    complete: set[Vertex] = set()
+    notes: list[Note] = []
 
 
 def resolve_declared_dependencies(

@@ -6,8 +6,9 @@ The time to catch up is not modelled.
 
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.model.base.table import SOONEST_S
@@ -77,17 +78,16 @@ class Lag(NamedTuple):
         return self.since_s + (self.dependency.older_than_s or 0.0)
 
 
-@dataclass(slots=True)
-class Lags:
+class Lags(Struct):
     """State record of the ``ongoing`` and ``ended`` lags of a run.
 
     For each projection, ``projections`` holds its state before the latest update, the time of that update, and its
     state since.
     """
 
-    ongoing: dict[tuple[Dependency, int], Lag] = field(default_factory=dict)
-    ended: list[Lag] = field(default_factory=list)
-    projections: dict[Vertex, tuple[ProjectionState, float, ProjectionState]] = field(default_factory=dict)
+    ongoing: dict[tuple[Dependency, int], Lag] = {}
+    ended: list[Lag] = []
+    projections: dict[Vertex, tuple[ProjectionState, float, ProjectionState]] = {}
 
     def update_projection(self, vertex: Vertex, stages: PipelineStages, now: float, *, age_s: float) -> float | None:
         """Update the projection *vertex* and return when it last saved an event; None while events flow.

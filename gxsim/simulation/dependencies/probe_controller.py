@@ -3,10 +3,10 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from functools import cache, partial
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S
@@ -60,18 +60,16 @@ Pods = NDArray[np.intp]
 LOOKUP = Dependency(source=DNS, target=DNS)  # any pod's DNS lookup
 
 
-@dataclass(slots=True)
-class PendingExits:
+class PendingExits(Struct):
     """State record that maps each pod row to when its containers will exit, and to the missing dependency."""
 
-    pods: dict[int, tuple[float, str]] = field(default_factory=dict)
+    pods: dict[int, tuple[float, str]] = {}
 
 
-@dataclass(slots=True)
-class DisconnectedPods:
+class DisconnectedPods(Struct):
     """State record of the pods that started while DNS was unreachable, and so have no open connections."""
 
-    pods: set[int] = field(default_factory=set)
+    pods: set[int] = set()
 
 
 class ProbeController:

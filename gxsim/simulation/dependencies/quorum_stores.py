@@ -5,10 +5,10 @@ identifies them. Elections are not modelled, nor are Raft groups that span only 
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.kube.datastores.catalog import Quorum, find_datastores
 from gxsim.kube.state import ClusterState
@@ -35,8 +35,7 @@ def detect_quorum_store(template: PodTemplate, *, has_volume: bool) -> tuple[str
     return None
 
 
-@dataclass(slots=True)
-class StoreCache:
+class StoreCache(Struct):
     """State record that caches the stores, with the length of ``state.revised`` when they were found."""
 
     stores: tuple[QuorumStore, ...] = ()

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 import msgspec
+from msgspec import Struct
 
 from gxsim.model.k8s.cluster import Configurations, Service
 from gxsim.model.k8s.pod import SAVED_DEPENDENCIES, PodTemplate
@@ -72,8 +73,7 @@ class Reference:
     port: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class SavedReferences:
+class SavedReferences(Struct, frozen=True):
     """The references that a snapshot stores in place of ConfigMaps and Secrets.
 
     If *complete*, they cover all settings.

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.kube.datastores.catalog import keeps_data
 from gxsim.kube.datastores.replication import CLIENT_PORTS, is_exporter, is_standalone_database, sets_up_replication
@@ -137,8 +138,7 @@ def find_database_candidates(state: ClusterState, model: Model) -> Iterator[Sepa
             )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _DatabasePod:
+class _DatabasePod(Struct, frozen=True, kw_only=True):
     """A pod that keeps data in *claims*. *template* is its workload's, and *store* is its entry in the Model."""
 
     name: str

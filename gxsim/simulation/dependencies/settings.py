@@ -4,8 +4,9 @@ import re
 from base64 import b64decode
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.model.k8s.cluster import Configurations
 
@@ -19,8 +20,7 @@ _SHELL_VARIABLE = re.compile(
 MAX_VALUE_LENGTH = 1 << 17  # of one variable: MAX_ARG_STRLEN in Linux, execve(2)
 
 
-@dataclass(frozen=True, slots=True)
-class ContainerSettings:
+class ContainerSettings(Struct, frozen=True):
     """A container's environment ``variables``, its ``command`` with arguments, and its mounted ``files``."""
 
     variables: Mapping[str, str]
@@ -28,8 +28,7 @@ class ContainerSettings:
     files: Mapping[tuple[str, str], str]  # by the name of the ConfigMap or Secret, and the key
 
 
-@dataclass(slots=True)
-class SettingsReader:
+class SettingsReader(Struct):
     """Reads container settings, decoding each ConfigMap and Secret once.
 
     ``missing_count`` counts the references to objects that are not in the input.
@@ -37,7 +36,7 @@ class SettingsReader:
 
     configurations: Configurations
     missing_count: int = 0
-    _decoded: dict[tuple[str, str, str], dict[str, str]] = field(default_factory=dict)
+    _decoded: dict[tuple[str, str, str], dict[str, str]] = {}
 
     def read(self, container: Object, spec: Object, namespace: str) -> ContainerSettings:
         """Return the settings of *container*, which belongs to the pod *spec*."""

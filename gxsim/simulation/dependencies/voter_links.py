@@ -8,10 +8,11 @@ recovers, one of the two must resolve the other.
 
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import cached_property
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.datastores.catalog import find_datastores
@@ -232,15 +233,14 @@ def _compute_connectivity(
     return np.asarray((opens | opens.T) & (connects | peering.one_way_is_enough) | np.eye(len(ends), dtype=bool))
 
 
-@dataclass(slots=True)
-class MemberDnsDenials:
+class MemberDnsDenials(Struct):
     """State record of since when policies have denied each member's DNS lookups, by pod row.
 
     *back_s* holds when each member last began to serve; inf while it does not serve.
     """
 
-    since_s: dict[int, float] = field(default_factory=dict)
-    back_s: dict[int, float] = field(default_factory=dict)
+    since_s: dict[int, float] = {}
+    back_s: dict[int, float] = {}
 
 
 def update_dns_denials(state: ClusterState, pods: Sequence[int], now: float) -> None:

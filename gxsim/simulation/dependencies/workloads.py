@@ -2,9 +2,9 @@
 
 from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_top_owners
@@ -18,8 +18,7 @@ POD = "Pod"  # the kind of a bare pod
 BATCH_KINDS = ("Job", "CronJob")  # kinds that run to completion and need no Ready pod
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class WorkloadIndex:
+class WorkloadIndex(Struct, frozen=True, kw_only=True):
     """The rows of each workload's top-level ``owners``, and its ``templates`` with the current one first.
 
     ``backends`` maps each Service to the workloads that it selects.

@@ -8,15 +8,15 @@ Its ``reconcile`` and ``due`` must depend on nothing else that another controlle
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.simulation.engine.components import Controller
 
 
-@dataclass(slots=True)
-class _Watch:
+class _Watch(Struct):
     """The *kinds* that one controller watches. ``due_s`` is its next timer, and is out of date while it is awake."""
 
     kinds: frozenset[str]

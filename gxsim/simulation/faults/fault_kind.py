@@ -4,6 +4,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from msgspec import Struct
+
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.fault import Fault, FaultEffect
 from gxsim.simulation.engine.components import Components
@@ -17,8 +19,7 @@ class NoParameters:
     """The parameters of a fault type that takes none."""
 
 
-@dataclass(frozen=True, slots=True)
-class FaultContext:
+class FaultContext(Struct, frozen=True):
     """What the start and end functions of a fault receive: the fault, its parameters, and the cluster at ``now``."""
 
     fault: Fault

@@ -1,6 +1,6 @@
 """The nodes that run the control plane, as the loader recorded them in the Model."""
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from gxsim.kube.state import ClusterState
 from gxsim.loader.control_plane.releases import has_control_plane_label
@@ -8,8 +8,7 @@ from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.members import member_nodes
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ControlPlaneRoles:
+class ControlPlaneRoles(Struct, frozen=True, kw_only=True):
     """Node rows by role. All are empty for a managed control plane."""
 
     api_servers: tuple[int, ...]  # these also run kube-controller-manager and kube-scheduler

@@ -1,19 +1,18 @@
 """Map member pods to stable voter names, for workloads that give each new pod a new name."""
 
 import math
-from dataclasses import dataclass, field
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
 from gxsim.kube.state.ownership import pod_top_owners
 
 
-@dataclass(slots=True)
-class EndedMembers:
+class EndedMembers(Struct):
     """State record of when each member pod finished or started terminating, by pod row."""
 
-    since_s: dict[int, float] = field(default_factory=dict)
+    since_s: dict[int, float] = {}
 
 
 def voter_name_for_pod(state: ClusterState, pod: int) -> str:

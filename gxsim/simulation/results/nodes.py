@@ -1,12 +1,12 @@
 """Node load over time: requests, limits and actual usage, compared with allocatable resources."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from functools import partial
 from itertools import pairwise
 from typing import Any
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state import CPU, MEMORY, PENDING, PHASE_RUNNING, STORAGE, ClusterState
@@ -63,8 +63,7 @@ DOCUMENTED_LOAD = TableSchema(
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NodeLoad:
+class NodeLoad(Struct, frozen=True, kw_only=True):
     """The load of each node at several times.
 
     ``loads`` maps ``requests``, ``limits`` and ``usage`` to (moments, nodes, 3) arrays of CPU, memory and local volume

@@ -1,7 +1,8 @@
 """The crash recovery time of a datastore, shared by runs, their tables and the forecast."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.state import NO_OWNER, ClusterState
@@ -14,8 +15,7 @@ from gxsim.util.units import human_duration
 WorkloadKey = tuple[str, str]  # namespace and name
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class StartTimes:
+class StartTimes(Struct, frozen=True, kw_only=True):
     """The time from the process start of a workload's pod until it serves, and until its first probe.
 
     *ready_s* is None unless the Model's ``podTimings`` configure it.

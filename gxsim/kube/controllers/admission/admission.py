@@ -3,11 +3,12 @@
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import partial, reduce
 from typing import Any
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.kube.apiserver import limit_range
 from gxsim.kube.apiserver.admission_context import missing_priority_class, object_name, object_namespace
@@ -110,13 +111,12 @@ class AdmissionVerdict:
     demands: QuotaUsage
 
 
-@dataclass(slots=True)
-class AdmissionCache:
+class AdmissionCache(Struct):
     """State record that caches admission verdicts and quota usage. Copies share it until their policies change."""
 
-    by_template: dict[PodTemplate, AdmissionVerdict] = field(default_factory=dict)
+    by_template: dict[PodTemplate, AdmissionVerdict] = {}
     # By namespace: the templates of the pods that were last counted from scratch, and their total usage.
-    totals: dict[str, tuple[list[PodTemplate], dict[str, Quantities]]] = field(default_factory=dict)
+    totals: dict[str, tuple[list[PodTemplate], dict[str, Quantities]]] = {}
 
     def copy(self) -> "AdmissionCache":
         return AdmissionCache(self.by_template, self.totals)

@@ -10,9 +10,11 @@ the quota. An unavailable webhook from the input can recover.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any
+
+from msgspec import Struct
 
 from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL
 from gxsim.kube.decode.pods import decode_pod_template
@@ -21,8 +23,7 @@ from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.pod import Container, PodTemplate
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ObservedDenial:
+class ObservedDenial(Struct, frozen=True, kw_only=True):
     """The denial observed for the pods of one ``revision`` of an owner.
 
     ``share`` is the number of pods the owner may have at once, or None if every new pod is rejected.
@@ -34,11 +35,10 @@ class ObservedDenial:
     share: int | None = None
 
 
-@dataclass(slots=True)
-class ObservedDenials:
+class ObservedDenials(Struct):
     """State record of the observed denials, by owner row."""
 
-    owners: dict[int, ObservedDenial] = field(default_factory=dict)
+    owners: dict[int, ObservedDenial] = {}
 
 
 def find_observed_denial(state: ClusterState, owner: int) -> ObservedDenial | None:
@@ -51,19 +51,17 @@ def find_observed_denial(state: ClusterState, owner: int) -> ObservedDenial | No
 FIELDS = ("node_selector", "tolerations", "priority", "preemption_policy")
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class AdmittedPod:
+class AdmittedPod(Struct, frozen=True, eq=False):
     """A pod as its controller submitted it and as the API server stored it."""
 
     submitted: PodTemplate
     stored: PodTemplate
 
 
-@dataclass(slots=True)
-class AdmittedPods:
+class AdmittedPods(Struct):
     """State record with one sample pod for each workload whose pods are mutated."""
 
-    workloads: dict[int, AdmittedPod] = field(default_factory=dict)  # By top-level owner row.
+    workloads: dict[int, AdmittedPod] = {}  # By top-level owner row.
 
 
 def learn_mutations(state: ClusterState, owner: int, submitted: PodTemplate, stored: PodTemplate) -> None:

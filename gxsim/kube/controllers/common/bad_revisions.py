@@ -1,7 +1,8 @@
 """Faults tied to a pod template, such as a bad release. They affect its pods on every node, including replacements."""
 
 import math
-from dataclasses import dataclass, field
+
+from msgspec import Struct
 
 from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name, template_hash
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
@@ -13,13 +14,12 @@ REVISION_LABEL_KINDS = ("StatefulSet", "DaemonSet")  # Kinds that own pods of se
 Revision = tuple[int, str]  # (top-level owner row, template hash)
 
 
-@dataclass(slots=True, kw_only=True)
-class CrashingPods:
+class CrashingPods(Struct, kw_only=True):
     """An active crash-loop fault, with the ``pods`` it affects and the ``revisions`` whose new pods it will affect."""
 
     after_s: float
-    pods: set[int] = field(default_factory=set)
-    revisions: set[Revision] = field(default_factory=set)
+    pods: set[int] = set()
+    revisions: set[Revision] = set()
 
     def add(self, state: ClusterState, pod: int) -> None:
         """Make the containers of *pod* crash after each start."""
@@ -27,12 +27,11 @@ class CrashingPods:
         state.set_crash_loop(pod, min(self.after_s, float(state.details.pod_crashes_after_s[pod])))
 
 
-@dataclass(slots=True)
-class BadRevisions:
+class BadRevisions(Struct):
     """State record of the crash loops by fault name, and of the behavior of the pods of each bad release."""
 
-    loops: dict[str, list[CrashingPods]] = field(default_factory=dict)
-    releases: dict[Revision, str] = field(default_factory=dict)
+    loops: dict[str, list[CrashingPods]] = {}
+    releases: dict[Revision, str] = {}
 
     def end_loop(self, state: ClusterState, fault: str) -> None:
         """End the oldest crash loop of *fault*. Pods that also crash for another reason keep crashing."""

@@ -8,8 +8,9 @@ import math
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import cmp_to_key
+
+from msgspec import Struct
 
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
 from gxsim.kube.state.workloads import Jobs
@@ -20,8 +21,7 @@ UID_DIGITS = 12  # Hex digits of a generated UID; enough to tell pods apart.
 COST = re.compile(r"0|-\d+|[1-9]\d*")  # Other values count as 0 (GetDeletionCostFromPodAnnotations).
 
 
-@dataclass(frozen=True, slots=True)
-class DeletionCandidate:
+class DeletionCandidate(Struct, frozen=True):
     """The attributes by which a pod is ranked for deletion. Durations derive from whole-second API timestamps."""
 
     usefulness: tuple[float, ...]  # (bound, running, Ready, deletion cost, -related pods on its node)

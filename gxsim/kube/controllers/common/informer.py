@@ -4,9 +4,9 @@ import heapq
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
@@ -22,12 +22,11 @@ def next_tick_s(phase_s: NDArray | float, period_s: float, now: NDArray | float)
     return phase_s + np.ceil((now - TOLERANCE_S - phase_s) / period_s) * period_s
 
 
-@dataclass(slots=True)
-class ActiveReplicas:
+class ActiveReplicas(Struct):
     """The rows of an owner's active pods in creation order, and the subset that is Ready."""
 
-    active: dict[int, None] = field(default_factory=dict)
-    ready: set[int] = field(default_factory=set)
+    active: dict[int, None] = {}
+    ready: set[int] = set()
 
     def update(self, state: ClusterState, pod: int) -> None:
         """Update the sets for the current status of *pod*."""

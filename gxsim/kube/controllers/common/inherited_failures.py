@@ -4,8 +4,9 @@ If every pod of a revision crashes or cannot pull its image in the snapshot, its
 node failure would appear to complete a broken rollout.
 """
 
-from dataclasses import dataclass, field
 from functools import lru_cache
+
+from msgspec import Struct
 
 from gxsim.kube.apiserver.pod_references import missing_configuration
 from gxsim.kube.controllers.common.bad_revisions import CRASHES_AFTER_S, fail_by_revision
@@ -13,8 +14,7 @@ from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.model.k8s.pod import PodTemplate
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class TemplateFailure:
+class TemplateFailure(Struct, frozen=True, kw_only=True):
     """How the pods of one ``revision`` of an owner fail. For a StatefulSet it may be limited to some ``ordinals``."""
 
     revision: int
@@ -22,21 +22,19 @@ class TemplateFailure:
     ordinals: frozenset[int] | None = None  # None means all.
 
 
-@dataclass(slots=True)
-class FailingTemplates:
+class FailingTemplates(Struct):
     """State record of the failing revisions, by owner row."""
 
-    owners: dict[int, TemplateFailure] = field(default_factory=dict)
+    owners: dict[int, TemplateFailure] = {}
 
 
-@dataclass(slots=True)
-class FailingReplicas:
+class FailingReplicas(Struct):
     """Replicas that fail until a fault ends, even if they are replaced.
 
     Maps the original pod to its current replacement.
     """
 
-    pods: dict[int, int] = field(default_factory=dict)
+    pods: dict[int, int] = {}
 
 
 def inherit_failures(state: ClusterState, pod: int) -> None:

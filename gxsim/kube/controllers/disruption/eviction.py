@@ -4,7 +4,8 @@
 """
 
 import math
-from dataclasses import dataclass, field
+
+from msgspec import Struct
 
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
@@ -24,8 +25,7 @@ MULTIPLE_PDBS_MESSAGE = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class EvictionError:
+class EvictionError(Struct, frozen=True):
     """An error from the Eviction API. Only HTTP 429 is retried."""
 
     code: int
@@ -33,23 +33,21 @@ class EvictionError:
     pdbs: tuple[PodDisruptionBudget, ...]
 
 
-@dataclass(slots=True)
-class NodeDrain:
+class NodeDrain(Struct):
     """A running ``kubectl drain``. ``next_try_s`` holds the pods to evict, and ``evicted`` those not yet gone."""
 
     node: int
     deadline_s: float
     next_try_s: dict[int, float]
-    evicted: dict[int, None] = field(default_factory=dict)
-    blocked: dict[int, Event] = field(default_factory=dict)  # pod -> Event of its last blocked eviction
-    failed: dict[str, str] = field(default_factory=dict)  # pod key -> permanent eviction error
+    evicted: dict[int, None] = {}
+    blocked: dict[int, Event] = {}  # pod -> Event of its last blocked eviction
+    failed: dict[str, str] = {}  # pod key -> permanent eviction error
 
 
-@dataclass(slots=True)
-class Drains:
+class Drains(Struct):
     """State record of the running drains, by node row."""
 
-    by_node: dict[int, NodeDrain] = field(default_factory=dict)
+    by_node: dict[int, NodeDrain] = {}
 
 
 class Eviction:

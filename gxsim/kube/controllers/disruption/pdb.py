@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
@@ -39,8 +40,7 @@ class PDBStatus:
 NO_STATUS = PDBStatus(0, 0, 0)  # Status of a PDB that the controller has not seen yet.
 
 
-@dataclass(slots=True)
-class PDBStatuses:
+class PDBStatuses(Struct):
     """State record of every PDB's status.
 
     Statuses are current while the disruption controller runs, and frozen otherwise.

@@ -4,6 +4,7 @@ import math
 from dataclasses import dataclass, replace
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
@@ -44,8 +45,7 @@ class ServiceLoad:
         return math.inf if self.station.cpu_bound else self.station.servers / self.station.service_time_s
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class WorkloadLoad:
+class WorkloadLoad(Struct, frozen=True, kw_only=True):
     """The load on an HPA's target workload ``owner``.
 
     ``steps`` lists the Services that route to its pods. ``known`` pairs each metric that can be derived from the

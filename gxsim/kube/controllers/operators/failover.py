@@ -2,10 +2,10 @@
 
 import math
 from collections.abc import Collection
-from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.state import PENDING, ClusterState, Event
@@ -25,13 +25,12 @@ class Promotion(NamedTuple):
     reason: str
 
 
-@dataclass(slots=True)
-class Promotions:
+class Promotions(Struct):
     """State record of the failovers and switchovers that are under way."""
 
-    failed_s: dict[GroupKey, float] = field(default_factory=dict)  # when the leader's failure was detected
-    running: dict[GroupKey, Promotion] = field(default_factory=dict)
-    vacated: dict[GroupKey, int] = field(default_factory=dict)  # the cordoned node from which a single pod was deleted
+    failed_s: dict[GroupKey, float] = {}  # when the leader's failure was detected
+    running: dict[GroupKey, Promotion] = {}
+    vacated: dict[GroupKey, int] = {}  # the cordoned node from which a single pod was deleted
 
 
 class Failovers:

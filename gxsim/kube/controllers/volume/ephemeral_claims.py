@@ -3,7 +3,9 @@
 Source: handleVolume in kubernetes pkg/controller/volume/ephemeral/controller.go.
 """
 
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
 from gxsim.kube.state import NO_OWNER, ClusterState
@@ -11,11 +13,10 @@ from gxsim.model.k8s.cluster import Claim
 from gxsim.model.k8s.pod import ClaimTemplate, PodTemplate
 
 
-@dataclass(slots=True)
-class AwaitedClaims:
+class AwaitedClaims(Struct):
     """State record of the pods that are waiting because an ephemeral PVC was rejected."""
 
-    pods: list[int] = field(default_factory=list)
+    pods: list[int] = []
 
 
 def claim_from_template(state: ClusterState, template: ClaimTemplate, namespace: str, name: str) -> Claim:

@@ -2,8 +2,10 @@
 
 import math
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import islice
+
+from msgspec import Struct
 
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.pod_control import NewPod, try_create_pod
@@ -366,8 +368,7 @@ class Job:
             delete_pod(state, pod, now)
 
 
-@dataclass(frozen=True, slots=True)
-class DueSyncs:
+class DueSyncs(Struct, frozen=True):
     """Runs the Job controller's due syncs before the kubelets, whose reports of the same instant are still in flight.
 
     The order decides how a pod is counted if it stops after exactly one batch period.

@@ -2,11 +2,12 @@
 
 import math
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple, TypeGuard
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.binding_log import BindingLog, Increment, PodTally, TallyGroup
@@ -39,8 +40,7 @@ _MAX_PREPARED = 512
 SpreadSelector = tuple[LabelSelector | None, bool]  # (constraint's selector, whether it matches the incoming pod)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class DomainLayout:
+class DomainLayout(Struct, frozen=True, kw_only=True, eq=False):
     """The nodes and domains in which a constraint counts pods. Constraints with equal layouts share one."""
 
     topology: Topology

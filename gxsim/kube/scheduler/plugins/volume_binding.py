@@ -4,9 +4,9 @@ With the StorageCapacityScoring feature gate, nodes also score by the storage th
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.plugin import NODE_CHANGED, VOLUME_CHANGED, ClaimFilter, Demand, Handle, NodeScore, PreFilter
@@ -26,8 +26,7 @@ _REASONS = (
 _UNREACHABLE, _UNMATCHED, _FULL, _GONE = (1 << bit for bit in range(4))
 
 
-@dataclass(frozen=True, slots=True)
-class BindingPlan:
+class BindingPlan(Struct, frozen=True):
     """How a template's PVCs would be bound on each node. ``problems`` holds a bit set per node, 0 if it fits."""
 
     problems: NDArray[np.int8]
