@@ -38,6 +38,13 @@ def test_lose_on_a_plain_snapshot_imports_no_heavy_package_and_no_other_command(
     assert {name for name in modules if name.startswith("gxsim.cli.commands.")} == {"gxsim.cli.commands.lose"}
 
 
+def test_place_does_not_import_the_simulator(tmp_path):
+    objects = [builders.node("node-1"), builders.workload("Deployment", "shop/web")]
+    modules = imported_modules("place", "-f", builders.write_list(tmp_path / "cluster.json", objects))
+    assert "gxsim.report.commands.place" in modules
+    assert not modules & {*HEAVY_PACKAGES, "simpy", "gxsim.simulation.simulator"}
+
+
 @pytest.mark.parametrize("arguments", ["--help", "--version", "lose --help"])
 def test_help_and_version_import_no_heavy_package(arguments):
     assert not imported_modules(*arguments.split()) & {*HEAVY_PACKAGES, "numpy", "simpy"}

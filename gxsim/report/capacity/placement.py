@@ -1,58 +1,13 @@
-"""Tabulate a placement, and the difference between two."""
+"""Tabulate the difference between two placements."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
-from gxsim.analysis.core.input_summary import REJECTED_PODS
 from gxsim.analysis.edits.placement_diff import MOVES, Difference
-from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
+from gxsim.analysis.placement.place import NODE_REQUESTS
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
-from gxsim.util.units import human_bytes, human_cpu
 
 Row = Mapping[str, Any]
-
-
-def pods_grid(placed: Placed) -> Grid:
-    """Tabulate every pod with its node, Pending pods first."""
-    rows = tuple(row(pod["pod"], _node_cell(pod)) for pod in placed.pods().rows())
-    columns = (*headings(PODS_PLACED, "pod"), Heading("Node", keep_if_constant=True))
-    return Grid(name=PODS_PLACED.name, title="Pods", columns=columns, rows=rows)
-
-
-def _node_cell(pod: Row) -> Cell:
-    if not pod["node"]:
-        return Cell(f"Pending: {pod['why']}", "bad")
-    return Cell(f"{pod['node']} (Terminating)" if pod["terminating"] else pod["node"])
-
-
-def rejected_grid(placed: Placed) -> Grid:
-    """Tabulate the workloads whose pods admission rejects."""
-    rows = tuple(
-        row(workload["workload"], Cell(str(workload["missing"]), "bad"), workload["why"])
-        for workload in placed.refused().rows()
-    )
-    columns = headings(REJECTED_PODS, "workload", "missing", "why")
-    return Grid(name=REJECTED_PODS.name, title="Rejected by admission", columns=columns, rows=rows)
-
-
-def node_requests_grid(placed: Placed) -> Grid:
-    """Tabulate the requests on each node against what it can allocate."""
-    rows = tuple(
-        row(
-            node["node"],
-            str(node["pods"]),
-            _requests_text(node["requests_cpu_milli"], node["allocatable_cpu_milli"], human_cpu),
-            _requests_text(node["requests_memory_bytes"], node["allocatable_memory_bytes"], human_bytes),
-        )
-        for node in placed.nodes().rows()
-    )
-    columns = headings(NODE_REQUESTS, "node", "pods", "requests_cpu_milli", "requests_memory_bytes")
-    return Grid(name=NODE_REQUESTS.name, title="Nodes", columns=columns, rows=rows)
-
-
-def _requests_text(requested: int, allocatable: int, format_amount: Callable[[int], str]) -> str:
-    share = f" ({requested / allocatable:.0%})" if allocatable else ""
-    return f"{format_amount(requested)} of {format_amount(allocatable)}{share}"
 
 
 def moves_grids(difference: Difference) -> list[Grid]:

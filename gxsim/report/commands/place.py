@@ -1,22 +1,24 @@
 """Report where pods run, and why some have no node."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from operator import itemgetter
 from typing import Any
 
+from gxsim.analysis.core.input_summary import REJECTED_PODS
 from gxsim.analysis.core.verdict import derive_verdict
-from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
-from gxsim.report.capacity.placement import node_requests_grid, pods_grid, rejected_grid
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.text.formatting import counted, listed, percent, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.util.units import human_bytes, human_cpu
 
-Rows = Sequence[Mapping[str, Any]]
+Row = Mapping[str, Any]
+Rows = Sequence[Row]
 
 
 def place_answer(placed: Placed, namespace: str = "") -> Answer:
@@ -34,7 +36,7 @@ def place_answer(placed: Placed, namespace: str = "") -> Answer:
         fixes=list(_fixes(placed, rejected, namespace)),
         next_command=("explain", pending[0]) if pending else (),
         caveats=[f"Not placed: the future pods of {listed(jobs)}."] if jobs else [],
-        details=lambda: [pods_grid(placed), rejected_grid(placed), node_requests_grid(placed)],
+        details=lambda: [_pods_grid(placed), _rejected_grid(placed), _node_requests_grid(placed)],
         document=lambda: tables_document("PlaceResult", placed.tables.values()),
         main_table="placement",
         cluster_wide_parts="node totals",
@@ -105,3 +107,46 @@ def _fixes(placed: Placed, rejected: Rows, namespace: str) -> Iterator[Fix]:
         yield Fix("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
     if overfull := list(placed.overfull):
         yield Fix(f"Move pods off {join_nodes(overfull, 50)}; the kubelet would reject them.")
+
+
+def _pods_grid(placed: Placed) -> Grid:
+    """Tabulate every pod with its node, Pending pods first."""
+    rows = tuple(row(pod["pod"], _node_cell(pod)) for pod in placed.pods().rows())
+    columns = (*headings(PODS_PLACED, "pod"), Heading("Node", keep_if_constant=True))
+    return Grid(name=PODS_PLACED.name, title="Pods", columns=columns, rows=rows)
+
+
+def _node_cell(pod: Row) -> Cell:
+    if not pod["node"]:
+        return Cell(f"Pending: {pod['why']}", "bad")
+    return Cell(f"{pod['node']} (Terminating)" if pod["terminating"] else pod["node"])
+
+
+def _rejected_grid(placed: Placed) -> Grid:
+    """Tabulate the workloads whose pods admission rejects."""
+    rows = tuple(
+        row(workload["workload"], Cell(str(workload["missing"]), "bad"), workload["why"])
+        for workload in placed.refused().rows()
+    )
+    columns = headings(REJECTED_PODS, "workload", "missing", "why")
+    return Grid(name=REJECTED_PODS.name, title="Rejected by admission", columns=columns, rows=rows)
+
+
+def _node_requests_grid(placed: Placed) -> Grid:
+    """Tabulate the requests on each node against what it can allocate."""
+    rows = tuple(
+        row(
+            node["node"],
+            str(node["pods"]),
+            _requests_text(node["requests_cpu_milli"], node["allocatable_cpu_milli"], human_cpu),
+            _requests_text(node["requests_memory_bytes"], node["allocatable_memory_bytes"], human_bytes),
+        )
+        for node in placed.nodes().rows()
+    )
+    columns = headings(NODE_REQUESTS, "node", "pods", "requests_cpu_milli", "requests_memory_bytes")
+    return Grid(name=NODE_REQUESTS.name, title="Nodes", columns=columns, rows=rows)
+
+
+def _requests_text(requested: int, allocatable: int, format_amount: Callable[[int], str]) -> str:
+    share = f" ({requested / allocatable:.0%})" if allocatable else ""
+    return f"{format_amount(requested)} of {format_amount(allocatable)}{share}"
