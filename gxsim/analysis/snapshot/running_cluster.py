@@ -247,7 +247,7 @@ class _Lister:
 
     def list_autoscaler_status(self, listings: Mapping[ExportedKind, _Listing]) -> list[Object]:
         """Get cluster-autoscaler's status ConfigMap, if the cluster has node groups or runs the autoscaler."""
-        deployments = [obj["metadata"] for obj in listings[_BY_NAME["Deployment"]].objects]
+        deployments = [obj["metadata"] for obj in listings.get(_BY_NAME["Deployment"], _Listing()).objects]
         namespaces = [metadata["namespace"] for metadata in deployments if CLUSTER_AUTOSCALER in metadata["name"]]
         labels = (node["metadata"].get("labels") or {} for node in listings[_NODES].objects)
         if not namespaces and all(GROUP_LABELS.keys().isdisjoint(node_labels) for node_labels in labels):
