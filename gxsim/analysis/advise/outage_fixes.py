@@ -100,12 +100,17 @@ class OutageAdvisor:
         return self.search(failure).diagnose(subject, cause)
 
     def try_fixes(
-        self, advice: Advice, failure: FailureKey, review: Review = lambda fixes: None
+        self,
+        advice: Advice,
+        failure: FailureKey,
+        review: Review = lambda fixes: None,
+        *,
+        precheck: Review = lambda fixes: None,
     ) -> tuple[Trial, set[OutageRisk]]:
         """Search for a fix for the outage in *advice*, and store it there.
 
         Return the recommendation or the reason for none, and the outages that the fix shortens. A fix must not make
-        another failure worse. *review* may reject one that has passed all other checks.
+        another failure worse. *review* and *precheck* are as for ``FixSearch.search``.
         """
         search, subject, gains_s = self.search(failure), advice.subject, dict[Fixes, dict[OutageRisk, float]]()
 
@@ -122,7 +127,7 @@ class OutageAdvisor:
             return review(fixes)
 
         if not advice.obstacle:
-            search.search(advice, sweep)
+            search.search(advice, sweep, precheck=precheck)
         if advice.fixes:
             return self._recommend(advice, failure, gains_s[advice.fixes]), set(gains_s[advice.fixes])
         no_advice = partial(NoAdvice, OUTAGE, object=_display_name(subject), lost=failure.label)

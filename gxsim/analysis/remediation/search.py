@@ -127,10 +127,13 @@ class FixSearch:
             advice.obstacle = _explain_missing_workload(before, subject)
         return advice
 
-    def search(self, advice: Advice, review: Review = lambda fixes: None) -> None:
+    def search(
+        self, advice: Advice, review: Review = lambda fixes: None, *, precheck: Review = lambda fixes: None
+    ) -> None:
         """Store in *advice* the first fix that avoids its outage, or else the one that shortens it most.
 
-        Rejected candidates are stored too. *review* may reject a fix that has passed all other checks.
+        Rejected candidates are stored too. *precheck* may reject a fix before it is simulated, and *review* one that
+        has passed all other checks.
         """
         subject, target = advice.subject, advice.target
         safe, hazard = self._proposals(subject, target)
@@ -139,7 +142,7 @@ class FixSearch:
         best_s = max(advice.downtime_s - DOWNTIME_NOISE_S, advice.downtime_s / 2)
         while queue and best_s > 0:
             fixes = queue.pop(0)
-            if objection := self._evaluate(subject, target, fixes, best_s) or review(fixes):
+            if objection := precheck(fixes) or self._evaluate(subject, target, fixes, best_s) or review(fixes):
                 advice.rejected[fixes] = objection
                 retry = self._extra_capacity(fixes, objection) + fixes
                 if retry not in advice.rejected and retry not in queue:

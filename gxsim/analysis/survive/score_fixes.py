@@ -126,6 +126,11 @@ def _rank_key(gain: Recommendation) -> tuple[bool, float, str]:
     return not gain.patches, -gain.row["gain_percent"], gain.row["workload"]
 
 
+def _reject_in_place(fixes: Fixes) -> Objection | None:
+    """Reject *fixes* that add or move no pod. They can shorten an outage, but the score ignores its length."""
+    return Objection(ObjectionCode.AVOIDS_NO_OUTAGE) if all(fix.kind in IN_PLACE_FIXES for fix in fixes) else None
+
+
 class _ScoreFixSearch:
     """Try fixes for one workload at a time, and measure their effect on *score*.
 
@@ -167,7 +172,8 @@ class _ScoreFixSearch:
             if (subject, ZONE) in helped:
                 continue
             advice, scores = self.advisor.diagnose(subject, failure), dict[Fixes, dict[str, Any]]()
-            trial, shortened = self.advisor.try_fixes(advice, failure, partial(self._review, workload, failure, scores))
+            review = partial(self._review, workload, failure, scores)
+            trial, shortened = self.advisor.try_fixes(advice, failure, review, precheck=_reject_in_place)
             if isinstance(trial, Recommendation):
                 helped = shortened
                 self.rejected.pop(workload, None)
@@ -184,8 +190,6 @@ class _ScoreFixSearch:
         *failure* identifies the failure for which they were proposed. For accepted fixes, store the new score, its
         increase and the number of avoided outages in *scores*, and return None.
         """
-        if all(fix.kind in IN_PLACE_FIXES for fix in fixes):
-            return Objection(ObjectionCode.AVOIDS_NO_OUTAGE)
         old = self.score
         new = self.rescore(
             self.advisor.search(failure).start(fixes), before=old.cache and old.cache.invalidate(workload)

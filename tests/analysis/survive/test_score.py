@@ -16,11 +16,15 @@ from gxsim.analysis.outage.failure_sweep import SimulationLimit
 from gxsim.analysis.outage.service_impact import FailureRuns, simulate_impact
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
+from gxsim.analysis.remediation.search import FixSearch
 from gxsim.analysis.survive.score import Score, compute_score, format_score
+from gxsim.analysis.survive.score_fixes import find_score_fixes
 from gxsim.cli import app
+from tests.support import builders
 from tests.support.builders import Object
 from tests.support.cases.remediation import pinned_app, written
 from tests.support.messages import Like
+from tests.support.random_clusters import random_cluster
 
 
 def survive(*words: str) -> Result:
@@ -170,6 +174,25 @@ def test_a_replica_that_would_exhaust_memory_comes_with_a_node(tmp_path: Path) -
     path = written(tmp_path, [*pinned_app("db"), *SHOP[2:4], needs() | {"spec": {"usage": usage}}], nodes="abcd")
     (gain,) = gxsim.survive(path).gains.table.rows()
     assert gain["options"] == "--with node=b --with replica=default/db"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(5))
+def test_rejecting_in_place_fixes_before_simulating_them_changes_no_gain(tmp_path, monkeypatch, seed):
+    cluster = random_cluster(seed)
+    ledger = builders.deployment("shop/ledger", 1)
+    ledger["spec"]["strategy"] = {"type": "Recreate"}  # rules out a second replica, which leaves a shorter toleration
+    cluster.objects += [*builders.running(ledger, on=cluster.workers[:1]), builders.service("shop/ledger")]
+    start = SimulationStart(resolve_case(cluster.write(tmp_path)))
+    score, search = compute_score(start), FixSearch.search
+    early = find_score_fixes(start, score)
+
+    def check_last(self, advice, review, *, precheck):
+        search(self, advice, lambda fixes: precheck(fixes) or review(fixes))
+
+    monkeypatch.setattr(FixSearch, "search", check_last)
+    late = find_score_fixes(start, score)
+    assert ([*early.table.rows()], early.tried, early.untried) == ([*late.table.rows()], late.tried, late.untried)
 
 
 @pytest.mark.slow
