@@ -103,7 +103,7 @@ def placing(file: str) -> Metrics:
 
     with mock.patch.object(InitialStateBuilder, schedule.__name__, timed_schedule):
         state, _ = build_initial_state(resolve_case(file), None)
-    assert (state.pod_node >= 0).mean() > 0.95
+    assert (state.pod_node >= 0).all(), "some pods are Pending"
     return {"cpu_s": sum(times_s), "count": len(state.pod_names)}
 
 

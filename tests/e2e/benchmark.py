@@ -24,20 +24,23 @@ from tests.e2e.api import Informer
 from tests.e2e.control_plane import CONTROLLERS, SCHEDULER, ControlPlane, HarnessError, find_free_ports
 from tests.e2e.kubelets import SELECTED_NODE, local_volume
 
-GXSIM_ROUNDS, PROFILE_S, TIMEOUT_S = 3, 30, 3600.0
+GXSIM_ROUNDS, PROFILE_S, TIMEOUT_S = 5, 30, 3600.0
+MIN_BOUND_SHARE = 0.99  # kube-scheduler breaks ties at random, so a few pods may not fit
 PROFILE_PATH = "/debug/pprof/profile"
 # The scheduling cycle, and the goroutines in which it filters and scores nodes. Background garbage collection is not
 # part of it.
 CYCLE_FUNCTIONS = (b"schedulingCycle", b"ParallelizeUntil")
+# Without kubelets, the node lifecycle controller would taint every node.
 CONTROLLER_FLAGS = (
     "--controllers=daemonset,deployment,persistentvolume-binder,replicaset,serviceaccount,statefulset",
     "--kube-api-qps=500",
     "--kube-api-burst=500",
     "--leader-elect=false",
 )
-DEFAULT_LEASE_FLAGS = (
-    "--leader-elect-lease-duration=15s",
-    "--leader-elect-renew-deadline=10s",
+# kube-scheduler exits if it cannot renew its Lease in time, which a saturated API server can cause.
+LEASE_FLAGS = (
+    "--leader-elect-lease-duration=11m",
+    "--leader-elect-renew-deadline=10m",
     "--leader-elect-retry-period=2s",
 )
 # kube-scheduler waits for this Lease to expire, so that the profile starts before the first pod is scheduled.
@@ -70,8 +73,8 @@ def compare_placement(nodes):
 
 def _measure_gxsim(folder):
     def median(command):
-        rounds = sorted((measure(command, folder) for _ in range(GXSIM_ROUNDS)), key=lambda metrics: metrics["cpu_s"])
-        return rounds[GXSIM_ROUNDS // 2]
+        rounds = [measure(command, folder, is_first_use=True) for _ in range(GXSIM_ROUNDS)]
+        return sorted(rounds, key=lambda metrics: metrics["cpu_s"])[GXSIM_ROUNDS // 2]
 
     scheduling = median("part placing cluster.yaml")
     return Measurement(scheduling["count"], scheduling["cpu_s"], median("place -f cluster.yaml")["cpu_s"])
@@ -80,37 +83,56 @@ def _measure_gxsim(folder):
 def _measure_scheduler(plane, objects, pod_count):
     plane.start_api("--disable-admission-plugins=TaintNodesByCondition")  # no kubelet will report that it is Ready
     plane.start(CONTROLLERS, *CONTROLLER_FLAGS)
-    _create_objects(plane.client, objects)
-    pods = Informer(plane.client, "/api/v1/pods")
-    claims = Informer(plane.client, "/api/v1/persistentvolumeclaims")
+    client = plane.client.with_timeout(TIMEOUT_S)
+    _create_objects(client, objects)
+    pods = Informer(client, "/api/v1/pods")
+    claims = Informer(client, "/api/v1/persistentvolumeclaims")
     provisioned = set()
+
+    def list_pods():
+        if plane.exits:
+            raise HarnessError(f"{plane.exits[0]} exited")
+        return pods.list()
 
     def provision_and_check():
         for claim in claims.list():
             metadata = claim["metadata"]
             if (node := metadata.get("annotations", {}).get(SELECTED_NODE)) and metadata["uid"] not in provisioned:
-                plane.client.create(local_volume(metadata, claim["spec"], node))
+                client.create(local_volume(metadata, claim["spec"], node))
                 provisioned.add(metadata["uid"])
-        return all(pod["status"].get("conditions") for pod in pods.list())  # bound, or found unschedulable
+        return all(_is_bound(pod) or _is_unschedulable(pod) for pod in list_pods())
 
     with closing(pods), closing(claims):
-        plane.wait_for(lambda: len(pods.list()) == pod_count, f"{pod_count} pods", TIMEOUT_S, period_s=1.0)
-        plane.client.create(HELD_LEASE)
+        plane.wait_for(lambda: len(list_pods()) == pod_count, f"{pod_count} pods", TIMEOUT_S, period_s=1.0)
+        client.create(HELD_LEASE)
         [port] = find_free_ports(1)
         serving = [
             f"--secure-port={port}",
             f"--tls-cert-file={plane.certificate}",
             f"--tls-private-key-file={plane.key}",
         ]
-        plane.start(SCHEDULER, *serving, *DEFAULT_LEASE_FLAGS, f"--authorization-always-allow-paths={PROFILE_PATH}")
+        plane.start(SCHEDULER, *serving, *LEASE_FLAGS, f"--authorization-always-allow-paths={PROFILE_PATH}")
         with closing(Profiler(port, plane.certificate)) as profiler:
             plane.wait_for(provision_and_check, "kube-scheduler", TIMEOUT_S, period_s=0.5)
             process_s = _process_cpu_s(plane.pid(SCHEDULER))
             profiles = profiler.finish()
-        bound = sum("nodeName" in pod["spec"] for pod in pods.list())
-    if plane.exits or not profiles:
-        raise HarnessError("a component exited, or kube-scheduler returned no profile")
-    return Measurement(bound, sum(map(cycle_cpu_s, profiles)), process_s)
+    bound = sum(map(_is_bound, pods.list()))
+    if bound < MIN_BOUND_SHARE * pod_count:
+        example = next(pod for pod in pods.list() if not _is_bound(pod))
+        raise HarnessError(f"kube-scheduler bound {bound} of {pod_count} pods: {example['status'].get('conditions')}")
+    scheduling_s = sum(map(cycle_cpu_s, profiles))
+    if not scheduling_s:
+        raise HarnessError("the profiles of kube-scheduler do not contain its scheduling cycle")
+    return Measurement(bound, scheduling_s, process_s)
+
+
+def _is_bound(pod):
+    return "nodeName" in pod["spec"]
+
+
+def _is_unschedulable(pod):
+    """Return True if no node fits *pod*. After an API error, the reason differs and kube-scheduler tries again."""
+    return any(condition.get("reason") == "Unschedulable" for condition in pod["status"].get("conditions", ()))
 
 
 def _create_objects(client, objects):

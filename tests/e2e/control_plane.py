@@ -103,8 +103,10 @@ class ControlPlane:
 
     def start(self, name, *extra_flags):
         """Start the component *name*. *extra_flags* override the usual ones."""
+        # A repeated list flag, such as --controllers, would add to the earlier value.
+        flags = {flag.partition("=")[0]: flag for flag in (*self._flags(name), *extra_flags)}
         with self._lock:
-            self.spawn(name, [name, *self._flags(name), *extra_flags])
+            self.spawn(name, [name, *flags.values()])
             self._supervised[name] = process = self._processes[name]
         threading.Thread(target=self._supervise, args=(name, process, extra_flags), daemon=True).start()
 
