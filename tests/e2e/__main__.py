@@ -11,9 +11,17 @@ from queue import SimpleQueue
 from tests.e2e.api import APIError
 from tests.e2e.benchmark import compare_placement
 from tests.e2e.control_plane import ControlPlane, HarnessError, find_or_install_programs
-from tests.e2e.prediction import CommandError
 from tests.e2e.scoring import find_errors, summarise
-from tests.e2e.trial import RECORD, load_trial, predict_again, run_trial
+from tests.e2e.trial import (
+    INVALID_ATTEMPTS,
+    RECORD,
+    count_invalid_attempts,
+    load_trial,
+    predict_again,
+    prepare_folder,
+    record_invalid_attempt,
+    run_trial,
+)
 
 MAX_ATTEMPTS = 3  # per seed; only an invalid attempt is repeated, and its outcome is never scored
 
@@ -26,21 +34,22 @@ def say(line):
 def run_trials(options):
     """Run the trials of ``options.seeds`` on ``options.jobs`` control planes, and return the exit code."""
     find_or_install_programs()
-    idle_planes, invalid_seeds = SimpleQueue(), []
+    idle_planes, folders = SimpleQueue(), {seed: options.out / f"seed-{seed}" for seed in options.seeds}
 
     def run_seed(seed):
         plane = idle_planes.get()
         try:
+            prepare_folder(folders[seed])
             for _ in range(MAX_ATTEMPTS):
                 try:
                     if not plane.is_ready():
                         plane.start_api()
-                    return report(run_trial(plane, seed, options.out / f"seed-{seed}", is_live=options.live))
-                except (HarnessError, APIError, CommandError) as error:
+                    return report(run_trial(plane, seed, folders[seed], is_live=options.live))
+                except (HarnessError, APIError) as error:
                     if plane.is_closed:
                         break
                     say(f"seed {seed}: INVALID: {error}")
-                    invalid_seeds.append(seed)
+                    record_invalid_attempt(folders[seed], error)
             return None
         finally:
             idle_planes.put(plane)
@@ -50,18 +59,17 @@ def run_trials(options):
         for _ in range(options.jobs):
             idle_planes.put(stack.enter_context(ControlPlane()))
         trials = [trial for trial in pool.map(run_seed, options.seeds) if trial]
-    exit_code = report_summary(trials)
-    say(f"Invalid attempts: {len(invalid_seeds)}. Seeds without a valid trial: {len(options.seeds) - len(trials)}")
-    return exit_code if len(trials) == len(options.seeds) else 2
+    return report_summary(trials, folders.values())
 
 
 def score_trials(options):
     """Score the saved trials under ``options.folder``, and return the exit code."""
-    folders = [path.parent for path in options.folder.rglob(RECORD)]
+    folders = {path.parent for name in (RECORD, INVALID_ATTEMPTS) for path in options.folder.rglob(name)}
     if not folders:
         sys.exit(f"{options.folder} holds no trials.")
-    folders.sort(key=lambda folder: load_trial(folder).seed)
-    return report_summary([report((load_trial if options.saved else predict_again)(folder)) for folder in folders])
+    valid = sorted((folder for folder in folders if (folder / RECORD).exists()), key=lambda path: load_trial(path).seed)
+    trials = [report((load_trial if options.saved else predict_again)(folder)) for folder in valid]
+    return report_summary(trials, folders)
 
 
 def run_benchmark(options):
@@ -87,11 +95,15 @@ def report(trial):
     return trial
 
 
-def report_summary(trials):
-    """Print the summary, and return 1 if a trial was wrong."""
+def report_summary(trials, folders):
+    """Print the summary of the valid *trials*, and return the exit code. *folders* has one folder per seed."""
     results = [(trial.prediction, trial.outcome) for trial in trials]
-    say("\n".join(["", *summarise(results)]))
-    return int(any(find_errors(*result) for result in results))
+    unscored = len(folders) - len(trials)
+    say("\n".join(["", *summarise(results, unscored)]))
+    if loads := [trial.cpu_load for trial in trials]:
+        say(f"Requested CPU: {min(loads):.0%} to {max(loads):.0%}")
+    say(f"Invalid attempts: {sum(map(count_invalid_attempts, folders))}. Seeds without a valid trial: {unscored}")
+    return 2 if unscored else int(any(find_errors(*result) for result in results))
 
 
 def parse_numbers(text):

@@ -89,7 +89,7 @@ def generate_action(seed, subject, subject_nodes, nodes):
             node=rng.choice(nodes),
             node_at_s=node_at_s,
             node_down_s=rng.choice((None, None, 15)),
-            component=rng.choice((APISERVER, ETCD, CONTROLLERS)),
+            component=(APISERVER, ETCD, CONTROLLERS)[seed % 3],  # any twenty consecutive seeds cover all three
             component_at_s=component_at_s,
             component_down_s=rng.choice((8, 12)),
         )

@@ -62,6 +62,9 @@ class Prediction:
         return replace(self, drain_finishes=self.drain_finishes[:1], **narrowed)
 
 
+NO_EFFECT = Prediction(drain_finishes=[True])
+
+
 def find_errors(prediction, outcome):
     """Return each disagreement as (Error, name of the object)."""
     if prediction.failure:
@@ -81,8 +84,11 @@ def find_errors(prediction, outcome):
     return errors
 
 
-def summarise(results):
-    """Return the lines of the summary for *results*, a list of (Prediction, Outcome)."""
+def summarise(results, unscored=0):
+    """Return the lines of the summary for *results*, a list of (Prediction, Outcome).
+
+    *unscored* seeds have no valid trial. They count in the total, and not as right.
+    """
     errors = [find_errors(prediction, outcome) for prediction, outcome in results]
     counts = Counter(error for trial in errors for error, _ in trial)
     definite = [not trial for trial, (prediction, _) in zip(errors, results, strict=True) if prediction.is_definite]
@@ -90,11 +96,14 @@ def summarise(results):
     at_risk = [
         service in outcome.downtime_s for prediction, outcome in results for service in prediction.services_at_risk
     ]
+    is_uneventful = [not find_errors(NO_EFFECT, outcome) for _, outcome in results]
+    total = len(results) + unscored
     lines = [
-        f"Right: {sum(not trial for trial in errors)} of {len(results)} trials",
+        f"Right: {sum(not trial for trial in errors)} of {total} trials",
         f"Answers with one outcome: {len(definite)}, of which {sum(definite)} right",
         f"Answers with several possible outcomes: {len(results) - len(definite)}",
-        f"Right without counting the alternatives that they name: {sum(is_exact)} of {len(results)}",
+        f"Right without counting the alternatives that they name: {sum(is_exact)} of {total}",
+        f"Trials in which the answer 'no effect' would be right: {sum(is_uneventful)}",
         f"Answers with a Service at risk: {sum(bool(prediction.services_at_risk) for prediction, _ in results)}",
         f"Services at risk: {len(at_risk)}, of which {sum(at_risk)} went down",
         f"Real outages: {sum(len(outcome.downtime_s) for _, outcome in results)}",

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.e2e.generator import Kind, generate_cluster, kind_of
+from tests.e2e.generator import Kind, generate_action, generate_cluster, kind_of
 from tests.e2e.scoring import Error, Outcome, Prediction, find_errors, summarise
 
 UNAFFECTED = Outcome(downtime_s={}, still_down=[], pending={})
@@ -39,6 +39,19 @@ def test_answers_with_several_outcomes_are_counted_separately():
     assert lines[:2] == ["Right: 2 of 3 trials", "Answers with one outcome: 2, of which 1 right"]
     assert "Right without counting the alternatives that they name: 2 of 3" in lines
     assert "Services at risk: 1, of which 0 went down" in lines
+
+
+def test_a_seed_without_a_valid_trial_counts_and_is_not_right():
+    lines = summarise([(DOWN, BRIEF_OUTAGE), (Prediction(), UNAFFECTED)], unscored=1)
+    assert lines[0] == "Right: 2 of 3 trials"
+    assert "Trials in which the answer 'no effect' would be right: 1" in lines
+
+
+@pytest.mark.parametrize("first", [0, 8, 13])
+def test_twenty_seeds_stop_each_component(first):
+    seeds = [seed for seed in range(first, first + 20) if kind_of(seed) is Kind.CONTROL_PLANE_OUTAGE]
+    components = {generate_action(seed, {}, ["a"], ["a"]).component for seed in seeds}
+    assert components == {"etcd", "kube-apiserver", "kube-controller-manager"}
 
 
 def test_without_alternatives_only_the_described_run_counts():
