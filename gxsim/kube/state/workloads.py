@@ -11,7 +11,7 @@ from gxsim.model.k8s.job import JobEnd
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import PodTemplate
 
-RolloutProgress = tuple[int, int, int, int]  # (revision, old replicas, new replicas, available new replicas)
+RolloutProgress = tuple[int, ...]  # the revision and pod counts, such that any increase is progress
 
 
 # ---- stored in the API server, so it survives controller restarts ---------------------------------------------------

@@ -209,6 +209,13 @@ RULES = (
         source=f"{_gate_source('MaxUnavailableStatefulSet')}; pkg/controller/statefulset/stateful_set_control.go",
     ),
     VersionRule(
+        name="minReadySeconds of parallel StatefulSets",
+        before=(34, 0),
+        values={"controlPlane.parallelUpdateIgnoresMinReady": True},
+        effect="a rollout deletes the next pod as soon as the previous one is Ready",
+        source="kubernetes#119234, pull request 130909",
+    ),
+    VersionRule(
         name="stuck rollouts of StatefulSets",
         since=(35, 0),
         before=(35, 4),

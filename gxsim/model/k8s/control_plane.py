@@ -198,6 +198,9 @@ class ControlPlane:
     max_unavailable_stateful_set: bool = spec(
         False, doc="Whether StatefulSets honour `maxUnavailable` (feature gate MaxUnavailableStatefulSet)"
     )
+    parallel_update_ignores_min_ready: bool = spec(
+        False, doc="Whether the rollout of a Parallel StatefulSet ignores `minReadySeconds`"
+    )
     pod_level_resources: bool = spec(
         True, doc="Whether pod-level `resources` are enabled (feature gate PodLevelResources)"
     )

@@ -98,6 +98,27 @@ def test_min_ready_seconds_count_from_the_whole_second_but_for_a_daemon_set(
     assert following_s == pytest.approx((math.floor(ready_s) if rounds else ready_s) + 10)
 
 
+@pytest.mark.parametrize(
+    ("version", "policy", "wait_s"),
+    [("v1.33.5", "Parallel", 0), ("v1.33.5", "OrderedReady", 30), ("v1.34.0", "Parallel", 30)],
+)
+def test_parallel_stateful_sets_ignored_min_ready_seconds(
+    tmp_path: Path, version: str, policy: str, wait_s: int
+) -> None:
+    db = workload("StatefulSet", "db", replicas=2, minReadySeconds=30, podManagementPolicy=policy)
+    result = Site(tmp_path, version).run(db, faults=[operation("rollout-restart", "StatefulSet/db", "100s")])
+    ready_s = min(time_s for time_s in result.state.pod_ready_since_s.tolist() if time_s > 100)
+    assert deleted_s(result)[-1] - ready_s == pytest.approx(wait_s, abs=1)
+
+
+def test_a_ready_pod_is_progress_before_it_is_available(tmp_path: Path) -> None:
+    web = workload("Deployment", "web", replicas=1, minReadySeconds=50, progressDeadlineSeconds=60)
+    site = Site(tmp_path, VERSION, model={"podTimings": [{"start": "30s"}]})
+    result = site.run(web, faults=[operation("rollout-restart", "Deployment/web", "100s")])
+    assert deleted_s(result)[0] > 160
+    assert event_times_s(result, "ProgressDeadlineExceeded") == []
+
+
 def test_an_undo_goes_back_to_the_revision_that_an_earlier_undo_took_up(tmp_path: Path) -> None:
     steps = ("rollout-restart", "rollout-undo") * 2
     faults = [operation(action, "Deployment/web", f"{number}m") for number, action in enumerate(steps, 1)]

@@ -97,6 +97,12 @@ def stateful_set(most: int | str = 2, policy: str = "Parallel") -> Object:
 ROLLOUT = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": ["sts/db"]}, "at": "100s"}
 
 
+def waits_for_min_ready(site: Site) -> bool:
+    db = workload("StatefulSet", "db", replicas=2, minReadySeconds=60, podManagementPolicy="Parallel")
+    first_s, second_s = event_times_s(site.run(db, faults=[ROLLOUT]), "Killing")
+    return second_s - first_s >= 60
+
+
 def fewest_ready_in_rollout(site: Site) -> tuple[int, bool]:
     result = site.run(stateful_set(), faults=[ROLLOUT])
     return fewest_ready(result), NO_EFFECT in listed(result.case, "StatefulSet default/db")
@@ -273,6 +279,7 @@ OUTCOMES: dict[str, tuple[Callable[[Site], Any], dict[str, Any]]] = {
         fewest_ready_in_rollout,
         {"v1.35.3": (3, False), "v1.35.4": (4, True), "v1.36.2": (4, True), "v1.37.0": (3, False)},
     ),
+    "minReadySeconds of parallel StatefulSets": (waits_for_min_ready, {"v1.33.5": False, "v1.34.0": True}),
     "stuck rollouts of StatefulSets": (listed_of_parallel_rollout, {"v1.35.3": [NOT_MODELLED], "v1.37.0": []}),
     "stale node leases": (listed_of_server_that_returns, {"v1.36.2": [], "v1.37.0": [NOT_MODELLED]}),
     "scheduler back-off": (seconds_from_room_to_binding, {"v1.32.9": 0.75, "v1.33.0": 0.0}),

@@ -12,7 +12,7 @@ from gxsim.kube.controllers.common.names import revision_name, template_hash
 from gxsim.kube.controllers.workloads.replica_set import available_s, build_replica_set, is_available
 from gxsim.kube.state import PHASE_RUNNING, ClusterState, Event, Owner
 from gxsim.kube.state.control_plane import ControlPlaneStatus
-from gxsim.kube.state.workloads import Rollouts
+from gxsim.kube.state.workloads import RolloutProgress, Rollouts
 from gxsim.model.k8s.control_plane import ControlPlane
 
 # API writes between two rollout steps (rolloutRolling). Scaling down writes the ReplicaSet. After scaling up, the
@@ -130,10 +130,11 @@ class Deployment:
             rollouts.complete[deployment] = new
         if new is not None and rollouts.complete.get(deployment) == new:
             return  # Losing pods after a completed rollout does not exceed the deadline.
-        status = (controller.revision, old_replicas, updated, available)
+        status = self._measure_progress(state, deployment, new, old, now)
         deadline_s = controller.workload.progress_deadline_s
         known, since_s = rollouts.progress.get(deployment, ((), now))
-        if known != status:
+        rollouts.progress[deployment] = (status, since_s)
+        if not known or any(current > previous for current, previous in zip(status, known, strict=True)):
             rollouts.progress[deployment] = (status, now)
             self.queue.add([deployment], now + deadline_s)
         elif now >= since_s + deadline_s - TOLERANCE_S:
@@ -141,6 +142,22 @@ class Deployment:
             message = f'ReplicaSet "{state.owners[new].name}" has timed out progressing.' if new is not None else ""
             name = controller.key
             state.emit(Event(now, "Deployment", name, "ProgressDeadlineExceeded", message))
+
+    def _measure_progress(
+        self, state: ClusterState, deployment: int, new: int | None, old: Sequence[int], now: float
+    ) -> RolloutProgress:
+        """Return the values whose increase restarts the progress deadline (DeploymentProgressing).
+
+        They count pods and not desired replicas. Losing a new, Ready or available pod is no progress.
+        """
+        replicas = {rs: self.informer.replicas_of(state, rs) for rs in (*old, new) if rs is not None}
+        return (
+            state.owners[deployment].revision,
+            -sum(len(replicas[rs].active) for rs in old),
+            0 if new is None else len(replicas[new].active),
+            sum(len(pods.ready) for pods in replicas.values()),
+            sum(self._count_available(state, rs, deployment, now) for rs in replicas),
+        )
 
     # ---- strategies ---------------------------------------------------------------------------------------------
 

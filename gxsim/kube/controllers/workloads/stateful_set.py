@@ -31,6 +31,7 @@ class StatefulSet:
         self.informer, self.admission = informer, admission
         self.queue = WorkQueue("StatefulSet", control_plane)
         self.follows_max_unavailable = control_plane.max_unavailable_stateful_set
+        self.parallel_ignores_min_ready = control_plane.parallel_update_ignores_min_ready
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         self.informer.sync(state)
@@ -47,7 +48,7 @@ class StatefulSet:
             return self._delete_all(state, list(pods.values()), now)
         ordered = stateful_set.workload.pod_management_policy != "Parallel"
         desired = stateful_set.ordinals
-        changed, waiting = self._delete_claims(state, owner, pods), False
+        changed = self._delete_claims(state, owner, pods)
         for ordinal in desired:
             pod = pods.get(ordinal)
             if pod is not None and state.pod_phase[pod] > PHASE_RUNNING and not state.pod_terminating[pod]:
@@ -57,19 +58,19 @@ class StatefulSet:
                 if not self._create(state, owner, ordinal, now):
                     return changed
                 changed = True
-            if pod is None or not self._is_healthy(state, owner, pod, now):
-                waiting = True
-                if ordered:
-                    return changed
+            if ordered and (pod is None or not self._is_healthy(state, owner, pod, now)):
+                return changed
         surplus = sorted(set(pods) - set(desired), reverse=True)
         changed |= self._scale_down(state, owner, [pods[ordinal] for ordinal in surplus], now, ordered=ordered)
         if changed or (surplus and ordered):  # With Parallel, terminating pods do not block updates (processCondemned).
             return changed
-        return self._update(state, owner, pods, now, waiting=waiting)
+        return self._update(state, owner, pods, now)
 
     def _is_healthy(self, state: ClusterState, owner: int, pod: int, now: float) -> bool:
         """Return True if *pod* is available and not terminating. If it is only within minReadySeconds, queue a sync."""
-        min_ready_s = state.owners[owner].workload.min_ready_s
+        workload = state.owners[owner].workload
+        is_ignored = self.parallel_ignores_min_ready and workload.pod_management_policy == "Parallel"
+        min_ready_s = 0.0 if is_ignored else workload.min_ready_s
         if state.pod_terminating[pod] or not state.pod_ready[pod]:
             return False
         if is_available(state, pod, now, min_ready_s):
@@ -115,10 +116,10 @@ class StatefulSet:
         waits = len(unhealthy) > 1 and unhealthy[0] == pods[0]
         return not waits and self._delete_all(state, pods[:1], now)
 
-    def _update(self, state: ClusterState, owner: int, pods: dict[int, int], now: float, *, waiting: bool) -> bool:
+    def _update(self, state: ClusterState, owner: int, pods: dict[int, int], now: float) -> bool:
         """Run one rolling update step: delete the highest old pod, unless a higher ordinal is unhealthy.
 
-        *pods* maps ordinals to pod rows, and *waiting* is unused. Return True if a pod was deleted.
+        *pods* maps ordinals to pod rows. Return True if a pod was deleted.
         """
         stateful_set = state.owners[owner]
         if stateful_set.workload.update_strategy == "OnDelete":
