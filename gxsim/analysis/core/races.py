@@ -54,7 +54,7 @@ RACES = TableSchema(
         Column("runs_affected", int, "Runs in which the value is above 0", "Runs affected"),
         Column("runs", int, "Runs that were compared", "Runs"),
     ),
-    given_by=("gxsim drain", "gxsim lose", "gxsim whatif", "gxsim run"),
+    given_by=("gxsim drain", "gxsim drain --all", "gxsim lose", "gxsim whatif", "gxsim run"),
 )
 PENDING_AT_END = TableSchema(
     "pending_at_end",
@@ -76,12 +76,16 @@ def find_races(
     *,
     from_s: float,
     repair_s: float | None = None,
+    only_with_preemption: bool = False,
 ) -> Table:
     """Build the ``races`` table for the run *timeline*, which began at *start* and is disturbed from *from_s* on.
 
     *rerun* simulates the same disturbance from another start. *repair_s* is when a temporary failure ends.
+    *only_with_preemption* skips the search if no pod can be preempted. Order then decides how long a Service is down,
+    but not whether it goes down.
     """
-    if not _is_capacity_contested(start, timeline, from_s):
+    can_preempt = _can_preempt(timeline.state, from_s)
+    if (only_with_preemption and not can_preempt) or not _is_capacity_contested(start, timeline, from_s):
         return RACES.table(())
 
     @cache
@@ -92,7 +96,7 @@ def find_races(
     def measure(run: Timeline) -> Outcomes:
         return Counter(_list_outcomes(Health(run, start.case.model), baseline, from_s, repair_s))
 
-    runs, can_preempt = [measure(timeline)], _can_preempt(timeline.state, from_s)
+    runs = [measure(timeline)]
     run_count = min(MAX_RUNS, max(MIN_RUNS, MAX_SIMULATED_PODS // len(timeline.state.pod_names)))
     for seed in range(start.seed + 1, start.seed + run_count):
         runs.append(measure(rerun(SimulationStart(start.case.with_seed(seed), state=start.state))))
@@ -163,7 +167,8 @@ def _competing_pods(state: ClusterState, from_s: float) -> list[int]:
 def _can_preempt(state: ClusterState, from_s: float) -> bool:
     """Return True if a pod created from *from_s* on has a higher priority than some other pod."""
     priorities = np.array([template.priority for template in state.templates])[state.pod_template]
-    return bool(priorities[_competing_pods(state, from_s)].max(initial=priorities.min()) > priorities.min())
+    competing = priorities[_competing_pods(state, from_s)]
+    return len(competing) > 0 and bool(competing.max() > priorities.min())
 
 
 def _has_enough_runs(runs: Sequence[Outcomes], *, can_preempt: bool) -> bool:

@@ -21,6 +21,7 @@ from gxsim.analysis.core.entry_nodes import entry_node_notes
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
+from gxsim.analysis.core.races import RACES, find_races, races_verdict
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, create_simulation
 from gxsim.analysis.core.seeds import check_runs, start_extra_runs
@@ -203,6 +204,8 @@ class UpgradePlan(CommandResult):
         Time for a node to reboot, or for a surge node to join. ``is_away_assumed`` is True if this is the default.
     new_nodes, pool_refusals : Table or None
         Nodes that node pools add for Pending pods, and why they add none. None without node pools.
+    races : Table
+        Outcomes that depend on scheduling order. Orders are compared only if the upgrade is otherwise safe.
     unguarded : mapping of str to tuple of str
         The safeguards (PDB, readiness probe) that the pods of each consensus group lack.
     """
@@ -228,6 +231,7 @@ class UpgradePlan(CommandResult):
     pool_refusals: Table | None = None
     fastest_duration_s: float | None = None
     slowest_duration_s: float | None = None
+    races: Table = field(default_factory=lambda: RACES.table(()))
     unguarded: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     remedy_patches: tuple[Patch, ...] = ()
     advice: Mapping[str, Table] = field(default_factory=dict)
@@ -462,6 +466,12 @@ def _simulate_plan(
         plan = replace(
             plan, advice=build_advice(loss=simulated.run.spec, health=simulated.health, from_s=0.0, replay=replay)
         )
+        if not plan.verdict.is_error:
+            timeline = simulated.run.timeline
+            races = find_races(
+                start, timeline, lambda other: replay(other).timeline, from_s=0.0, only_with_preemption=True
+            )
+            plan = replace(plan, races=races, verdict=max(plan.verdict, races_verdict(races)))
     affected = find_affected_pods(order.start.state, simulated.run.state, plan.services.columns["service"], obstacles)
     return replace(
         plan,

@@ -59,7 +59,7 @@ class RolloutResult:
     interruptions: tuple[Interruption, ...] = ()
     baseline_interruptions: tuple[Interruption, ...] = ()  # these also occur without the change
     removals: tuple[NodeRemoval, ...] = ()
-    race_finders: tuple[Callable[[], Table], ...] = ()  # one per simulation; each builds its ``races`` table
+    race_finders: tuple[Callable[..., Table], ...] = ()  # ``find_races`` for each simulation
 
     @property
     def interrupted(self) -> list[Interruption]:

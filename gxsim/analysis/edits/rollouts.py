@@ -198,9 +198,13 @@ def summarise_rollout(
     )
 
 
-def _find_races(case: Case, start: SimulationStart, removed_nodes: Sequence[str], timeline: Timeline) -> Table:
+def _find_races(
+    case: Case, start: SimulationStart, removed_nodes: Sequence[str], timeline: Timeline, **options: bool
+) -> Table:
     """Tabulate the outcomes of the rollout in *timeline* that depend on the order in which pods are scheduled."""
-    return find_races(start, timeline, lambda other: Rollout(case, other, removed_nodes).timeline, from_s=APPLY_AT_S)
+    return find_races(
+        start, timeline, lambda other: Rollout(case, other, removed_nodes).timeline, from_s=APPLY_AT_S, **options
+    )
 
 
 def _find_image_pull_errors(placed: Placed) -> dict[str, str]:

@@ -49,9 +49,9 @@ from gxsim.analysis.review.diff_rules.placement import placement_findings
 from gxsim.analysis.review.diff_rules.pod_security import pod_security_findings
 from gxsim.analysis.review.diff_rules.reference import ReferenceChanges
 from gxsim.analysis.review.diff_rules.removal import removal_findings
-from gxsim.analysis.review.diff_rules.rollout import rollout_findings
+from gxsim.analysis.review.diff_rules.rollout import race_findings, rollout_findings
 from gxsim.analysis.review.diff_rules.service import service_findings
-from gxsim.analysis.review.diff_rules.unread_fields import edited_unread_fields
+from gxsim.analysis.review.diff_rules.unread_fields import edited_unread_fields, only_affects_monitoring
 from gxsim.analysis.review.diff_rules.workload import workload_findings
 from gxsim.analysis.review.diff_rules.workloads_without_pods import unchecked_workload_findings
 from gxsim.analysis.review.findings import (
@@ -343,6 +343,8 @@ def _review(
     references = ReferenceChanges(change)
     findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
     findings += _permission_findings(change)
+    if applied is None:  # ``whatif`` has the table ``races`` instead
+        findings += race_findings(change)
     findings, notes = [*findings, *network_findings], [*notes, *network_notes]
     old_unrendered, new_unrendered = (
         with_file_names(case.unrendered, sides.displayed_name) for case in (sides.old, sides.new)
@@ -479,7 +481,9 @@ def _describe_unmodelled_edits(change: Change, causes: Collection[Key | None]) -
     gone = {(kind, name): reason.partition(":")[0] for kind, name, reason in sorted(old - new)}
     unrendered = {entry.key for case in sides for entry in case.unrendered}
     for key, edit in change.edits.items():
-        if key in unrendered or (key[0] in SECRET_CREATORS and not all(edit)):  # its Secret is judged instead
+        if key in unrendered or only_affects_monitoring(edit):
+            continue
+        if key[0] in SECRET_CREATORS and not all(edit):  # its Secret is judged instead
             continue
         if all(strategies := [*map(rollout_strategy, edit)]) and strategies[0] != strategies[1]:
             yield f"{ROLLOUT} {qualified_name(key)} (strategy)"

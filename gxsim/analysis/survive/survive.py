@@ -14,8 +14,9 @@ from gxsim.analysis.core.failures import Failure, FailureKind, domain_failures, 
 from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.core.owner_labels import owners_by_label
+from gxsim.analysis.core.races import Outcome, find_races, race_objects, races_in_namespace
 from gxsim.analysis.core.result import CommandResult, tables_by_name
-from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.headroom.quality import quorum_tolerance
 from gxsim.analysis.lose.result import LossAnswer
@@ -31,7 +32,7 @@ from gxsim.analysis.outage.damage import (
     size_label,
     sort_worst_first,
 )
-from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep, SimulationLimit
+from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep, SimulationLimit, build_faults
 from gxsim.analysis.outage.service_impact import scored_services
 from gxsim.analysis.placement.restart_tables import (
     NOT_RESTARTABLE,
@@ -46,6 +47,7 @@ from gxsim.analysis.survive.score_fixes import ScoreFixes, ScoreTables
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import find_unresolved_target_ports, workloads_without_service
+from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.nodes.node_shape import EXAMPLE
@@ -68,6 +70,7 @@ from gxsim.util.units import counted
 HORIZON_S = 3600.0
 WARM_UP_S = 60.0  # time for starting pods to become ready before a Service counts as down
 SIMULATION_LIMIT = SimulationLimit(pod_runs=1_000_000, minimum=MAX_EXHAUSTIVE)  # for each size of failure
+RACE_LIMIT = SimulationLimit(pod_runs=4_000, minimum=4)  # node failures for which scheduling orders are compared
 SELECTS_NO_POD = str(Reason(ReasonCode.SELECTS_NO_POD))
 OWNER = Column("owner", str, "Value of the label given by --owner-label, if any", "Owner")
 SURVIVAL = TableSchema(
@@ -164,6 +167,9 @@ class Survival(CommandResult):
         The consensus groups whose quorum was checked.
     new_nodes, pool_refusals
         What node pools add and refuse in each simulated failure. None without node pools.
+    at_risk
+        By node, the Services that its failure takes down in only some scheduling orders. Orders are compared only if
+        the cluster is otherwise safe, and until one such node is found.
     """
 
     matrix: Table
@@ -195,6 +201,7 @@ class Survival(CommandResult):
     start: SimulationStart | None = field(default=None, repr=False, compare=False)
     duration_s: float | None = None
     has_advice: bool = False  # whether ``explain`` searches for fixes
+    at_risk: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     _explained: dict[Failure, LossAnswer] = field(default_factory=dict, repr=False, compare=False)
 
     def explain(self, damage: Damage) -> LossAnswer:
@@ -248,6 +255,7 @@ class Survival(CommandResult):
         if len(self.nodes) == 1:
             return []
         down = {outage.name for damage in self.unsafe() for outage in damage.services}
+        down.update(*self.at_risk.values())
         return [name for name, is_up in self.services.items() if is_up and name not in down]
 
     @property
@@ -265,9 +273,9 @@ class Survival(CommandResult):
 
     @property
     def is_safe(self) -> bool:
-        """True if pods run, nothing is down already, and no single node failure causes an outage."""
+        """True if pods run, nothing is down already, and no single node failure can cause an outage."""
         fails_before = len(self.failing_before) or self.down_before
-        return not (self.runs_nothing or fails_before or len(self.nodes) == 1 or self.unsafe())
+        return not (self.runs_nothing or fails_before or len(self.nodes) == 1 or self.unsafe() or self.at_risk)
 
     @property
     def runs_nothing(self) -> bool:
@@ -398,7 +406,31 @@ def survive(
         if after_singles is not None and survival.asked.get(ONE_NODE) == len(simulated) < len(planned):
             after_singles(_with_damages(survival, sweep, node_sets[ONE_NODE], simulated))
     everything = [failure for failures in (node_sets | domains).values() for failure in failures]
-    return _with_damages(survival, sweep, everything, simulated)
+    survival = _with_damages(survival, sweep, everything, simulated)
+    return replace(survival, at_risk=_find_node_at_risk(survival, sweep)) if survival.is_safe else survival
+
+
+def _find_node_at_risk(survival: Survival, sweep: FailureSweep) -> dict[str, tuple[str, ...]]:
+    """Find a node whose failure takes down Services in another scheduling order, and return them by its name.
+
+    The failures that leave the least capacity are tried first.
+    """
+    start = sweep.start
+    if len({template.priority for template in start.state.templates}) < 2:
+        return {}
+    damages = [damage for damage in survival.damages if damage.kind == ONE_NODE and damage.metrics]
+    damages.sort(key=lambda damage: (damage.has_preemption, damage.pods_short, damage.metrics["requests_percent"]))
+    for damage in damages[::-1][: RACE_LIMIT.limit(start.state)]:
+        faults = build_faults(start.settled, damage.failure, sweep.begin_s, sweep.duration_s)
+        simulate = partial(_simulate, RunSpec(faults=faults, horizon_s=sweep.baseline.timeline.horizon_s))
+        races = find_races(start, simulate(start), simulate, from_s=sweep.begin_s, only_with_preemption=True)
+        if services := race_objects(races_in_namespace(races, survival.namespace), Outcome.GOES_DOWN):
+            return {damage.label: tuple(services)}
+    return {}
+
+
+def _simulate(spec: RunSpec, start: SimulationStart) -> Timeline:
+    return next(simulate_failures(start, (), [spec])).timeline
 
 
 def _describe_baseline(sweep: FailureSweep, namespace: str, owner_label: str) -> Survival:

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.core.races import RACES, races_in_namespace, races_verdict
+from gxsim.analysis.core.races import races_in_namespace, races_verdict
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
-from gxsim.analysis.drain.blockers import NO_ACTION, NO_API_SERVER, NODE_DOWN
+from gxsim.analysis.drain.blockers import NO_ACTION, NO_API_SERVER, NODE_DOWN, PREEMPTED
 from gxsim.analysis.drain.drain import DrainPlan
 from gxsim.analysis.drain.outages import API_SERVER, PDB, PROBE, has_any_outage
 from gxsim.analysis.drain.upgrade import NOT_READY, UpgradePlan
@@ -28,8 +28,8 @@ from gxsim.report.failures.drain_outages import (
     outage_end,
     time_range,
 )
-from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_grids
-from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
+from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
+from gxsim.report.sections.node_pools import may_get_nodes, pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.wrapping import find_commands
 from gxsim.simulation.reasons import Cause
@@ -94,7 +94,12 @@ def upgrade_answer(
         command=command,
         with_fixes=with_fixes,
         headline=headline,
-        facts=[*course, *pool_facts(plan.new_nodes, None), *([] if plan.keeps_quorum is False else [quorum])],
+        facts=[
+            *race_facts(_races(plan, namespace)),
+            *course,
+            *pool_facts(plan.new_nodes, None),
+            *([] if plan.keeps_quorum is False else [quorum]),
+        ],
         document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=(*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES),
     )
@@ -118,7 +123,11 @@ def _answer(
     return Answer(
         verdict=_verdict(plan, impacts, namespace),
         table=impacts_grid(shown),
-        fixes=[*pool_fixes(refusals), *_fixes(plan, impacts, advice_fixes(advice, command))],
+        fixes=[
+            *pool_fixes(refusals),
+            *_fixes(plan, impacts, advice_fixes(advice, command)),
+            *race_fixes(_races(plan, namespace)),
+        ],
         caveats=[*race_caveats(_races(plan, namespace)), *_caveats(plan), *advice_caveats(advice)],
         details=lambda: [
             *race_grids(_races(plan, namespace)),
@@ -134,8 +143,8 @@ def _answer(
 
 
 def _races(plan: Plan, namespace: str) -> Table:
-    """Return the outcomes in *namespace* that depend on scheduling order. Upgrades do not compare orders."""
-    return races_in_namespace(plan.races, namespace) if isinstance(plan, DrainPlan) else RACES.table(())
+    """Return the outcomes in *namespace* that depend on scheduling order."""
+    return races_in_namespace(plan.races, namespace)
 
 
 def _verdict(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> Verdict:
@@ -169,7 +178,7 @@ def _fixes(plan: Plan, impacts: Sequence[DrainImpact], simulated: Sequence[Fix])
 
 def _outcome(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> str:
     """Return the end of the headline, such as "times out" or "takes ~2m; no Service goes down"."""
-    harm = _worst_harm(impacts, f" in {namespace}" if namespace else "")
+    harm = _worst_harm(impacts, f" in {namespace}" if namespace else "", may_recover=may_get_nodes(plan.pool_refusals))
     if all(impact.verdict < Verdict.OUTAGE for impact in impacts):
         harm = race_clause(_races(plan, namespace)) or harm
     if plan.done_runs < plan.runs:
@@ -192,10 +201,11 @@ def _blockage(plan: Plan) -> str:
     return "does not finish" if isinstance(plan, UpgradePlan) else "times out"
 
 
-def _worst_harm(impacts: Sequence[DrainImpact], where: str) -> str:
+def _worst_harm(impacts: Sequence[DrainImpact], where: str, *, may_recover: bool) -> str:
     """Describe the worst of *impacts*, as in "takes down 2 Services", or return "" if none is harmful.
 
-    *where* follows a count of Services, and is " in NAMESPACE" or empty.
+    *where* follows a count of Services, and is " in NAMESPACE" or empty. With *may_recover*, a new node may end an
+    outage that the simulation shows as permanent.
     """
 
     def names(kind: ImpactKind, *verdicts: Verdict) -> list[str]:
@@ -209,9 +219,10 @@ def _worst_harm(impacts: Sequence[DrainImpact], where: str) -> str:
     if services := names(ImpactKind.SERVICE, *outages):
         down.append(f"{counted(len(services), 'Service')}{where}")
     if permanent := len(names(ImpactKind.SERVICE, Verdict.PERMANENT_OUTAGE)):
+        stays = "may stay" if may_recover else plural(permanent, "stays", "stay")
         if permanent == len(services) == len(down):
-            return f"takes down {down[0]}, which stays down"
-        return f"takes down {listed(down)}; {permanent} {plural(permanent, 'stays', 'stay')} down"
+            return f"takes down {down[0]}, which {stays} down"
+        return f"takes down {listed(down)}; {permanent} {stays} down"
     if down:
         times_s = [time_s for impact in impacts if impact.verdict is Verdict.OUTAGE for time_s in impact.downtimes_s]
         is_temporary = not any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts)
@@ -330,6 +341,8 @@ def _caveats(plan: Plan) -> Iterator[str]:
     if isinstance(plan, UpgradePlan):
         if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
             yield f"Not Ready, so not upgraded: {join_nodes(skipped, 60)}."
+        if plan.runs == 1 and not len(plan.races) and PREEMPTED in plan.obstacles.columns["cause"]:
+            yield "Which pods are preempted may vary; use --runs 24."
         if plan.is_away_assumed:
             yield f"Assumed: {duration(plan.away_s)} per {'new node or reboot' if plan.surge else 'reboot'} (--for)."
     if plan.assumed:

@@ -25,7 +25,7 @@ from gxsim.report.failures.lose import (
     impact_details,
     impact_grid,
 )
-from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_grids
+from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -97,6 +97,7 @@ def loss_fixes(result: LossAnswer, command: Sequence[str] = ()) -> list[Fix]:
         *advice_fixes(result.advice, command),
         *_bare_pod_fixes(result),
         *_pod_fixes(result),
+        *race_fixes(result.races),
     ]
 
 

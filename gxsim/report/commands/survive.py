@@ -12,6 +12,7 @@ from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.survive.score_fixes import ScoreFixes
 from gxsim.analysis.survive.survive import Survival
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
+from gxsim.report.capacity.names import join_names
 from gxsim.report.commands.lose import loss_fixes
 from gxsim.report.common.advice import as_sentence, no_fix_facts
 from gxsim.report.common.answer import Answer, Fix
@@ -126,6 +127,8 @@ def survive_headline(result: Survival) -> str:
         return f"{ongoing}; {risk}." if risk else f"{ongoing}."
     if risk:
         return f"{risk[0].upper()}{risk[1:]}{_worst_loss(result) if nodes > 1 else ''}."
+    for node, services in result.at_risk.items():
+        return f"Losing {node} may take down {join_names(services, 32)}, depending on scheduling order."
     if ONE_NODE not in result.possible:
         return "Single node failures were not simulated."
     if inconclusive := result.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE):
@@ -197,7 +200,8 @@ def _resilience(result: Survival) -> Iterator[str]:
     """Yield a sentence on how many Services survive every single node failure."""
     if result.resilient_percent is not None:
         count = len(result.resilient_services)
-        bound = "At most " if count and result.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE) else ""
+        is_uncertain = result.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE) or _may_miss_races(result)
+        bound = "At most " if count and is_uncertain else ""
         leftovers = set(result.failing_before.columns["service"]).difference(already_down(result))
         total = len(result.services.keys() - leftovers)  # as lose counts them
         if 0 < count == total and not bound:
@@ -207,6 +211,12 @@ def _resilience(result: Survival) -> Iterator[str]:
             yield f"{bound}{count} of {counted(total, 'Service')} {verb} every single node failure."
         elif total:
             yield "No Service survives every single node failure."
+
+
+def _may_miss_races(result: Survival) -> bool:
+    """Return True if a node failure preempts pods, and scheduling orders were not compared for every node."""
+    preempts = any(damage.has_preemption for damage in result.damages if damage.kind == ONE_NODE)
+    return bool(result.at_risk) or (preempts and not result.is_safe)
 
 
 def _area_outages(result: Survival) -> Iterator[str]:
@@ -231,6 +241,8 @@ def _caveats(result: Survival) -> Iterator[str]:
     if not result.has_services:
         yield f"{result.namespace or 'The input'} has no Services."
     yield from coverage_caveats(result)
+    if _may_miss_races(result) and not result.at_risk:
+        yield "Other pods may be preempted in another scheduling order; gxsim lose compares orders."
     if result.anyway:
         yield f"Down at times even without a failure: {listed(result.anyway, 2)}."
     if result.score.closed or result.score.is_too_large:
@@ -245,6 +257,8 @@ def _next_command(result: Survival, options: Sequence[str]) -> list[str]:
     """Suggest ``check`` during an outage, or ``lose`` with the CLI *options* for the worst node or zone failure."""
     if already_down(result):
         return ["check"]
+    for node in result.at_risk:
+        return ["lose", node, *options]
     for kind in (ONE_NODE, ZONES):
         for worst in harmful_failures(result, kind)[:1]:
             return ["lose", worst.label if kind == ONE_NODE else f"zone/{worst.failure.name}", *options]

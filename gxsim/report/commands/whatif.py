@@ -37,7 +37,7 @@ from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
-from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_grids
+from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, duration, listed, plural
@@ -94,7 +94,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
             *_capacity_facts(result, review),
             *cost_lines(difference.cost, unknown=False),
         ],
-        fixes=list(_fixes(review, difference)),
+        fixes=[*_fixes(review, difference), *race_fixes(races)],
         next_command=_next_command(review, difference),
         caveats=[
             *race_caveats(races),

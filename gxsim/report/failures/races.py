@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from gxsim.analysis.core.races import POD_OUTCOMES, SERVICE_OUTCOMES, Outcome, race_objects
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names
+from gxsim.report.common.answer import Fix
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
 
@@ -29,6 +30,12 @@ def race_facts(races: Table) -> Iterator[str]:
             blocked_runs = race["runs"] - race["runs_affected"]
             yield f"Depending on scheduling order, the drain is blocked in {blocked_runs} of {race['runs']} runs."
             return
+
+
+def race_fixes(races: Table) -> Iterator[Fix]:
+    """Yield a fix for the Services that go down in some runs, but not in the one that the answer describes."""
+    if services := race_objects(races.where(lambda race: not race["value"]), Outcome.GOES_DOWN):
+        yield Fix(f"Add capacity first, or raise the priority of the pods behind {join_names(services, 32)}.")
 
 
 def race_caveats(races: Table) -> Iterator[str]:

@@ -37,6 +37,18 @@ def bystander(tmp_path):
     return write_cluster(tmp_path, {"a": "4", "b": "2", "c": "2", "d": "4"}, *objects)
 
 
+@pytest.fixture
+def replicated(tmp_path):
+    """Like ``bystander``, but with two pods for each one, so that no Service depends on one node."""
+    objects = [
+        *app("api", "2", ["a", "a", "d", "d"], priority=1000),
+        *app("batch", "2", ["a", "a", "d", "d"]),
+        *app("search", "2", ["c", "e"]),
+        builders.pdb("shop/batch", maxUnavailable=2),
+    ]
+    return write_cluster(tmp_path, {"a": "8", "b": "4", "c": "2", "d": "8", "e": "2"}, *objects)
+
+
 def test_drain_marks_a_service_that_is_preempted_in_some_orders_as_at_risk(bystander):
     plan = gxsim.drain(bystander, "a", timeout_s=60, advise=False)
     assert len(plan.away) == 0
@@ -71,6 +83,39 @@ def test_whatif_reports_the_race_of_a_removed_node(bystander):
     result = gxsim.whatif(bystander, remove_node="a")
     assert race_objects(result.races, Outcome.GOES_DOWN) == ["shop/search"]
     assert result.verdict >= Verdict.AT_RISK
+
+
+@pytest.mark.slow
+def test_survive_is_not_safe_where_lose_is_at_risk(replicated, tmp_path):
+    scenario = builders.write_json(tmp_path / "seed.json", builders.document("Scenario", seed=2))
+    result = gxsim.survive([replicated, scenario], sizes=1, score=False)
+    assert not result.unsafe()
+    assert result.at_risk == {"d": ("shop/search",)}
+    assert result.resilient_services == ["shop/api", "shop/batch"]
+    assert result.verdict is Verdict.AT_RISK
+
+
+@pytest.mark.slow
+def test_an_upgrade_is_not_safe_by_a_lucky_order(replicated):
+    plan = gxsim.upgrade(replicated, seed=4, advise=False)
+    assert len(plan.services) == 0
+    assert race_objects(plan.races, Outcome.GOES_DOWN) == ["shop/search"]
+    assert plan.verdict is Verdict.AT_RISK
+
+
+@pytest.mark.slow
+def test_diff_reports_a_service_that_the_rollout_preempts_in_some_orders(tmp_path):
+    def write_side(name, replicas):
+        api = builders.deployment("shop/api", cpu="2", replicas=replicas, pod_spec={"priority": 1000})
+        batch = builders.deployment("shop/batch", cpu="2", replicas=replicas)
+        return [cluster, builders.write_list(tmp_path / name, [api, batch])]
+
+    objects = [*app("api", "2", ["d"], priority=1000), *app("batch", "2", ["d"]), *app("search", "2", ["c"])]
+    pdb = builders.pdb("shop/batch", maxUnavailable=1)
+    cluster = write_cluster(tmp_path, {"b": "2", "c": "2", "d": "4"}, *objects, pdb)
+    findings = gxsim.diff(write_side("old.json", 1), write_side("new.json", 2)).all_findings
+    outages = [(finding.object, finding.effect) for finding in findings if finding.rule == "no-endpoint"]
+    assert outages == [("shop/search", Verdict.AT_RISK)]
 
 
 @pytest.mark.slow

@@ -6,6 +6,7 @@ from dataclasses import replace
 from itertools import groupby
 from math import inf
 
+from gxsim.analysis.core.races import Outcome, combine_races
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
 from gxsim.analysis.edits.rollout_result import Interruption
@@ -165,17 +166,11 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
     """Yield the outages that last longer than in a plain restart of the same pods."""
     restart_s = {outage.vertex: outage.downtime_s for outage in change.restart.interruptions}
     baseline_s = {outage.vertex: outage.downtime_s for outage in change.rollout.baseline_interruptions} | restart_s
-    services = {service.key: service for service in change.old.state.cluster.services}
     for outage in change.rollout.interruptions:
         if outage.vertex in restart_s and outage.downtime_s <= restart_s[outage.vertex] + TIMING_NOISE_S:
             continue
         before = human_duration(baseline_s[outage.vertex]) if outage.vertex in baseline_s else ""
         when = " in a restart" if outage.vertex in restart_s else ""
-        pods = (
-            service_pod_mask(change.old.state, services[outage.name]).nonzero()[0].tolist()
-            if outage.name in services
-            else []
-        )
         text = _describe_outage(outage)
         yield Finding(
             object=outage.name,
@@ -189,10 +184,38 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
             if outage.is_direct
             else f"Keep the dependencies of {outage.name} available",
             cause=parse_key(f"Service {outage.name}"),
-            workloads=change.old.owning_workloads(pods),
+            workloads=_workloads_behind(change, outage.name),
             weight=outage.downtime_s if outage.is_direct else 0.0,
             effect=Verdict.PERMANENT_OUTAGE if outage.is_permanent else Verdict.OUTAGE,
         )
+
+
+def race_findings(change: Change) -> Iterator[Finding]:
+    """Report Services that stay up in the simulated rollout, but go down if pods are scheduled in another order."""
+    races = combine_races([find(only_with_preemption=True) for find in change.rollout.race_finders])
+    for race in races.rows():
+        if race["outcome"] == Outcome.GOES_DOWN and not race["value"]:
+            name, share = race["object"], f"{race['runs_affected']} of {race['runs']} runs"
+            yield Finding(
+                object=name,
+                rule="no-endpoint",
+                severity=ERROR,
+                before="none",
+                after=share,
+                message=f"may go down during the rollout, depending on scheduling order ({share})",
+                summary=f"{name} may go down during the rollout",
+                fix=f"Add capacity, or raise the priority of the pods behind {name}",
+                cause=parse_key(f"Service {name}"),
+                workloads=_workloads_behind(change, name),
+                effect=Verdict.AT_RISK,
+            )
+
+
+def _workloads_behind(change: Change, name: str) -> tuple[Key, ...]:
+    """Return the workloads that the Service *name* selects before the change; none if it is no Service."""
+    state = change.old.state
+    service = next((service for service in state.cluster.services if service.key == name), None)
+    return change.old.owning_workloads(service_pod_mask(state, service).nonzero()[0].tolist() if service else [])
 
 
 def _describe_outage(outage: Interruption) -> str:
