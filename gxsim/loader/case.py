@@ -27,9 +27,7 @@ from gxsim.loader.control_plane.defaults import configured_field_names, with_clu
 from gxsim.loader.control_plane.nodes import with_control_plane_nodes
 from gxsim.loader.control_plane.version_concerns import RuleContext
 from gxsim.loader.cost_warnings import warn_of_placement, warn_of_requests
-from gxsim.loader.custom_resources.argo_rollouts import with_rollouts_as_deployments
 from gxsim.loader.custom_resources.generated import with_generated_objects
-from gxsim.loader.custom_resources.managed_secrets import with_managed_secrets
 from gxsim.loader.files.documents import Document, dotted_path
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.problems import raise_if_any_left_out
@@ -40,7 +38,7 @@ from gxsim.loader.nodes.csi_nodes import notes_on_missing_drivers
 from gxsim.loader.nodes.node_shape import build_nodes_from_shapes
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
-from gxsim.loader.objects.hpa import with_autoscaled_replicas
+from gxsim.loader.objects.hpa import with_autoscaled_replicas, with_called_workloads_awake
 from gxsim.loader.objects.ingresses import with_routed_ports
 from gxsim.loader.objects.precedence import as_manifest, identity_of, in_apply_order
 from gxsim.loader.objects.priorities import notes_on_unknown_priorities
@@ -288,8 +286,7 @@ def build_case(
     )
     partial = find_partial_kinds(inputs.objects)  # includes files whose pods a newer file supersedes
     inputs.objects = drop_outdated(inputs.objects, inputs.notes, files)
-    inputs.objects = with_managed_secrets(with_rollouts_as_deployments(inputs.objects, inputs.notes))
-    inputs.objects = with_generated_objects(inputs.objects)
+    inputs.objects = with_generated_objects(inputs.objects, notes=inputs.notes)
     inputs.objects = [*inputs.objects, *find_retained(inputs.objects, inputs.notes)]
     inputs.objects, node_shapes = expand_node_clones(inputs.objects, node_shapes)
     manifests = [manifest for manifest in inputs.objects if id(manifest) not in overlay_ids]
@@ -303,6 +300,8 @@ def build_case(
     cluster, assumptions = _with_assumptions(cluster, inputs.objects)
     question = RuleContext(cluster=cluster, documents=documents, scenario=scenario if document else None)
     model, assumed = _load_model(inputs, model_document, question)
+    cluster, woken = with_called_workloads_awake(cluster, {step for path in model.paths for step in path.steps})
+    assumptions += woken
     cluster = with_routed_ports(drop_gated_fields(cluster, model, documents), documents)
     existing = {f"{namespace}/{name}" for _, kind, namespace, name in existing_objects() if kind == "Pod"}
     cluster = drop_rejected_pods(with_pod_security(cluster, model, documents), existing)

@@ -49,6 +49,12 @@ def test_an_hpa_scales_a_rollout():
     assert [workload.replicas for workload in workloads(rollout(), autoscaler)] == [5]
 
 
+def test_keda_scales_a_rollout():
+    spec = {"scaleTargetRef": {"apiVersion": ARGO, "kind": "Rollout", "name": "web"}, "minReplicaCount": 5}
+    scaler = resource("ScaledObject", "shop/web", "keda.sh/v1alpha1", spec=spec)
+    assert [workload.replicas for workload in workloads(rollout(), scaler)] == [5]
+
+
 @pytest.mark.parametrize("name", ["web", "web-template"])
 def test_a_referenced_deployment_only_supplies_the_template(name):
     spec = {"replicas": 4, "workloadRef": {"kind": "Deployment", "name": name}, "strategy": {"canary": {}}}
@@ -61,6 +67,24 @@ def test_diff_judges_the_pods_of_a_rollout_but_not_its_steps():
     assert ("shop/web", "not-ready", "new.yaml") in {(f.object, f.rule, f.file) for f in result.all_findings}
     result = review([rollout()], [rollout(strategy={"canary": {"steps": [{"pause": {}}]}})])
     assert (result.verdict, result.unjudged) == (Verdict.UNKNOWN, ("Rollout shop/web (strategy)",))
+
+
+@pytest.mark.parametrize(("present", "added"), [([], 5), ([rollout()], 3)])
+def test_applying_a_rollout_creates_or_scales_it(present, added):
+    result = gxsim.whatif(
+        write_yaml("cluster.yaml", [*NODES, deployment("shop/api", 0), *present]),
+        apply=write_yaml("new.yaml", [rollout(5)]),
+    )
+    assert (sum(result.difference.nodes.columns["new_pods"]), sum(result.difference.moves.columns["pods"])) == (
+        5,
+        added,
+    )
+
+
+def test_an_applied_hpa_scales_an_existing_rollout():
+    autoscaler = hpa("shop/web", 5, scaleTargetRef={"apiVersion": ARGO, "kind": "Rollout", "name": "web"})
+    result = gxsim.whatif(write_yaml("cluster.yaml", [*NODES, rollout()]), apply=write_yaml("new.yaml", [autoscaler]))
+    assert sum(result.difference.nodes.columns["new_pods"]) == 5
 
 
 def test_a_manifest_takes_over_the_running_pods_of_its_rollout():

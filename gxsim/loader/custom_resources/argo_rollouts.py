@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.loader.custom_resources.keda import SCALED_OBJECT
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.pod_owners import HASH_LABEL
@@ -24,6 +25,7 @@ SHARED_FIELDS = (
     *("replicas", "selector", "template", "minReadySeconds", "revisionHistoryLimit", "paused"),
     "progressDeadlineSeconds",
 )
+SCALERS = (AUTOSCALER, SCALED_OBJECT)  # kinds with a scaleTargetRef
 FULL_SURGE = {"maxSurge": "100%", "maxUnavailable": 0}
 REASON = "simulated as a Deployment with a rolling update, without canary steps or analysis"
 
@@ -35,10 +37,11 @@ def with_rollouts_as_deployments(documents: Sequence[Document], notes: list[Note
 
     A Deployment that a Rollout names in ``workloadRef`` only supplies the pod template. HPAs, and the ReplicaSets and
     pods of a snapshot, are changed to refer to the new Deployments. A Rollout stays as it is if its template is missing
-    or another Deployment has its name.
+    or another Deployment has its name. *documents* may include the results of an earlier call, as after ``--apply``.
     """
     rollouts = [document for document in documents if document.kind == ROLLOUT and _is_rollout_manifest(document)]
-    if not rollouts:
+    earlier = {_name(document) for document in documents if document.kind == DEPLOYMENT and rollout_strategy(document)}
+    if not rollouts and not earlier:
         return list(documents)
     deployments = {_name(document): document for document in documents if document.kind == DEPLOYMENT}
     converted, templates = dict[Document, Document](), set[Name]()
@@ -46,13 +49,15 @@ def with_rollouts_as_deployments(documents: Sequence[Document], notes: list[Note
         name = _name(rollout)
         reference = value_at(rollout.value, ("spec", "workloadRef", "name"))
         source = deployments.get((name[0], reference)) if reference else rollout
+        if source is None and name in earlier:  # which has taken the place of the referenced Deployment
+            source = deployments[name]
         if source is None or not _mapping_at(source.value, "spec", "template"):
             continue
-        if deployments.get(name, source) is source:
+        if name in earlier or deployments.get(name, source) is source:
             converted[rollout] = _as_deployment(rollout, source)
             templates |= {_name(source)} if reference else set()
             notes.append(Note(category=ASSUMED, subject=f"{ROLLOUT} {'/'.join(name)}", reason=REASON))
-    names = set(map(_name, converted))
+    names = earlier | set(map(_name, converted))
     kept = (document for document in documents if document.kind != DEPLOYMENT or _name(document) not in templates)
     return [converted.get(document) or _with_new_references(document, names) for document in kept]
 
@@ -112,7 +117,7 @@ def _rolling_update(strategy: Mapping[str, Any]) -> dict[str, Any]:
 
 def _with_new_references(document: Document, rollouts: set[Name]) -> Document:
     """Return *document* as it would be if the named *rollouts* had always been Deployments."""
-    if document.kind not in (AUTOSCALER, "ReplicaSet", "Pod") or not _mapping_at(document.value, "metadata"):
+    if document.kind not in (*SCALERS, "ReplicaSet", "Pod") or not _mapping_at(document.value, "metadata"):
         return document
     value, namespace = document.value, object_namespace(document.value)
 
@@ -121,10 +126,11 @@ def _with_new_references(document: Document, rollouts: set[Name]) -> Document:
         is_rollout = kind == ROLLOUT and (namespace, name) in rollouts
         return {**reference, "apiVersion": "apps/v1", "kind": DEPLOYMENT} if is_rollout else reference
 
-    if document.kind == AUTOSCALER:
+    if document.kind in SCALERS:
         target = _mapping_at(value, "spec", "scaleTargetRef")
-        changes = {"spec": {**value["spec"], "scaleTargetRef": convert(target)}} if target else {}
-        return document.with_value(value | changes)
+        if (new_target := convert(target)) is target:
+            return document
+        return document.with_value(value | {"spec": {**value["spec"], "scaleTargetRef": new_target}})
     metadata, labels = dict(value["metadata"]), _mapping_at(value, "metadata", "labels")
     revision = labels.get(ROLLOUT_HASH_LABEL)
     if not revision or (namespace, object_name(value).rpartition(f"-{revision}")[0]) not in rollouts:
@@ -132,4 +138,4 @@ def _with_new_references(document: Document, rollouts: set[Name]) -> Document:
     if isinstance(owners := metadata.get("ownerReferences"), list):
         metadata["ownerReferences"] = [*map(convert, owners)]
     metadata["labels"] = {**labels, HASH_LABEL: revision}
-    return document.with_value(value | {"metadata": metadata})
+    return document if metadata == value["metadata"] else document.with_value(value | {"metadata": metadata})

@@ -3,13 +3,22 @@
 from collections.abc import Sequence
 
 from gxsim.loader.custom_resources import cloudnative_pg
+from gxsim.loader.custom_resources.argo_rollouts import with_rollouts_as_deployments
 from gxsim.loader.custom_resources.keda import with_keda_hpas
+from gxsim.loader.custom_resources.managed_secrets import with_managed_secrets
 from gxsim.loader.files.documents import Document, value_at
+from gxsim.model.base.notes import Note
 from gxsim.model.k8s.cluster import STAND_IN
 
 
-def with_generated_objects(documents: Sequence[Document], added: Sequence[Document] | None = None) -> list[Document]:
-    """Return *documents* with the generated objects. If some were just *added*, only theirs are generated again."""
+def with_generated_objects(
+    documents: Sequence[Document], added: Sequence[Document] | None = None, notes: list[Note] | None = None
+) -> list[Document]:
+    """Return *documents* with the generated objects. If some were just *added*, only theirs are generated again.
+
+    Approximations are added to *notes*.
+    """
+    documents = with_managed_secrets(with_rollouts_as_deployments(documents, [] if notes is None else notes))
     return with_keda_hpas(cloudnative_pg.with_postgres_clusters(documents, added))
 
 
