@@ -1,5 +1,7 @@
 """``headroom``, ``size``, ``explain`` and the scale-down of ``whatif`` in clusters with node pools."""
 
+import json
+
 import pytest
 from typer.testing import CliRunner
 
@@ -10,7 +12,16 @@ from gxsim.cli import app as cli
 from gxsim.report.render import render
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import anti_affinity, deployment, pod, resource, snapshot, write_list, write_yaml
-from tests.support.node_pools import app, autoscaler, autoscaler_status, eks_node, karpenter_node, node_pool
+from tests.support.node_pools import (
+    app,
+    autoscaler,
+    autoscaler_status,
+    cloud_node,
+    eks_node,
+    karpenter_node,
+    node_pool,
+    status_map,
+)
 
 NODES = snapshot(karpenter_node("a"), karpenter_node("b", zone="b"))  # 4 CPUs each
 WEB = app("web", ["a", "a", "b"], cpu="1800m")
@@ -112,6 +123,30 @@ def test_size_names_the_minimum_that_a_removal_breaks(tmp_path):
     objects = [*nodes, *app("web", "a", cpu="1"), *snapshot(autoscaler_status(workers=(3, 4, 9)))]
     result = gxsim.size(write_list(tmp_path / "cluster.json", objects))
     assert [(row["limit"], row["needed"]) for row in result.pool_limits.rows()] == [(3, 2)]
+
+
+@pytest.mark.slow
+def test_size_keeps_max_nodes_total(tmp_path):
+    scaler = autoscaler("cluster-autoscaler", "cluster-autoscaler:v1.33.0", ["a"], "--max-nodes-total=4")
+    objects = [*snapshot(*map(eks_node, "ab"), autoscaler_status(workers=(1, 2, 9))), *app("web", "ab"), *scaler]
+    path = write_list(tmp_path / "cluster.json", objects)
+    within, beyond = (gxsim.size(path, scale=f"web={replicas}") for replicas in (4, 5))
+    assert (within.passed, added(within), beyond.passed) == (True, 2, False)
+    assert [*beyond.pool_limits.rows()] == [
+        {"pool": "workers", "resource": "cluster-nodes", "limit": 4, "needed": 5, "nodes": 3}
+    ]
+
+
+@pytest.mark.slow
+def test_size_counts_the_new_nodes_of_a_gke_pool_in_all_zones(tmp_path):
+    labels = {"cloud.google.com/gke-nodepool": "main"}
+    nodes = [cloud_node(f"gke-c-main-{zone}-x", labels, provider="gce", zone=zone) for zone in "ab"]
+    health = {"minSize": 1, "cloudProviderTarget": 1, "maxSize": 2}
+    groups = [{"name": f"zones/{zone}/instanceGroups/gke-c-main-{zone}-grp", "health": health} for zone in "ab"]
+    status = status_map(json.dumps({"nodeGroups": groups}))
+    objects = [*snapshot(*nodes, status), *app("web", [node["metadata"]["name"] for node in nodes])]
+    result = gxsim.size(write_list(tmp_path / "cluster.json", objects), scale="web=5")
+    assert (result.passed, set(result.pool_limits.columns["nodes"])) == (False, {3})
 
 
 # ---- explain

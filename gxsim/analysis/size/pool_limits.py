@@ -1,5 +1,6 @@
 """Check a sizing plan against the limits of the cluster's node pools."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -13,15 +14,16 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node_pool import NODE_COUNT, NodePool, find_pool
 from gxsim.util.units import listed
 
+CLUSTER_NODES = "cluster-nodes"  # the resource that cluster-autoscaler's --max-nodes-total limits
 POOL_LIMITS = TableSchema(
     "pool_limits",
     "Limits of node pools that the cheapest plan breaks. Only for clusters with node pools",
     (
         Column("pool", str, "Name of the node pool", "Pool"),
-        Column("resource", str, f"The limited resource, or {NODE_COUNT}"),
+        Column("resource", str, f"The limited resource, {NODE_COUNT}, or {CLUSTER_NODES} for --max-nodes-total"),
         Column("limit", int, "The limit, in millicores, bytes or as a count", "Limit"),
         Column("needed", int, "The pool's total with that plan; below the limit if that is a minimum size", "Needed"),
-        Column("nodes", int, "Nodes that the plan adds to the pool; negative if it removes them", "New nodes"),
+        Column("nodes", int, "Nodes that the plan adds to the pool in all zones; negative for a removal", "New nodes"),
     ),
     given_by=("gxsim size",),
 )
@@ -50,11 +52,15 @@ class PoolLimits:
         )
         return max(offering, key=lambda pool: self._count_allowed(PoolUsage(self._state, pool), shape), default=None)
 
-    @staticmethod
-    def _count_allowed(usage: PoolUsage, shape: Shape) -> int:
+    def _can_add(self, usage: PoolUsage, shape: Shape, added: int) -> bool:
+        """Return True if the limits allow another node of *shape* after *added* new nodes in the whole cluster."""
+        is_cluster_full = 0 < _max_nodes_total(usage.pool) <= len(self._state.nodes) + added
+        return not (is_cluster_full or usage.exceeded_limit(shape.node))
+
+    def _count_allowed(self, usage: PoolUsage, shape: Shape) -> int:
         """Add nodes of *shape* to *usage* up to the limits, and return their number."""
         for count in range(shape.max_nodes):
-            if usage.exceeded_limit(shape.node):
+            if not self._can_add(usage, shape, count):
                 return count
             usage.add(shape.node)
         return shape.max_nodes
@@ -69,12 +75,22 @@ class PoolLimits:
             if pool:
                 for _ in range(count):
                     after[pool.name].add(shape.node)
-        return POOL_LIMITS.table(
-            _build_row(usage, resource, limit, usage.size - before[name].size)
+        added = Counter[str]()
+        for name, usage in after.items():
+            added[usage.pool.family] += usage.size - before[name].size
+        rows = [
+            _build_row(usage, resource, limit, added[usage.pool.family])
             for name, usage in after.items()
             for resource, limit in (usage.pool.limits or {}).items()
             if usage.total[resource] > max(limit, before[name].total[resource])
-        )
+        ]
+        total = len(self._state.nodes) + sum(counts)
+        rows += [
+            _build_row(usage, CLUSTER_NODES, _max_nodes_total(usage.pool), added[usage.pool.family]) | {"needed": total}
+            for name, usage in after.items()
+            if usage.size > before[name].size and 0 < _max_nodes_total(usage.pool) < total
+        ]
+        return POOL_LIMITS.table(rows)
 
     def check_removal(self, names: Sequence[str]) -> Table:
         """Tabulate the minimum sizes that removing the nodes *names* breaks."""
@@ -94,18 +110,19 @@ class PoolLimits:
 
     def cap_together(self, wanted: Sequence[int]) -> list[int]:
         """Return counts that keep all limits together. The shapes take turns, at first only up to *wanted* nodes."""
-        usages = self._measure()
+        usages, added = self._measure(), 0
         caps = [
-            0 if pool and pool.limits else shape.max_nodes
+            0 if pool and (pool.limits or _max_nodes_total(pool)) else shape.max_nodes
             for shape, pool in zip(self._shapes, self._owners, strict=True)
         ]
         for targets in (wanted, [shape.max_nodes for shape in self._shapes]):
             for turn in range(max(targets)):
                 for index, (shape, pool) in enumerate(zip(self._shapes, self._owners, strict=True)):
                     is_due = caps[index] == turn < targets[index]
-                    if pool and is_due and not usages[pool.name].exceeded_limit(shape.node):
+                    if pool and is_due and self._can_add(usages[pool.name], shape, added):
                         usages[pool.name].add(shape.node)
                         caps[index] += 1
+                        added += 1
         return caps
 
     def notes(self, counts: Sequence[int]) -> Iterator[Note]:
@@ -114,6 +131,11 @@ class PoolLimits:
         if names := sorted({pool.family for pool in growing if pool.limits is None}):
             reason = "its limit is not in the input, so the plan may exceed it"
             yield Note(category=UNKNOWN, subject=f"node pool {listed(names, 2)}", reason=reason, first=True)
+
+
+def _max_nodes_total(pool: NodePool) -> int:
+    """Return the cluster size at which the autoscaler of *pool* stops adding nodes, or 0 if there is none."""
+    return pool.autoscaler.flags.max_nodes_total if pool.autoscaler else 0
 
 
 def _build_row(usage: PoolUsage, resource: str, limit: int, nodes: int) -> dict[str, Any]:

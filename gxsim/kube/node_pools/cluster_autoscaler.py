@@ -12,7 +12,7 @@ import numpy as np
 from gxsim.kube.node_pools.capacity import pool_members
 from gxsim.kube.node_pools.trial import NewNode, PodFit, Trial
 from gxsim.kube.state import CPU, MEMORY, READY, ClusterState
-from gxsim.model.k8s.node_pool import NODE_COUNT, AutoscalerFlags, NodePool, Offering
+from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Offering
 
 # MaxAllocatableDifferenceRatio in cluster-autoscaler config/autoscaling_options.go
 MAX_SIMILAR_DIFFERENCE = 0.05
@@ -67,10 +67,10 @@ def are_too_many_unready(state: ClusterState, nodes: list[int], flags: Autoscale
     return unready > flags.ok_total_unready_count and unready > flags.max_total_unready_percentage / 100 * len(nodes)
 
 
-def exceeded_cluster_limit(trial: Trial, flags: AutoscalerFlags) -> tuple[str, int] | None:
-    """Return the limit ``--max-nodes-total`` if the cluster has reached it, or None."""
+def is_at_cluster_limit(trial: Trial, flags: AutoscalerFlags) -> bool:
+    """Return True if the cluster has reached ``--max-nodes-total``."""
     count = np.count_nonzero(trial.state.node_exists[: trial.host_count]) + len(trial.new_nodes)
-    return (f"cluster {NODE_COUNT}", flags.max_nodes_total) if 0 < flags.max_nodes_total <= count else None
+    return bool(0 < flags.max_nodes_total <= count)
 
 
 def _next_probe(trial: Trial, pools: Sequence[NodePool], flags: AutoscalerFlags) -> tuple[NodePool, int] | None:
@@ -79,7 +79,7 @@ def _next_probe(trial: Trial, pools: Sequence[NodePool], flags: AutoscalerFlags)
     The smallest group grows first (processors/nodegroupset/balancing_processor.go). A group that spans zones launches
     in the zone with the fewest nodes (EC2 Auto Scaling user guide, "Availability Zone distribution").
     """
-    if exceeded_cluster_limit(trial, flags):
+    if is_at_cluster_limit(trial, flags):
         return None
     choices = [
         (usage.size, usage.by_zone[trial.offerings[probe].zone], probe, pool)

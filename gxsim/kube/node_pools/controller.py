@@ -22,6 +22,9 @@ MISSING_INSTANCE_S = 120.0  # assumed: how long a cloud takes to notice that an 
 # A pod that is still Pending after this many nodes were launched for it will not run on another one either.
 MAX_LAUNCHES_PER_POD = 5
 MAX_UNHEALTHY_FRACTION = 0.2  # allowedUnhealthyPercent in karpenter pkg/controllers/node/health/controller.go
+# Each join rebuilds the simulation's caches. Once MAX_EXACT_JOINS nodes have joined, a node therefore waits for those
+# that are ready within JOIN_WINDOW_S. That is short beside the 10 s per node over which a zone's evictions are spread.
+MAX_EXACT_JOINS, JOIN_WINDOW_S = 10, 60.0
 TERMINATION_HANDLER = "node-termination-handler"  # in the name of AWS's workload that drains interrupted nodes
 
 
@@ -55,8 +58,12 @@ class NodePoolController:
     @property
     def next_join_s(self) -> float:
         """When the next starting node registers, or inf."""
-        starting = self._activity.starting
-        return min(launch.ready_s for launch in starting) if starting else math.inf
+        activity = self._activity
+        if not activity.starting:
+            return math.inf
+        times_s = [launch.ready_s for launch in activity.starting]
+        last_s = min(times_s) + (JOIN_WINDOW_S if len(activity.joined) >= MAX_EXACT_JOINS else 0.0)
+        return max(time_s for time_s in times_s if time_s <= last_s)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Terminate the instances that are due, and request nodes. Return True if an instance was terminated."""
@@ -94,6 +101,8 @@ class NodePoolController:
         if seen != self._pods_seen:
             self._pods_seen = seen
             pods = self._waiting_pods(state)
+            if {pod for launch in activity.starting for pod in launch.pods}.issuperset(pods):
+                pods = []
             running = [is_running(state, autoscaler) for autoscaler in self._autoscalers if pods]
             situation = (*pods, state.node_revision, *running, *seen[3:])
             if not pods:
@@ -223,8 +232,13 @@ class NodePoolController:
         return unready <= math.ceil(MAX_UNHEALTHY_FRACTION * len(members))
 
     def _replace(self, state: ClusterState, pool: NodePool, node: int, now: float) -> None:
-        """Launch a node in place of *node*: in the same zone, or else in the group's zone with the fewest nodes."""
+        """Launch a node in place of *node*: in the same zone, or else in the group's zone with the fewest nodes.
+
+        AKS repairs the same virtual machine, which cannot leave its zone (azure-aks-docs, node-auto-repair.md).
+        """
         activity, zone = self._activity, zone_of(state.nodes[node])
+        if pool.cloud is Cloud.AKS and activity.is_zone_down(zone):
+            return
         offerings = [offering for offering in pool.offerings if not activity.is_zone_down(offering.zone)]
         if offerings:
             activity.replaced.add(node)

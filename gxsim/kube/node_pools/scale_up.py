@@ -13,6 +13,7 @@ from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, NODE_AFFINITY_CONSTRAINTS, Constraint, Violation
 from gxsim.model.k8s.node import ARCH, Node
 from gxsim.model.k8s.node_pool import (
+    NODE_COUNT,
     NodeAutoscaler,
     NodePool,
     Offering,
@@ -245,8 +246,11 @@ def _refuse(trial: Trial, pod: int, pool: NodePool, blocker: RefusalCause | None
     if blocker or not pool.autoscaler:
         return PoolRefusal(pool.name, blocker or RefusalCause.FIXED_SIZE)
     limits = [trial.usage[pool.name].exceeded_limit(trial.offerings[probe].node) for probe in live.tolist()]
-    limit = limits[0] if all(limits) else cluster_autoscaler.exceeded_cluster_limit(trial, pool.autoscaler.flags)
-    return PoolRefusal(pool.name, RefusalCause.AT_LIMIT, limit=limit) if limit else None
+    if all(limits):
+        return PoolRefusal(pool.name, RefusalCause.AT_LIMIT, limit=limits[0])
+    if cluster_autoscaler.is_at_cluster_limit(trial, flags := pool.autoscaler.flags):
+        return PoolRefusal(pool.name, RefusalCause.AT_CLUSTER_LIMIT, limit=(NODE_COUNT, flags.max_nodes_total))
+    return None
 
 
 def _violations_without_shape(trial: Trial, fit: PodFit, pool: NodePool) -> tuple[Violation, ...]:

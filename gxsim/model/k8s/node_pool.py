@@ -237,6 +237,7 @@ class RefusalCause(StrEnum):
     MISMATCH = "mismatch"  # the pod would not fit on a new node
     FIXED_SIZE = "fixed-size"  # the pool has no autoscaler
     AT_LIMIT = "at-limit"
+    AT_CLUSTER_LIMIT = "at-cluster-limit"  # cluster-autoscaler's --max-nodes-total
     ZONE_DOWN = "zone-down"
     AUTOSCALER_DOWN = "autoscaler-down"
     TOO_MANY_UNREADY = "too-many-unready"
@@ -256,7 +257,7 @@ class RefusalCause(StrEnum):
 class PoolRefusal(NamedTuple):
     """Why one pool adds no node for a pod.
 
-    ``violations`` are the scheduler's reasons for a MISMATCH. ``limit`` is the resource and amount for AT_LIMIT.
+    ``violations`` are the scheduler's reasons for a MISMATCH. ``limit`` is the resource and amount of a limit.
     """
 
     pool: str

@@ -10,6 +10,7 @@ import numpy as np
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.size.feasibility import Shortage, enumerate_failures
 from gxsim.analysis.size.limit import RESOURCE, RULE, requested_shares, surviving_nodes
+from gxsim.analysis.size.pool_limits import CLUSTER_NODES
 from gxsim.analysis.size.resilience_table import RESILIENCE, Rows, format_mix, total_monthly_cost
 from gxsim.analysis.size.size import MIXES, PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Sizing
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
@@ -130,11 +131,10 @@ def _no_fit_headline(result: Sizing) -> str:
     shortage = result.shortage
     if result.pool_limits:
         goal = f"Surviving {_failures(result)}" if any(result.survive) else "Fitting all pods"
-        names = [pool.partition("/")[0] for pool in result.pool_limits.columns["pool"]]
-        nodes = sum({limit["pool"]: limit["nodes"] for limit in result.pool_limits.rows()}.values())
-        return (
-            f"{goal} takes {counted(nodes, 'new node')} in pool {listed([*dict.fromkeys(names)], 2)}, above its limit."
-        )
+        added = {limit["pool"].partition("/")[0]: limit["nodes"] for limit in result.pool_limits.rows()}
+        nodes = counted(sum(added.values()), "new node")
+        owner = "the cluster's" if CLUSTER_NODES in result.pool_limits.columns["resource"] else "its"
+        return f"{goal} takes {nodes} in pool {listed([*added], 2)}, above {owner} limit."
     if shortage is None or not shortage.reason:
         return "These nodes are too small: DaemonSet pods leave no capacity."
     if len(result.packing):
@@ -227,7 +227,12 @@ def _removal_facts(result: Sizing) -> Iterator[str]:
 
 
 def _fixes(result: Sizing) -> Iterator[Fix]:
-    for limit in [*result.pool_limits.rows()][:MAX_LIMITS] if result.pool_limits else ():
+    limits = [*result.pool_limits.rows()] if result.pool_limits else []
+    of_cluster = [limit for limit in limits if limit["resource"] == CLUSTER_NODES]
+    if of_cluster and result.state is None:
+        old, new = of_cluster[0]["limit"], of_cluster[0]["needed"]
+        yield Fix(f"Raise --max-nodes-total of cluster-autoscaler from {old} to {new}.")
+    for limit in [limit for limit in limits if limit not in of_cluster][:MAX_LIMITS]:
         old, new = (format_limit(limit["resource"], limit[name]) for name in ("limit", "needed"))
         if result.is_enough:
             yield Fix(f"First lower the minimum of node pool {limit['pool']} from {old} to {new}.")

@@ -17,6 +17,7 @@ Row = Mapping[str, Any]
 MAX_ROWS = 50
 REMEDIES = {
     RefusalCause.AT_LIMIT: "Raise the limit of node pool {pool}.",
+    RefusalCause.AT_CLUSTER_LIMIT: "Raise --max-nodes-total of cluster-autoscaler.",
     RefusalCause.AUTOSCALER_DOWN: "Run 2 replicas of the autoscaler, on nodes that it does not manage.",
     RefusalCause.UNKNOWN_LIMIT: "Use gxsim snapshot, or set the limit of {pool} under nodePools in a Model.",
     RefusalCause.UNKNOWN_SHAPE: "List the node shapes of {pool} under nodePools in a Model.",
@@ -42,9 +43,19 @@ def pool_facts(new_nodes: Table | None, refusals: Table | None, *, with_price: b
 
 
 def pool_fixes(refusals: Table | None) -> list[Fix]:
-    """Return the fix for the most relevant of the *refusals*, if it has one."""
-    fixable = (entry for entry in _decisive_rows(refusals)[:1] if entry["cause"] in REMEDIES)
+    """Return the fix for the most relevant of the *refusals*. If that one is unknown, a known limit comes first."""
+    entries = _decisive_rows(refusals)[:1]
+    if refusals and entries and entries[0]["is_unknown"]:
+        others = (entry for entry in refusals.rows() if entry["workload"] == entries[0]["workload"])
+        entries = [entry for entry in others if entry["cause"] == RefusalCause.AT_LIMIT][:1] + entries
+    fixable = (entry for entry in entries if entry["cause"] in REMEDIES)
     return [Fix(REMEDIES[entry["cause"]].format(pool=entry["pool"].partition("/")[0])) for entry in fixable]
+
+
+def may_get_nodes(refusals: Table | None) -> bool:
+    """Return True if each workload in *refusals* may get a node after all, from a pool that is not fully known."""
+    refused = _decisive_rows(refusals)
+    return bool(refused) and all(entry["is_unknown"] for entry in refused)
 
 
 def _decisive_rows(refusals: Table | None) -> list[Row]:
@@ -69,6 +80,8 @@ def describe_new_nodes(nodes: Sequence[Row], *, with_price: bool = True) -> str:
     added = [node for node in nodes if not node["replaces"]]
     title = "New nodes" if added else "Replacement nodes"
     price = _describe_price(added) if with_price else ""
+    if 0 < len(added) < len(nodes):
+        where += f" ({counted(len(nodes) - len(added), 'replacement')})"
     return f"{title}: {what} in {where}, ready in {approximate_range([node['wait_s'] for node in nodes])}{price}."
 
 

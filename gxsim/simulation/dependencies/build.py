@@ -117,6 +117,21 @@ def get_graph(state: ClusterState, model: Model) -> Graph:
     return cached.graph
 
 
+def add_nodes_to_graph(state: ClusterState, earlier: Cluster) -> None:
+    """Add the nodes that have joined the cluster *earlier* to the cached graph, which saves building it again."""
+    cached = state.records.get_or_create(GraphCache)
+    if cached.graph is not None and cached.model is not None and cached.cluster is earlier:
+        cached.graph = cached.graph.with_vertices(_location_vertices(state.nodes[len(earlier.nodes) :], cached.model))
+        cached.cluster = state.cluster
+
+
+def _location_vertices(nodes: Sequence[Node], model: Model) -> Iterator[Vertex]:
+    """Yield the vertices of *nodes*, of their disks, and of the zones and failure domains that they are in."""
+    yield from (Vertex(kind, "", node.name) for node in nodes for kind in (NODE, DISK))
+    yield from (Vertex(ZONE, "", zone) for node in nodes if (zone := node_zone(node)))
+    yield from (Vertex(DOMAIN, "", domain.name) for domain in model.failure_domains if any(map(domain.has, nodes)))
+
+
 def _build_with_policies(
     state: ClusterState, model: Model, workloads: WorkloadIndex, *, build: Callable[..., Graph], earlier: Graph | None
 ) -> Graph:
@@ -192,9 +207,6 @@ def _build(
         *_webhook_edges(state.cluster),
         *(lookup for lookup in _dns_edges(workloads, app_edges, dns) if lookup not in removed),
     ]
-    hosts = [Vertex(kind, "", node.name) for node in state.nodes for kind in (NODE, DISK)]
-    zones = [Vertex(ZONE, "", zone) for node in state.nodes if (zone := node_zone(node))]
-    zones += [Vertex(DOMAIN, "", domain.name) for domain in model.failure_domains if any(map(domain.has, state.nodes))]
     volumes = [Vertex(VOLUME, claim.namespace, claim.name) for claim in state.storage.claims.values()]
     graph = Graph(
         [
@@ -202,8 +214,7 @@ def _build(
             *workloads.owners,
             *groups,
             *volumes,
-            *hosts,
-            *zones,
+            *_location_vertices(state.nodes, model),
             CONTROL_PLANE,
             *entry_vertices(model),
         ],

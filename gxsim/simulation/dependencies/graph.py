@@ -4,6 +4,7 @@ The graph uses plain dictionaries. Its rules (k of n, at risk, the workloads beh
 questions, so a graph library would not shorten them.
 """
 
+import copy
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -252,6 +253,12 @@ class Graph:
         for dependency in self.dependencies:
             self._outgoing[dependency.source].append(dependency)
             self._dependents[dependency.target].append(dependency.source)
+
+    def with_vertices(self, vertices: Iterable[Vertex]) -> "Graph":
+        """Return a graph that also has *vertices*, and shares everything else with this one."""
+        larger = copy.copy(self)
+        larger.vertices = self.vertices | dict.fromkeys(vertices)
+        return larger
 
     def direct_dependencies(self, vertex: Vertex) -> list[Dependency]:
         """Return the outgoing edges of *vertex*."""

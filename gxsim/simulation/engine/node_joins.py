@@ -22,6 +22,7 @@ from gxsim.kube.state.control_plane import MonitoredNodes, SeenTaints
 from gxsim.kube.state.node_pools import NODE_REGISTERED
 from gxsim.kube.state.node_resources import DiskUse, FullDisks, PressureState
 from gxsim.kube.state.records import SCHEDULER
+from gxsim.simulation.dependencies.build import add_nodes_to_graph
 from gxsim.simulation.engine.components import Components
 from gxsim.simulation.engine.heartbeats import Renewals
 from gxsim.simulation.engine.setup import Setup
@@ -36,7 +37,9 @@ def join_nodes(components: Components, setup: Setup, streams: Streams, now: floa
     """Register the nodes that are ready at *now*. Return the components and the setup of the larger cluster."""
     state, leases = components.state, components.leases
     launches = components.node_pools.take_joining(now)
+    earlier = state.cluster
     rows = add_offered_nodes(state, [(launch.node, launch.offering) for launch in launches])
+    add_nodes_to_graph(state, earlier)
     for launch in launches:
         state.emit(Event(now, "Node", launch.node.name, NODE_REGISTERED, f"from pool {launch.pool}"))
     _extend_partitions(components, rows)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from gxsim.model.k8s.node_pool import PoolRefusal, RefusalCause
+from gxsim.model.k8s.node_pool import NODE_COUNT, PoolRefusal, RefusalCause
 from gxsim.simulation.reasons.catalogue import ReasonCode
 from gxsim.simulation.reasons.reason import Reason
 from gxsim.util.units import counted, human_bytes, human_cpu
@@ -15,6 +15,7 @@ CODES = {
     RefusalCause.AUTOSCALER_DOWN: ReasonCode.POOL_AUTOSCALER_DOWN,
     RefusalCause.TOO_MANY_UNREADY: ReasonCode.POOL_HALTED,
     RefusalCause.AT_LIMIT: ReasonCode.POOL_AT_LIMIT,
+    RefusalCause.AT_CLUSTER_LIMIT: ReasonCode.POOL_AT_CLUSTER_LIMIT,
     RefusalCause.FAILING: ReasonCode.POOL_FAILING,
     RefusalCause.POOL_NOT_READY: ReasonCode.POOL_NOT_READY,
     RefusalCause.ZONE_DOWN: ReasonCode.POOL_ZONE_DOWN,
@@ -39,6 +40,6 @@ def decisive_refusal(refusals: Iterable[PoolRefusal]) -> PoolRefusal | None:
 
 def format_limit(resource: str, amount: int) -> str:
     """Format an *amount* of a pool's limited *resource*, such as ``16 CPU``."""
-    if resource.endswith("nodes"):
-        return counted(amount, resource.removesuffix("s"))
+    if resource == NODE_COUNT:
+        return counted(amount, "node")
     return {"cpu": f"{human_cpu(amount)} CPU", "memory": human_bytes(amount)}.get(resource, f"{amount} {resource}")

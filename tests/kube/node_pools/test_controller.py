@@ -127,6 +127,21 @@ def test_gke_repairs_a_node_that_is_not_ready_for_ten_minutes(simulate):
     assert (replaced, 730 < requested_s < 760) == ("a", True)
 
 
+def test_aks_repairs_a_node_only_in_its_own_zone(simulate):
+    nodes = [cloud_node(name, {"agentpool": "user"}, provider="azure", zone=name) for name in "ab"]
+    objects = [*nodes, *app("api", "a"), *app("web", "b")]
+    assert new_nodes(simulate(objects, fault("node-stop", "a")), "zone") == [("a",)]
+    assert new_nodes(simulate(objects, fault("zone-outage", "a", kind="ZoneChaos"))) == []
+
+
+def test_after_ten_new_nodes_the_others_join_in_groups(simulate):
+    names = [f"n{number}" for number in range(14)]
+    drains = [fault("node-drain", name, at=f"{100 + 15 * number}s") for number, name in enumerate(names)]
+    result = simulate([*map(karpenter_node, names), node_pool(), *app("api", names)], *drains)
+    assert [wait_s for (wait_s,) in new_nodes(result, "wait_s")] == pytest.approx([60] * 10 + [105, 90, 75, 60], abs=2)
+    assert result.state.pending_pods() == []
+
+
 def test_cluster_autoscaler_halts_when_too_many_nodes_are_not_ready(simulate):
     names = [f"n{number}" for number in range(8)]
     nodes = [cloud_node(name, GKE, provider="gce", zone="ab"[number % 2]) for number, name in enumerate(names)]

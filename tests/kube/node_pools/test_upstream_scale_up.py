@@ -145,7 +145,7 @@ def test_max_nodes_total_caps_the_scale_up(tmp_path):
     objects = [*busy_node("a", "half", 2000, 1000), *busy_node("b", "whole", 4000, 3000), pending(3, cpu="4")]
     groups = [node_group(name, cpu, 1000, max_nodes_total=3) for name, cpu in (("half", 2000), ("whole", 4000))]
     plan = plan_scale_up(load_state(tmp_path, objects, *groups))
-    assert (sizes(plan), causes(plan)[RefusalCause.AT_LIMIT]) == ({"whole": 1}, 2)
+    assert (sizes(plan), causes(plan)[RefusalCause.AT_CLUSTER_LIMIT]) == ({"whole": 1}, 2)
 
 
 def test_no_group_helps_a_pod_that_is_too_large(tmp_path):
