@@ -63,7 +63,6 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
 from gxsim.loader.render.options import use_render_options
-from gxsim.loader.render.provenance import RenderedDocument
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
 from gxsim.model.base.table import Table
@@ -321,15 +320,14 @@ def _unrendered_in(inspection: Inspection, namespace: str) -> tuple[Unrendered, 
 
 
 def _is_mostly_unseen(inspection: Inspection, unrendered: Sequence[Unrendered], namespace: str) -> bool:
-    """Return True if no release was rendered, or the *unrendered* ones outnumber the workloads in *namespace*.
+    """Return True if the *unrendered* releases outnumber the workloads in *namespace*.
 
     The controllers of Flux and Argo CD do not count. A snapshot shows the pods of releases without rendering them.
     """
     groups = (group for group in inspection.groups if namespace in ("", group.workload[1]))
     workloads = {group.workload for group in groups if classify_add_on(group) is not AddOn.GITOPS}
-    has_output = any(isinstance(document, RenderedDocument) for document in inspection.case.objects)
     is_snapshot = bool(workloads) and any(pod.uid for pod in inspection.cluster.pods)
-    return not is_snapshot and (not has_output or len(group_by_release(unrendered)) > len(workloads))
+    return not is_snapshot and len(group_by_release(unrendered)) > len(workloads)
 
 
 def _sort_key(finding: Finding) -> tuple[int, float]:

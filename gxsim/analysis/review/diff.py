@@ -50,7 +50,7 @@ from gxsim.analysis.review.diff_rules.pod_security import pod_security_findings
 from gxsim.analysis.review.diff_rules.reference import ReferenceChanges
 from gxsim.analysis.review.diff_rules.removal import removal_findings
 from gxsim.analysis.review.diff_rules.rollout import race_findings, rollout_findings
-from gxsim.analysis.review.diff_rules.service import service_findings
+from gxsim.analysis.review.diff_rules.service import find_self_contained_routes, service_findings
 from gxsim.analysis.review.diff_rules.unread_fields import edited_unread_fields, only_affects_monitoring
 from gxsim.analysis.review.diff_rules.workload import workload_findings
 from gxsim.analysis.review.diff_rules.workloads_without_pods import unchecked_workload_findings
@@ -479,9 +479,9 @@ def _describe_unmodelled_edits(change: Change, causes: Collection[Key | None]) -
     parts = {(kind, name): f" ({reason.partition(':')[0]})" for kind, name, reason in sorted(new - old) if reason}
     parts |= {(kind, name): "" for kind, name, reason in old | new if reason == KIND_NOT_MODELLED}
     gone = {(kind, name): reason.partition(":")[0] for kind, name, reason in sorted(old - new)}
-    unrendered = {entry.key for case in sides for entry in case.unrendered}
+    covered = {entry.key for case in sides for entry in case.unrendered} | find_self_contained_routes(change)
     for key, edit in change.edits.items():
-        if key in unrendered or only_affects_monitoring(edit):
+        if key in covered or only_affects_monitoring(edit):
             continue
         if key[0] in SECRET_CREATORS and not all(edit):  # its Secret is judged instead
             continue

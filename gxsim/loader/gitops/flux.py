@@ -243,6 +243,8 @@ def render_helm_release(builder: Builder) -> None:
         value_objects=holders,
     )
     for renderer in list_at(spec, "postRenderers"):
+        if others := [name for name in mapping_at(renderer) if name != "kustomize"]:
+            raise CannotRender(UnrenderedCause.PLUGIN, f"post-renderer {others[0]}")
         documents = _post_render(builder, documents, mapping_at(renderer, "kustomize"))
     builder.documents += [document.with_value(_with_common_metadata(document.value, spec)) for document in documents]
 

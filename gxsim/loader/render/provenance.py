@@ -1,5 +1,6 @@
 """Trace the fields of a rendered object to the manifest, patch or values file in which the user sets them."""
 
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
@@ -26,6 +27,12 @@ class _Leaf(NamedTuple):
     keys: tuple[str, ...]
     items: tuple[str, ...]
 
+    @property
+    def variable(self) -> str:
+        """The name of the Flux variable that this scalar defines, inline or in a ConfigMap, or ""."""
+        parent, name = ("", "", *self.keys)[-2:]
+        return name if parent == "substitute" or (parent == "data" and name.isupper()) else ""
+
 
 class FieldIndex:
     """The scalars of a document that the user wrote, by value. YAML in strings, such as patches, is included."""
@@ -49,8 +56,11 @@ def _index(value: Any, at: _Leaf) -> Iterator[tuple[str, _Leaf]]:
             yield from _index(item, at._replace(path=(*at.path, key), keys=(*at.keys, *map(str, keys))))
     elif isinstance(value, list):
         for number, item in enumerate(value):
-            name = value_at(item, ("name",))
-            yield from _index(item, at._replace(path=(*at.path, number), items=(*at.items, *filter(None, [name]))))
+            name, path = value_at(item, ("name",)), (*at.path, number)
+            if name and at.keys[-2:] == ("helm", "parameters"):  # of an Application, where the name is the key
+                yield value_at(item, ("value",)), at._replace(path=(*path, "value"), keys=tuple(name.split(".")))
+            else:
+                yield from _index(item, at._replace(path=path, items=(*at.items, *filter(None, [name]))))
     elif isinstance(value, str) and at.keys and at.keys[-1].endswith(_EMBEDDING_KEYS) and ": " in value:
         yield from _index_embedded(value, at)
     else:
@@ -106,9 +116,16 @@ class RenderedDocument(Document):
                 for leaf in source.leaves.get(text, ()):
                     mentions = len(names.intersection(filter(None, (owner, *leaf.items, *leaf.keys))))
                     rank = _common_suffix(keys, leaf.keys), mentions, priority
-                    if rank[0] and rank > best_rank and names.issuperset(leaf.items):
+                    if rank[0] and rank > best_rank and names.issuperset(leaf.items) and self._can_use(leaf):
                         best, best_rank = leaf, rank
         return best
+
+    def _can_use(self, leaf: _Leaf) -> bool:
+        """Return False if *leaf* defines a variable to which neither the base nor a source refers."""
+        if not leaf.variable:
+            return True
+        reference = re.compile(rf"\$\{{{re.escape(leaf.variable)}\b")
+        return any(reference.search(text) for source in sources_of(self) for text in source.leaves)
 
     def anchored_at_name(self) -> "RenderedDocument":
         """Return this document located where the sources give its name, as the values of an app-of-apps chart do."""

@@ -147,8 +147,7 @@ def _headline(review: DiffResult, namespace: str) -> str:
     if worst and (review.verdict is not Verdict.UNKNOWN or worst.rule == NOT_JUDGED):
         return format_headline(worst)
     if unchecked := [*review.unjudged, *review.lacking]:
-        headline = f"The effect of the change is unknown: cannot check {listed(unchecked, 2)}."
-        return headline if len(headline) <= MAX_HEADLINE_LENGTH else "The effect of the change is partly unknown."
+        return _unknown_headline(unchecked, is_partly_judged=worst is not None)
     if stalled := [workload.partition(" ")[2] for workload in review.unready_rollouts.columns["workload"]]:
         return f"The rollout of {listed(stalled, 2)} stalls, as any restart would."
     if services := review.interrupted_services.columns["service"]:
@@ -158,6 +157,13 @@ def _headline(review: DiffResult, namespace: str) -> str:
     if review.all_findings:
         return "Exceptions accept all findings of the change."
     return f"The change adds no risk in {namespace}." if namespace else "The change adds no risk."
+
+
+def _unknown_headline(unchecked: Sequence[str], *, is_partly_judged: bool) -> str:
+    """Name what could not be checked, in the longest wording that fits."""
+    summary = f"The effect of the change is {'partly ' if is_partly_judged else ''}unknown"
+    headlines = (f"{summary}: cannot check {listed(unchecked, 2)}.", f"Cannot check {listed(unchecked, 1)}.")
+    return next((text for text in headlines if len(text) <= MAX_HEADLINE_LENGTH), f"{summary}.")
 
 
 def _worst_finding(review: DiffResult) -> Finding | None:
@@ -380,7 +386,7 @@ def _consequence(finding: Finding, *, is_brief: bool) -> str:
     if not is_implied:
         text = f"{finding.object}: {text}"
     if is_brief and len(text) > MAX_LINE_LENGTH:
-        text = min(text, finding.summary, key=len)
+        text = finding.problem if finding.rule == UNRENDERED else min(text, finding.summary, key=len)
     return f"{text}. {format_exception(finding)}" if finding.severity == ACCEPTED else text
 
 

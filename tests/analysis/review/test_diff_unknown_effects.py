@@ -5,6 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.suite.detection import is_suite
+from tests.support.builders import deployment, dump_yaml, node, resource, service
 
 NODE = "{apiVersion: v1, kind: Node, metadata: {name: a}, status: {allocatable: {cpu: 4, memory: 8Gi, pods: 9}%s}}"
 HIGH = "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}, value: 1000}"
@@ -90,6 +91,55 @@ def test_an_unknown_effect_is_named(review, old, new, words):
 def test_a_harmless_edit_gets_no_remark(review, old, new):
     answer = review([old], [new])
     assert (answer.verdict, answer.has_effect) == (Verdict.OK, False)
+
+
+@pytest.mark.parametrize(
+    ("version", "kind", "verdict"),
+    [
+        ("monitoring.coreos.com/v1", "PodMonitor", Verdict.OK),
+        ("monitoring.coreos.com/v1", "PrometheusRule", Verdict.OK),
+        ("argoproj.io/v1alpha1", "WorkflowTemplate", Verdict.UNKNOWN),
+    ],
+)
+def test_removing_a_custom_resource_is_unknown_unless_it_only_configures_monitoring(review, version, kind, verdict):
+    removed = f"{{apiVersion: {version}, kind: {kind}, metadata: {{name: sum}}, spec: {{}}}}"
+    assert review([cron(), removed], [cron()]).verdict is verdict
+
+
+def site(name, host):
+    """Return a Deployment of one pod, its Service and its Ingress."""
+    backend = {"service": {"name": name, "port": {"number": 80}}}
+    rule = {"host": host, "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}}
+    route = resource("Ingress", f"default/{name}", "networking.k8s.io/v1", spec={"rules": [rule]})
+    return [dump_yaml([obj]) for obj in (deployment(f"default/{name}", 1), service(f"default/{name}"), route)]
+
+
+@pytest.mark.parametrize(
+    ("host", "unjudged"),
+    [("blog.example", ()), ("shop.example", ("Ingress default/blog",)), ("", ("Ingress default/blog",))],
+)
+def test_the_route_of_a_new_app_is_unknown_only_if_it_may_take_requests_from_another(review, host, unjudged):
+    shop = site("shop", "shop.example")
+    assert review(shop, [*shop, *site("blog", host)]).unjudged == unjudged
+
+
+def test_a_route_that_is_removed_with_its_app_is_judged(review):
+    shop, blog = site("shop", "shop.example"), site("blog", "blog.example")
+    assert review([*shop, *blog], shop).unjudged == ()
+    assert review([*shop, *blog], [*shop, *blog[:2]]).unjudged == ("Ingress default/blog",)
+
+
+def test_a_new_app_with_one_pod_is_advised_a_second_replica(review):
+    nodes = [dump_yaml([node(name)]) for name in "bc"]
+    findings = review([*nodes, cron()], [*nodes, cron(), *site("blog", "blog.example")]).all_findings
+    assert [finding.fix for finding in findings if finding.rule == "node-loss"] == [
+        "Run at least 2 replicas of default/blog, spread across nodes"
+    ]
+
+
+def test_an_edited_probe_is_named(review):
+    old, new = (cron().replace("name: a,", f"name: a, startupProbe: {{exec: {{command: [{x}]}}}},") for x in "ab")
+    assert review([old], [new]).unjudged == ("CronJob default/sum (startupProbe.exec)",)
 
 
 def test_a_version_that_the_nodes_still_serve_is_no_finding(review):

@@ -124,9 +124,18 @@ def test_check_passes_only_if_it_saw_as_many_workloads_as_it_missed(kubectl, ima
     assert (result.fails, len(result.unrendered)) == (fails, releases)
 
 
-@pytest.mark.parametrize(("others", "fails"), [([WEB], True), (snapshot(node("a"), *running(WEB, "aaa")), False)])
-def test_check_needs_a_rendered_release_or_a_snapshot(others, fails):
-    assert gxsim.check([write_yaml("others.yaml", others), write_yaml("apps.yaml", [release(), CHARTS])]).fails == fails
+@pytest.mark.parametrize(
+    ("others", "releases", "fails"),
+    [([WEB], 1, False), ([WEB], 2, True), (snapshot(node("a"), *running(WEB, "aaa")), 2, False)],
+)
+def test_plain_manifests_and_snapshots_count_as_seen(others, releases, fails):
+    missing = [with_metadata(release(), name=f"queue-{number}") for number in range(releases)]
+    assert gxsim.check([write_yaml("others.yaml", others), write_yaml("apps.yaml", [*missing, CHARTS])]).fails == fails
+
+
+def test_a_long_reason_is_shortened_to_its_cause():
+    review([release(), WEB], [release("2.0.0-" + "x" * 60), WEB])
+    assert "not rendered (not in the chart cache)" in run(*DIFF).output
 
 
 def test_a_release_may_create_the_service_of_a_route():

@@ -46,6 +46,7 @@ def test_values_of_another_source_apply_and_parameters_override_them(helm):
     files = {"argo/web.yaml": application("web", sources=sources), "env/prod.yaml": "replicaCount: 3\nmemory: 2Gi\n"}
     case = load(chart() | files)
     assert (replicas(case), only_deployment(case).at(MEMORY)) == ({"shop/web": 4}, "env/prod.yaml:2")
+    assert line_at(only_deployment(case).at(("spec", "replicas"))) == ("argo/web.yaml", "value: '4'")
 
 
 @pytest.mark.slow

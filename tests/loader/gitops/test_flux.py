@@ -136,6 +136,23 @@ def test_a_post_renderer_patches_the_chart(helm, kubectl):
     assert line_at(only_deployment(case).at(MEMORY)) == ("charts/app/values.yaml", "memory: 64Mi")
 
 
+@pytest.mark.slow
+def test_a_post_renderer_program_leaves_the_release_unrendered(helm):
+    release = helm_release(postRenderers=[{"exec": {"command": "./patch.sh"}}])
+    case = load(chart() | {"apps/web.yaml": release}, "apps")
+    assert (replicas(case), causes(case)) == ({}, [("web", "PLUGIN")])
+
+
+def test_a_field_points_to_the_variable_that_it_uses():
+    variables = {"substitute": {"CART_REPLICAS": "3", "WEB_REPLICAS": "3"}}
+    files = {
+        "prod/apps.yaml": flux_kustomization("apps", "./apps", postBuild=variables),
+        "apps/web.yaml": deployment(replicas="${WEB_REPLICAS}", namespace="shop"),
+    }
+    web = only_deployment(load(files, "prod"))
+    assert line_at(web.at(("spec", "replicas"))) == ("prod/apps.yaml", "WEB_REPLICAS: '3'")
+
+
 def test_missing_values_of_a_config_map_are_not_guessed():
     release = helm_release(valuesFrom=[{"kind": "ConfigMap", "name": "values"}])
     case = load(chart() | {"apps/web.yaml": release}, "apps")

@@ -26,6 +26,7 @@ BACKENDS = {
     **dict.fromkeys(("HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"), ("spec.rules.*.backendRefs.*",)),
     "Route": ("spec.to", "spec.alternateBackends.*"),
 }
+HOSTS, GATEWAY_HOSTS = {"Ingress": "spec.rules.*.host", "Route": "spec.host"}, "spec.hostnames.*"
 Services = Mapping[Key, Service]
 
 
@@ -118,15 +119,28 @@ def _paths(value: Any, pattern: list[str]) -> Iterator[FieldPath]:
         yield from ((step, *rest) for rest in _paths(at_path(value, (step,)), pattern[1:]))
 
 
-def find_route_backends(case: Case) -> dict[BackendLink, FieldPath]:
-    """Map each Service backend of the routes in *case* to its field path."""
-    routes = {
-        key[1:]: document.value
+def _index_routes(case: Case) -> dict[Key, Any]:
+    return {
+        key[1:]: convert_to_current_version(document.value)
         for document in case.objects
         if document.kind in BACKENDS and (key := identity_of(document))
     }
+
+
+def find_route_hosts(case: Case) -> dict[Key, set[str]]:
+    """Map each route in *case* to its host names. An Ingress rule for any host gives ""."""
+    return {
+        route: {
+            str(at_path(value, path) or "") for path in _paths(value, HOSTS.get(route[0], GATEWAY_HOSTS).split("."))
+        }
+        for route, value in _index_routes(case).items()
+    }
+
+
+def find_route_backends(case: Case) -> dict[BackendLink, FieldPath]:
+    """Map each Service backend of the routes in *case* to its field path."""
     links = dict[BackendLink, FieldPath]()
-    for route, value in ((route, convert_to_current_version(value)) for route, value in routes.items()):
+    for route, value in _index_routes(case).items():
         for path in (path for pattern in BACKENDS[route[0]] for path in _paths(value, pattern.split("."))):
             backend = at_path(value, path)
             if not at_path(backend, ("name",)) or backend.get("kind", SERVICE) != SERVICE or backend.get("group"):

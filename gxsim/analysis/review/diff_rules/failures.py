@@ -31,6 +31,7 @@ from gxsim.analysis.review.diff_rules.stranded_workloads import find_newly_stran
 from gxsim.analysis.review.findings import CONNECTION, ERROR, WARNING, Downtime, Finding, Key, parse_key, qualified_name
 from gxsim.kube.state import NO_OWNER, pod_top_owner
 from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.graph import Vertex, group_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
@@ -380,8 +381,10 @@ class FailureComparison:
             dependencies = [qualified_name(key) for key in outage.down_workloads]
             exposed = listed(dependencies, 2) if dependencies else f"the dependencies of {subject.name}"
         fix = f"Spread {exposed} across {outage.domain.kind}s, with spare capacity to reschedule it"
-        if is_new and not outage.why and _is_lone_stateful_pod(change.new, outage.workloads):
-            fix = f"Set up replication and failover for {exposed}"  # a second replica would not share its data
+        if is_new and not outage.why and (template := _lone_pod_template(change.new, outage.workloads)):
+            fix = f"Run at least 2 replicas of {exposed}, spread across {outage.domain.kind}s"
+            if template.claims:  # a second replica would not share its data
+                fix = f"Set up replication and failover for {exposed}"
         return Finding(
             object=subject.name,
             rule=f"{outage.domain.kind}-loss",
@@ -410,10 +413,10 @@ def _lookup_outage(
     return next((outage for outage in service_outages if set(workloads) <= set(outage.workloads)), None)
 
 
-def _is_lone_stateful_pod(side: ClusterView, workloads: Sequence[Key]) -> bool:
-    """Return True if *workloads* have a single pod in all, and that pod mounts a PVC."""
+def _lone_pod_template(side: ClusterView, workloads: Sequence[Key]) -> PodTemplate | None:
+    """Return the template of the only pod of *workloads*, or None unless they have exactly one."""
     pods = [pod for key in workloads for pod in side.pods.get(key, ())]
-    return len(pods) == 1 and bool(side.state.templates[side.state.pod_template[pods[0]]].claims)
+    return side.state.templates[side.state.pod_template[pods[0]]] if len(pods) == 1 else None
 
 
 def _has_service(side: ClusterView, name: str) -> bool:
