@@ -23,6 +23,7 @@ from tests.e2e.trial import (
     run_trial,
 )
 
+STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 MAX_ATTEMPTS = 3  # per seed; only an invalid attempt is repeated, and its outcome is never scored
 
 
@@ -112,6 +113,13 @@ def parse_numbers(text):
     return list(dict.fromkeys(number for ends in bounds for number in range(int(ends[0]), int(ends[-1]) + 1)))
 
 
+def interrupt_once(*_):
+    """Raise KeyboardInterrupt, and ignore further signals, which would abort the cleanup."""
+    for number in STOP_SIGNALS:
+        signal.signal(number, signal.SIG_IGN)
+    raise KeyboardInterrupt
+
+
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.e2e", description=__doc__)
     commands = parser.add_subparsers(required=True)
@@ -129,8 +137,8 @@ def main():
     benchmark.add_argument("--nodes", type=parse_numbers, default=[300, 1000], help="default: 300,1000")
     benchmark.set_defaults(command=run_benchmark)
     options = parser.parse_args()
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)  # clean up as after Ctrl-C
+    for number in STOP_SIGNALS:
+        signal.signal(number, interrupt_once)
     try:
         return options.command(options)
     except (HarnessError, APIError) as error:
