@@ -18,6 +18,7 @@ from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
 from gxsim.analysis.placement.unschedulable import is_fargate_pod
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
+from gxsim.kube.node_pools.scale_up import can_get_new_nodes, can_trigger_scale_up
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_key
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, LABELS, ObjectTarget
@@ -203,8 +204,18 @@ class SimulatedFailure:
             lambda start: next(simulate_failures(start, (), [self.run.spec])).timeline,
             from_s=self.lost_s,
             repair_s=None if self.duration_s is None else self.ends_s,
+            only_with_preemption=self._do_pools_cover_all_pods(),
         )
         return races_in_namespace(races, self.namespace)
+
+    def _do_pools_cover_all_pods(self) -> bool:
+        """Return True if every new pod runs and could get a further node, so that none has to win a race."""
+        state = self.state
+        if self.duration_s is not None or not state.cluster.node_pools or state.pending_pods():
+            return False
+        created = np.flatnonzero(state.pod_active & (state.pod_created_s >= self.lost_s)).tolist()
+        samples = {int(state.pod_template[pod]): pod for pod in created if can_trigger_scale_up(state, pod)}
+        return bool(samples) and can_get_new_nodes(state, [*samples.values()], self.start.case.profile)
 
     def replacement_denial(self, pods: Sequence[int]) -> Denial | None:
         """Return why admission rejects the replacements of *pods* while the failure lasts, or None if it does not."""

@@ -188,8 +188,26 @@ def _was_left_pending(state: ClusterState, pod: int) -> bool:
 
 def can_get_new_node(state: ClusterState, pod: int, profile: SchedulerProfile = DEFAULT_PROFILE) -> bool:
     """Return True if an autoscaler would certainly add a node for *pod*, or for its replacement, if it needed one."""
-    pools = state.cluster.node_pools
-    return any(pool.autoscaler for pool in pools) and len(check_pools(state, pod, profile)) < len(pools)
+    return can_get_new_nodes(state, [pod], profile)
+
+
+def can_get_new_nodes(state: ClusterState, pods: Sequence[int], profile: SchedulerProfile = DEFAULT_PROFILE) -> bool:
+    """Return True if ``can_get_new_node`` holds for each of *pods* by itself."""
+    pools = [pool for pool in state.cluster.node_pools if pool.autoscaler and not _find_blocker(state, pool)]
+    if not pools:
+        return False
+    trial = Trial(state, pools, pods, profile)
+    pending = [trial.unbind(pod) for pod in pods]
+    trial.expose(trial.offerings)
+    return all(any(_is_certain_to_grow(trial, fit, pool) for pool in pools) for fit in map(trial.check, pending))
+
+
+def _is_certain_to_grow(trial: Trial, fit: PodFit, pool: NodePool) -> bool:
+    """Return True if *pool* has a node for the pod. A group that spans zones must suit the pod in all of them."""
+    zones = trial.in_live_zones(trial.probes[pool.name])
+    return _judge(trial, fit, pool, None) is None and (
+        pool.scaler is Scaler.KARPENTER or bool(fit.matches[zones].all())
+    )
 
 
 def check_pools(state: ClusterState, pod: int, profile: SchedulerProfile = DEFAULT_PROFILE) -> list[PoolRefusal]:
@@ -232,6 +250,12 @@ def _refuse(trial: Trial, pod: int, pool: NodePool, blocker: RefusalCause | None
     trial.expose(probes.tolist())
     fit = trial.check(pod)
     trial.hide(probes.tolist())
+    return _judge(trial, fit, pool, blocker)
+
+
+def _judge(trial: Trial, fit: PodFit, pool: NodePool, blocker: RefusalCause | None) -> PoolRefusal | None:
+    """Do the work of ``_refuse`` with a *fit* that was computed while the probes of *pool* were exposed."""
+    pod, probes = fit.pod, trial.probes[pool.name]
     suitable = trial.suitable(fit, pool)
     suitable = suitable[fit.coexists[suitable]]
     if not len(suitable):
@@ -245,9 +269,9 @@ def _refuse(trial: Trial, pod: int, pool: NodePool, blocker: RefusalCause | None
         return PoolRefusal(pool.name, RefusalCause.EXPENDABLE)
     if blocker or not pool.autoscaler:
         return PoolRefusal(pool.name, blocker or RefusalCause.FIXED_SIZE)
-    limits = [trial.usage[pool.name].exceeded_limit(trial.offerings[probe].node) for probe in live.tolist()]
-    if all(limits):
-        return PoolRefusal(pool.name, RefusalCause.AT_LIMIT, limit=limits[0])
+    limits = (trial.usage[pool.name].exceeded_limit(trial.offerings[probe].node) for probe in live.tolist())
+    if (limit := next(limits)) and all(limits):
+        return PoolRefusal(pool.name, RefusalCause.AT_LIMIT, limit=limit)
     if cluster_autoscaler.is_at_cluster_limit(trial, flags := pool.autoscaler.flags):
         return PoolRefusal(pool.name, RefusalCause.AT_CLUSTER_LIMIT, limit=(NODE_COUNT, flags.max_nodes_total))
     return None

@@ -4,7 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.runner import SimulationStart
-from gxsim.kube.node_pools.scale_up import plan_scale_up
+from gxsim.kube.node_pools.scale_up import can_get_new_nodes, plan_scale_up
 from gxsim.model.k8s.node_pool import RefusalCause
 from tests.support.builders import deployment, priority_class, write_yaml
 from tests.support.node_pools import TYPE, autoscaler_status, eks_node, karpenter_node, node_pool, requirement
@@ -69,3 +69,18 @@ def test_refusals(plan, objects, pod, cause):
     assert result.nodes == ()
     assert [[refusal.cause for refusal in refusals] for refusals in result.refusals.values()] == [[cause]]
     assert result.is_uncertain == cause.value.startswith("unknown")
+
+
+@pytest.mark.parametrize(
+    ("objects", "selector", "is_certain"),
+    [
+        ([*KARPENTER_NODES, node_pool()], {ZONE: "a"}, True),
+        ([*KARPENTER_NODES, node_pool(limits={"cpu": 8})], {}, False),
+        ([*GROUP_NODES, autoscaler_status(workers=(1, 2, 5))], {}, True),
+        ([*GROUP_NODES, autoscaler_status(workers=(1, 2, 5))], {ZONE: "a"}, False),
+    ],
+)
+def test_a_new_node_is_certain_only_within_limits_and_in_a_known_zone(tmp_path, objects, selector, is_certain):
+    workloads = [deployment("shop/web", 1), deployment("shop/api", 1, pod_spec={"nodeSelector": selector})]
+    state = SimulationStart(gxsim.load(write_yaml(tmp_path / "cluster.yaml", [*objects, *workloads]))).state
+    assert can_get_new_nodes(state, [0, 1]) == is_certain
