@@ -138,6 +138,18 @@ def test_a_long_reason_is_shortened_to_its_cause():
     assert "not rendered (not in the chart cache)" in run(*DIFF).output
 
 
+@pytest.mark.parametrize(
+    ("name", "releases", "is_reported"),
+    [("ceph-block", [], True), ("ceph-block", [release()], False), ("local-pth", [release()], True)],
+)
+def test_a_release_may_create_a_storage_class_unless_its_name_is_a_likely_typo(name, releases, is_reported):
+    local = resource("StorageClass", "local-path", "storage.k8s.io/v1", provisioner="rancher.io/local-path")
+    spec = {"storageClassName": name, "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    claim = resource("PersistentVolumeClaim", "shop/data", spec=spec)
+    result = gxsim.check(write_yaml("apps.yaml", [WEB, local, claim, CHARTS, *releases]))
+    assert (f"no StorageClass {name}" in {finding.after for finding in result.all_findings}) == is_reported
+
+
 def test_a_release_may_create_the_service_of_a_route():
     route = resource(
         "HTTPRoute",

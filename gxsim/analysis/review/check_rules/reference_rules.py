@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.review.base.edits import at_path, pod_spec_path
 from gxsim.analysis.review.base.inspection import Inspection
+from gxsim.analysis.review.base.unrendered import may_create_in
 from gxsim.analysis.review.findings import WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
 from gxsim.kube.apiserver.kinds import lookup_kind
@@ -66,7 +67,9 @@ def reference_findings(inspection: Inspection) -> Iterator[Finding]:
         if document.is_live and pod_spec_path(key[0]):
             continue
         for reference in find_references(document, key[1]):
-            if is_undefined(reference.target, defined) and (finding := missing_target_finding(key, reference, defined)):
+            if not is_undefined(reference.target, defined):
+                continue
+            if finding := missing_target_finding(key, reference, defined, inspection.case):
                 yield inspection.with_cause_location(finding)
 
 
@@ -85,13 +88,20 @@ def is_undefined(target: Key, defined: Collection[Key]) -> bool:
     return not (target[0] == PRIORITY and target[2] in SYSTEM_PRIORITIES) and target not in defined
 
 
-def missing_target_finding(key: Key, reference: ObjectReference, defined: Collection[Key]) -> Finding | None:
-    """Return a warning if the input defines other objects of the target's kind, as it then likely has them all."""
+def missing_target_finding(
+    key: Key, reference: ObjectReference, defined: Collection[Key], case: Case
+) -> Finding | None:
+    """Return a warning if the input defines other objects of the target's kind, as it then likely has them all.
+
+    If an unrendered release of *case* may create the target, only a likely typo is reported.
+    """
     kind, namespace, name = reference.target
     if not (others := sorted(other[2] for other in defined if other[:2] == (kind, namespace))):
         return None
     rule, effect = WITHOUT_CLASS.get(kind, WITHOUT_TARGET)
     near = nearest_name(name, others)
+    if not near and _may_be_unrendered(reference.target, case):
+        return None
     hint = f"did you mean {near}?" if near else f"found {others[0]}"
     return Finding.on(
         key,
@@ -105,3 +115,10 @@ def missing_target_finding(key: Key, reference: ObjectReference, defined: Collec
         path=reference.path,
         root_cause=reference.target,
     )
+
+
+def _may_be_unrendered(target: Key, case: Case) -> bool:
+    """Return True if an unrendered release may create *target*, and no snapshot shows the objects of its kind."""
+    kind, namespace, _ = target
+    may_create = may_create_in(case.unrendered, namespace) if namespace else case.unrendered
+    return bool(may_create) and not any(document.is_live and document.kind == kind for document in case.objects)

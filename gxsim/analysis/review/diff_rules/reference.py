@@ -100,7 +100,9 @@ class ReferenceChanges:
 
     def _likely_missing(self, key: Key, reference: ObjectReference) -> Finding | None:
         """Return a warning on an undefined target, unless the old side already referred to it."""
-        finding = None if reference.target in self.in_use else missing_target_finding(key, reference, self.defined)
+        if reference.target in self.in_use:
+            return None
+        finding = missing_target_finding(key, reference, self.defined, self.change.sides.new)
         return replace(finding, workloads=(key,)) if finding and key in self.change.new.workloads else finding
 
     def _priority_findings(
