@@ -107,3 +107,14 @@ def test_a_shared_controller_serves_the_routes_and_ingresses_of_its_classes(tmp_
     ]
     case = load(tmp_path, *WEB, *proxy("edge/proxy", "c", "traefik:3"), *objects)
     assert routes_behind(case, "edge/proxy") == ["Ingress shop/old", "HTTPRoute shop/site"]
+
+
+@pytest.mark.parametrize(("steps", "replicas"), [(["shop/web", "shop/jobs"], 1), (["shop/web"], 0)])
+def test_a_path_wakes_the_idle_workload_that_it_calls(tmp_path, steps, replicas):
+    spec = {
+        "paths": [{"name": "order", "steps": steps, "share": 1, "source": "test"}],
+        "stations": [{"step": step, "serviceTime": "10ms", "servers": 1, "source": "test"} for step in steps],
+    }
+    model = b.write_yaml(tmp_path / "model.yaml", [{"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": spec}])
+    state = gxsim.place(load(tmp_path, *WEB, *AT_ZERO, KEDA_HPA, also=[model])).state
+    assert sum(state.pod_names[pod].startswith("jobs") for pod in state.pod_ready.nonzero()[0]) == replicas

@@ -91,3 +91,24 @@ def test_only_operators_without_a_profile_are_named_beside_the_verdict(tmp_path)
     other = b.pod("pg/cache-0", "a", owner=b.owner_reference("CacheSet", "cache"))
     notes = gxsim.lose(load(tmp_path, *ops.cnpg(), other), "a", advise=False).beginning.notes
     assert [note.subject for note in notes if note.first] == ["CacheSet pg/cache"]
+
+
+def test_diff_sees_that_a_snapshot_has_fewer_instances(tmp_path):
+    before, after = load(tmp_path, *ops.cnpg(), name="old.json"), load(tmp_path, *ops.cnpg("a"), name="new.json")
+    assert {"drain", "node-loss"} <= rules(gxsim.diff(before, after))
+
+
+def test_the_pod_of_a_strict_local_volume_stays_on_its_node(tmp_path):
+    volume = ops.csi_volume("shop/files", ops.LONGHORN, dataLocality="strict-local", numberOfReplicas="1")
+    plan = drain(load(tmp_path, *ops.longhorn(), *ops.app("shop/web", "a", "files"), *volume), "a")
+    assert ops.blockers(plan) == ["lh/instance-manager-a"]
+    assert [row["cause"] for row in plan.obstacles.rows() if row["pod"].startswith("shop/web")] == ["volume"]
+
+
+@pytest.mark.parametrize(
+    ("size", "failed", "lost"), [(1, "a", True), (2, "a", False), (2, "ab", True), (3, "ab", False)]
+)
+def test_the_size_of_a_pool_decides_whether_data_is_lost(tmp_path, size, failed, lost):
+    case = load(tmp_path, *ops.osds(), *ops.ceph_client(), ops.ceph_pool(replicated={"size": size}))
+    volumes = gxsim.lose(case, list(failed), advise=False).tables["local_volumes"]
+    assert [row["claim"] for row in volumes.rows()] == (["shop/files"] if lost else [])

@@ -7,7 +7,8 @@ import pytest
 from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.catalog import find_datastores
 from gxsim.loader.operators.documents import BUILT_IN_HINTS, built_in_profile
-from gxsim.model.base.notes import NOT_MODELLED
+from gxsim.model.base.notes import ASSUMED, NOT_MODELLED
+from gxsim.model.k8s.volume_drivers import SYSTEMS
 from tests.support import builders as b
 from tests.support.cases import operator_clusters as ops
 
@@ -54,6 +55,21 @@ def test_an_invalid_value_in_the_cluster_keeps_the_default_with_a_note(tmp_path)
     assert [(note.category, note.subject) for note in case.notes if note.first] == [(NOT_MODELLED, "Queue mq/jobs")]
 
 
+@pytest.mark.parametrize(
+    ("old", "new", "category"),
+    [("owners: [Queue]", "owners: [Topic]", NOT_MODELLED), ("groupLabel: queue", "groupLabel: name", ASSUMED)],
+)
+def test_a_profile_that_does_not_fit_the_pods_is_named(tmp_path, old, new, category):
+    notes = [note for note in load_queue(tmp_path, PROFILE.replace(old, new)).notes if note.first]
+    assert [note.category for note in notes if "OperatorProfile queue" in note.subject] == [category]
+
+
+def test_the_driver_table_agrees_with_the_longhorn_profile():
+    system = SYSTEMS[ops.LONGHORN]
+    volumes = next(c.volumes for c in built_in_profile("longhorn").components if c.volumes and c.volumes.replicas)
+    assert (system.copies, dict([system.local])) == ((volumes.copies_attribute,), volumes.local_attributes)
+
+
 def test_a_profile_replaces_the_built_in_one_of_its_name(tmp_path):
     profile = b.write_text(tmp_path / "profile.yaml", PROFILE.replace("name: queue", "name: cloudnative-pg"))
     assert not any(pod.template.managed for pod in ops.load(tmp_path, *ops.cnpg(), also=[profile]).cluster.pods)
@@ -69,6 +85,9 @@ def test_a_profile_replaces_the_built_in_one_of_its_name(tmp_path):
         ("set: role.failover.delay", "set: pdbs.release", 16, "does not set 'pdbs'"),
         ("field: spec.ttl", "field: spec.ttl, values: {slow: never}", 16, "expected a duration"),
         ("{name: queue}", "{}", 3, "must contain a name"),
+        ("gxsim/v1alpha1", "v1alpha1", 1, "expected 'gxsim/v1alpha1'"),
+        ("{owners: [Queue]}", "{images: ['example.com/queue:1']}", 8, "write 'queue'"),
+        ("Queue.example.com", "Queue", 16, "add the API group"),
     ],
 )
 def test_a_mistake_gets_file_line_and_choices(tmp_path, old, new, line, problem):

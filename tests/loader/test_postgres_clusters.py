@@ -146,3 +146,20 @@ def test_diff_over_a_snapshot_finds_the_line_and_no_drift(tmp_path):
 
 def test_a_live_cluster_object_adds_nothing(tmp_path):
     assert sorted(pods(load(tmp_path, *running(), cluster(5)))) == ["main-2", "main-4", "main-7"]
+
+
+def test_a_cluster_that_is_added_to_a_snapshot_has_a_primary_and_spreads(tmp_path):
+    web = b.running(b.deployment("shop/web", replicas=3), "abc")
+    case = load(tmp_path, DISKS, *web, also=[b.write_yaml(tmp_path / "db.yaml", [cluster()])])
+    nodes = pods(case)
+    assert len({nodes[f"main-{serial}"] for serial in (1, 2, 3)}) == 3
+    assert not gxsim.survive(case).failing_before
+    assert 50 < downtimes_s(case, nodes["main-1"])["pg/main-rw"] < 80
+
+
+def test_added_instances_are_replicas(tmp_path):
+    larger = b.write_yaml(tmp_path / "db.yaml", [cluster(4, affinity=UNSPREAD)])
+    state = gxsim.place(load(tmp_path, *running(), also=[larger])).state
+    templates = (state.templates[state.pod_template[pod]] for pod in state.pod_active.nonzero()[0])
+    roles = sorted(template.labels.get("cnpg.io/instanceRole", "") for template in templates)
+    assert roles == ["primary", "replica", "replica", "replica"]

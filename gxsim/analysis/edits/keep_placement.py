@@ -191,7 +191,7 @@ def place_sides(old: Case, new: Case, rejected: Container[Key] = ()) -> tuple[Pl
     cluster = new.cluster
     if shares_snapshot:
         cluster = _swap_manifests(before, new)
-    elif _pod_bindings(new.cluster) - _pod_bindings(old.cluster) or new.placement not in (None, old.placement):
+    elif _shows_own_pods(new.cluster, old.cluster) or new.placement not in (None, old.placement):
         return before, RolloutResult(placed=place_case(new), is_given=True)
     after = roll_out_change(before, cluster, rejected)
     if shares_snapshot and is_applied:
@@ -230,9 +230,19 @@ def _swap_manifests(before: Placed, new: Case) -> Cluster:
     return drop_gated_fields(cluster, new.model, documents)
 
 
-def _pod_bindings(cluster: Cluster) -> set[tuple[str, str, str]]:
-    """Return the namespace, name and node of each pod that the input binds to a node."""
-    return {(pod.template.namespace, pod.name, pod.node_name) for pod in cluster.pods if pod.node_name}
+def _shows_own_pods(new: Cluster, old: Cluster) -> bool:
+    """Return True if *new* binds pods to nodes in a way that no rollout from *old* would find.
+
+    That is so if it has other pods, or lacks some that a custom resource owns: no workload says how many it wants.
+    """
+    bindings, nodes = _pod_bindings(new.pods), {node.name for node in new.nodes}
+    operated = (pod for pod in old.pods if pod.owner and pod.owner.is_custom_resource and pod.node_name in nodes)
+    return bool(bindings and (bindings - _pod_bindings(old.pods) or _pod_bindings(operated) - bindings))
+
+
+def _pod_bindings(pods: Iterable[Pod]) -> set[tuple[str, str, str]]:
+    """Return the namespace, name and node of each of *pods* that the input binds to a node."""
+    return {(pod.template.namespace, pod.name, pod.node_name) for pod in pods if pod.node_name}
 
 
 # ---- workloads ------------------------------------------------------------------------------------------------------

@@ -1,6 +1,7 @@
 """Decide whether failed nodes held all replicas of a volume on in-cluster storage.
 
-A volume counts as safe only if it has more replicas than storage nodes have failed.
+A volume counts as safe only if it has more replicas than storage nodes have failed. What an operator's custom resources
+say about copies takes precedence over what is known about the volume's driver.
 """
 
 from collections.abc import Collection, Iterator
@@ -9,8 +10,9 @@ import numpy as np
 
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.operators import managed_groups
-from gxsim.kube.state.provided_volumes import volume_attributes
+from gxsim.kube.state.provided_volumes import find_volume_providers, volume_attributes
 from gxsim.model.k8s.cluster import Volume
+from gxsim.model.k8s.operator_profile import STRIPES
 from gxsim.model.k8s.volume_drivers import StorageSystem, find_storage_system
 
 
@@ -28,7 +30,8 @@ def find_sole_replica_nodes(
         for volume in volumes
         if (system := systems[volume.name])
     }
-    return nodes | dict(_from_recorded_copies(state, volumes, failed_nodes))
+    recorded = _from_recorded_copies(state, volumes, failed_nodes)
+    return nodes | dict(recorded) | dict(_from_pool_sizes(state, volumes, failed_nodes))
 
 
 def _from_recorded_copies(
@@ -40,6 +43,20 @@ def _from_recorded_copies(
             names = group.copy_nodes.get(volume.csi_handle or volume.name, ())
             if rows := sorted(state.node_index[name] for name in names if name in state.node_index):
                 yield volume.name, rows if set(rows) <= set(failed_nodes) else []
+
+
+def _from_pool_sizes(
+    state: ClusterState, volumes: Collection[Volume], failed_nodes: Collection[int]
+) -> Iterator[tuple[str, list[int]]]:
+    """Decide ``find_sole_replica_nodes`` for the *volumes* that are striped over a pool which the input describes."""
+    providers = find_volume_providers(state) if any(group.pools for group in managed_groups(state)) else {}
+    for volume in volumes:
+        for provider in providers.get(volume.claim, ()):
+            if provider.settings.layout == STRIPES and provider.name in provider.group.pools:
+                domains = [set(state.pod_node[list(pods)].tolist()) for pods in provider.domains.values()]
+                failed = [nodes.intersection(failed_nodes) for nodes in domains if not nodes.isdisjoint(failed_nodes)]
+                has_lost_parts = len(failed) >= min(provider.settings.copies, len(domains))
+                yield volume.name, sorted(set[int]().union(*failed)) if has_lost_parts else []
 
 
 def _sole_replica_nodes(

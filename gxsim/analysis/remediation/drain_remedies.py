@@ -20,7 +20,7 @@ from gxsim.kube.controllers.operators.pdb_release import find_last_copies
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owner, pod_workload_key
-from gxsim.kube.state.operators import is_operator_running
+from gxsim.kube.state.operators import group_pods, is_operator_running
 from gxsim.kube.state.roles import current_leader
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import KINDS, top_controller
@@ -110,6 +110,9 @@ def _operator_remedy(state: ClusterState, pod: int, group: ManagedGroup, drained
         return DrainRemedy(f"move one of its pods to another node first, through {title}: the PDB allows one at a time")
     if role and pod == current_leader(state, group):
         text = f"add a standby to {group.name} on another node first, through {title}"
+        standbys = (member for member in group_pods(state, group) if member in down and member != pod)
+        if broken := [state.pod_names[other] for other in standbys if state.pod_node[other] != PENDING]:
+            text = f"repair {listed(broken, 2)} first, so that {title} can switch over"
         return _switchover_remedy(state, pod, pdb, drained_nodes) or DrainRemedy(text)
     if pdbs and pdbs.release == AFTER_DETACH:
         return DrainRemedy(f"unblock the pods that use {title} volumes on this node first")

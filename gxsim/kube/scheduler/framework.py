@@ -115,7 +115,7 @@ class Framework:
         feasible = self._feasible(pod, demand, cached)
         if not np.count_nonzero(feasible):
             return self._cached_failure(pod, demand, cached)
-        scores = self._plugins.relative_scores(demand, feasible)
+        scores = self._relative_scores(demand, feasible)
         node = self._choose(pod, self._ranked(cached, feasible, scores))
         if node in cached.overrated:
             cached.settle()
@@ -315,7 +315,28 @@ class Framework:
     def _exact_ranks(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
         """Return every node's rank (total score, ties broken by name), computing any that *cached* only estimates."""
         cached.settle()
-        return self._ranked(cached, feasible, self._plugins.relative_scores(demand, feasible))
+        return self._ranked(cached, feasible, self._relative_scores(demand, feasible))
+
+    def _relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[WeightedScore]:
+        """Return the scores that depend on the *feasible* set. Assumed pods count as bound for affinity and spread.
+
+        Source: AssumePod in kubernetes pkg/scheduler/backend/cache.
+        """
+        if not self.assumed:
+            return self._plugins.relative_scores(demand, feasible)
+        state = self.state
+        waiting = [pod for pod in self.assumed if state.pod_exists[pod] and state.pod_node[pod] == PENDING]
+        signatures = self._bindings.signatures_of(state.pod_template[waiting]).tolist()
+
+        def count(sign: int) -> None:
+            for counts in demand.counts:
+                for pod, signature in zip(waiting, signatures, strict=True):
+                    counts.adjust(signature, self.assumed[pod], sign)
+
+        count(1)
+        scores = self._plugins.relative_scores(demand, feasible)
+        count(-1)
+        return scores
 
     def _reservation_rejections(self, pod: int, demand: Demand, feasible: NDArray[np.bool_]) -> dict[int, Rejection]:
         """Return the rejection of each *feasible* node on which the pod does not fit beside the reserved pods."""

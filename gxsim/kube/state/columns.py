@@ -318,6 +318,13 @@ class Owner(NamespacedName):
         """Return the name of the StatefulSet's pod with this *ordinal*."""
         return self.pod_names.get(ordinal, f"{self.name}-{ordinal}")
 
+    def labels_of_role(self, ordinal: int) -> Mapping[str, str]:
+        """Return the role labels of the StatefulSet's pod with this *ordinal*. An operator adds pods as standbys."""
+        if ordinal in self.role_labels:
+            return self.role_labels[ordinal]
+        role = self.template.managed and self.template.managed.component.role
+        return dict.fromkeys(role.labels, role.standby) if role and role.standby else {}
+
     def ordinal_of(self, pod_name: str) -> int:
         """Return the ordinal of the StatefulSet's pod named *pod_name*, or -1 if the name has none."""
         stem, _, suffix = pod_name.rpartition("-")
@@ -331,7 +338,8 @@ class Owner(NamespacedName):
 
     @classmethod
     def from_workload(cls, workload: Workload, *, parent: int = NO_OWNER, created_s: float = 0.0) -> "Owner":
-        """Create the controller object for *workload*."""
+        """Create the controller object for *workload*. If an operator assigns roles, the first pod starts as leader."""
+        role = workload.template.managed and workload.template.managed.component.role
         return cls(
             kind=workload.kind,
             namespace=workload.namespace,
@@ -340,6 +348,7 @@ class Owner(NamespacedName):
             template=workload.template,
             replicas=workload.replicas,
             pod_names=dict(enumerate(workload.stand_in.pod_names, workload.first_ordinal)) if workload.stand_in else {},
+            role_labels={workload.first_ordinal: dict.fromkeys(role.labels, role.leader[0])} if role else {},
             parent=parent,
             created_s=created_s,
         )

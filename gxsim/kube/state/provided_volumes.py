@@ -116,7 +116,7 @@ class _ProviderFinder:
         copies = max(1, int(configured)) if configured.isdecimal() else None
         if settings.layout == REPLICAS:
             nodes = group.copy_nodes.get(handle, ())
-            if not nodes and settings.local_attributes and settings.local_attributes.items() <= attributes.items():
+            if not nodes and settings.is_local(attributes):
                 nodes, copies = tuple(filter(None, [self._consumer_nodes.get(pvc)])), 1
             copies = copies or settings.copies
             name = handle if nodes else f"{copies}-of-any"

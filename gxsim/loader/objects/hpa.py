@@ -1,7 +1,7 @@
 """Read HorizontalPodAutoscalers (HPAs), and apply their bounds to the workloads that manifests change."""
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -52,6 +52,26 @@ def with_autoscaled_replicas(cluster: Cluster) -> tuple[Cluster, list[Note]]:
                 subject = f"{workload.kind} {workload.key}"
                 notes.append(Note(category=ASSUMED, subject=subject, reason=reason, source=workload.source))
                 workload = _with_replicas(workload, replicas)
+        workloads.append(workload)
+    return replace(cluster, workloads=tuple(workloads)), notes
+
+
+def with_called_workloads_awake(cluster: Cluster, called: Container[str]) -> tuple[Cluster, list[Note]]:
+    """Return *cluster* with one replica for each idle workload behind the *called* Services, and a note for each.
+
+    An autoscaler scales a workload to zero only while there is no demand.
+    """
+    targets = {autoscaler.target for autoscaler in cluster.autoscalers if autoscaler.wakes_from_zero}
+    services = [service for service in cluster.services if service.key in called] if targets else []
+    if not services:
+        return cluster, []
+    workloads, notes = [], []
+    for workload in cluster.workloads:
+        is_idle = workload.full_key in targets and not workload.replicas
+        if is_idle and any(service.selects(workload.template) for service in services):
+            subject, reason = f"{workload.kind} {workload.key}", "scaled from 0 to 1 replica, because a path calls it"
+            notes.append(Note(category=ASSUMED, subject=subject, reason=reason, source=workload.source))
+            workload = _with_replicas(workload, 1)
         workloads.append(workload)
     return replace(cluster, workloads=tuple(workloads)), notes
 

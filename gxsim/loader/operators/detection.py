@@ -17,9 +17,11 @@ from gxsim.loader.operators.documents import (
     with_settings,
 )
 from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Note
-from gxsim.model.k8s.cluster import KIND_NOT_MODELLED, Cluster, PodDisruptionBudget, Workload
-from gxsim.model.k8s.operator_profile import Component, GroupKey, ManagedGroup, OperatorProfile, Override
+from gxsim.model.k8s.cluster import KIND_NOT_MODELLED, Cluster, PodDisruptionBudget, Volume, Workload
+from gxsim.model.k8s.node import HOSTNAME
+from gxsim.model.k8s.operator_profile import KIND, Component, GroupKey, ManagedGroup, OperatorProfile, Override
 from gxsim.model.k8s.pod import OwnerReference, PodTemplate
+from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
 
 BATCH_KINDS = frozenset({"Job", "CronJob"})  # Their pods may carry the labels of a component, but are not members.
 
@@ -36,9 +38,10 @@ def with_operators(cluster: Cluster, given: Sequence[Document], documents: Itera
     detector = _Detector(cluster, profiles, list(documents))
     workloads = {id(old): new for old in cluster.workloads if (new := detector.mark_workload(old))}
     pods = {id(pod): template for pod in cluster.pods if (template := detector.mark(pod.template, pod.owner))}
-    if not (workloads or pods):
-        return cluster
     marked = [*(workload.template for workload in workloads.values()), *pods.values()]
+    detector.notes += _notes_on_mismatches(given, marked)
+    if not (marked or detector.notes):
+        return cluster
     read = {document.source for documents in detector.resources.values() for document in documents}
     covered = [
         entry for entry in cluster.unmodelled if entry.source in read and _is_read(entry.kind, entry.reason, profiles)
@@ -48,10 +51,54 @@ def with_operators(cluster: Cluster, given: Sequence[Document], documents: Itera
         cluster,
         workloads=tuple(workloads.get(id(workload), workload) for workload in cluster.workloads),
         pods=tuple(replace(pod, template=pods[id(pod)]) if id(pod) in pods else pod for pod in cluster.pods),
+        volumes=_with_local_copies_pinned(cluster, marked),
         disruption_budgets=tuple(_with_owner(pdb, marked) for pdb in cluster.disruption_budgets),
         unmodelled=tuple(entry for entry in cluster.unmodelled if entry.note not in covered_notes),
         notes=(*(note for note in cluster.notes if note not in covered_notes), *dict.fromkeys(detector.notes)),
     )
+
+
+def _notes_on_mismatches(given: Iterable[Document], marked: Sequence[PodTemplate]) -> Iterator[Note]:
+    """Yield a note for each profile of the user that matches no pod, or whose ``groupLabel`` its pods lack."""
+    for document in given:
+        name = object_name(document.value)
+        members = [(t.managed.component, t.labels) for t in marked if t.managed and t.managed.profile.name == name]
+        ungrouped = (component for component, labels in members if component.group_label not in ("", *labels))
+        if not members:
+            subject, reason = (
+                f"{KIND} {name} (it matches no pod)",
+                "compare each match with the pods' labels and images",
+            )
+            yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=document.source, first=True)
+        elif component := next(ungrouped, None):
+            subject = f"one group per namespace in {KIND} {name} (pods lack the label {component.group_label})"
+            reason = f"check the groupLabel of component {component.name!r}"
+            yield Note(category=ASSUMED, subject=subject, reason=reason, source=document.source, first=True)
+
+
+def _with_local_copies_pinned(cluster: Cluster, marked: Iterable[PodTemplate]) -> tuple[Volume, ...]:
+    """Return the PVs, with a node affinity for those whose only copy must be on the node of their pod.
+
+    Longhorn sets it too, from release 1.4.3 on (longhorn/longhorn#5448).
+    """
+    groups = {template.managed for template in marked if template.managed and template.managed.component.volumes}
+    if not groups:
+        return cluster.volumes
+    consumers = {key: pod.node_name for pod in cluster.pods if pod.node_name for key in pod.template.claim_keys}
+    hostnames = {node.name: node.labels.get(HOSTNAME) for node in cluster.nodes}
+
+    def pin(volume: Volume) -> Volume:
+        attributes = value_at(volume.spec, "csi.volumeAttributes") or {}
+        for group in groups if volume.node_affinity is None else ():
+            settings = group.component.volumes
+            if settings and settings.has_driver(volume.csi_driver) and settings.is_local(attributes):
+                nodes = group.copy_nodes.get(volume.csi_handle or volume.name) or (consumers.get(volume.claim, ""),)
+                if hostname := hostnames.get(nodes[0]):
+                    term = NodeSelectorTerm((Requirement(HOSTNAME, "In", (hostname,)),))
+                    return replace(volume, node_affinity=NodeSelector((term,)))
+        return volume
+
+    return tuple(map(pin, cluster.volumes))
 
 
 def _is_read(kind: str, reason: str, profiles: Iterable[OperatorProfile]) -> bool:

@@ -33,17 +33,21 @@ class Setting(NamedTuple):
 
 
 def is_operator_profile(document: Document) -> bool:
-    return document.kind == KIND and str(document.value.get("apiVersion")).startswith("gxsim/")
+    """Return True for an OperatorProfile, even with a mistaken ``apiVersion``. Other API groups may use the kind."""
+    if document.kind != KIND:
+        return False
+    group = str(document.value.get("apiVersion")).rpartition("/")[0]
+    return not group or group.startswith("gxsim")
 
 
 @cache
 def built_in_profile(name: str) -> OperatorProfile:
     """Return the profile that comes with gxsim under *name*, a key of ``BUILT_IN_HINTS``."""
-    import yaml  # start-up time
+    from gxsim.loader.files.yaml_values import yaml_documents  # start-up time
 
     file = resources.files(__package__) / "profiles" / f"{name}.yaml"
-    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-    return read_profile(Document(yaml.load(file.read_bytes(), loader), file.name))  # noqa: S506
+    (document,) = yaml_documents(file.read_bytes())
+    return read_profile(Document(document.value, file.name))
 
 
 def read_profiles(

@@ -34,6 +34,9 @@ class PodMatch:
     def __post_init__(self) -> None:
         if not (self.labels or self.images or self.owners):
             raise ValueError("this would match every pod; set labels, images or owners")
+        for pattern in self.images:
+            if (name := pattern.rsplit("/", 1)[-1].split("@")[0].split(":")[0]) != pattern:
+                raise ValueError(f"images: write {name!r} instead of {pattern!r}, without registry, path and tag")
 
     def matches(self, labels: Mapping[str, str], images: Collection[str], owners: Collection[str]) -> bool:
         """Return True for a pod with these *labels*, image names and kinds of *owners*."""
@@ -176,6 +179,10 @@ class ProvidedVolumes:
     def has_driver(self, driver: str) -> bool:
         return any(fnmatchcase(driver, pattern) for pattern in self.drivers)
 
+    def is_local(self, attributes: Mapping[str, str]) -> bool:
+        """Return True if a volume with these *attributes* has its only copy on the node of its pod."""
+        return bool(self.local_attributes) and self.local_attributes.items() <= attributes.items()
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoredData:
@@ -204,6 +211,8 @@ class Override:
     def __post_init__(self) -> None:
         if bool(self.resource) == bool(self.env):
             raise ValueError("set either resource or env")
+        if self.resource and "." not in self.resource:
+            raise ValueError(f"resource: add the API group, as in '{self.resource}.example.com'")
         if self.resource and not self.field:
             raise ValueError("missing field 'field': the dotted path of the value in the resource")
 

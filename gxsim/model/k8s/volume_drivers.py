@@ -34,7 +34,8 @@ OSD = "rook-ceph-osd-"  # rook pkg/operator/ceph/cluster/osd/osd.go: osdAppNameF
 LINSTOR = tuple(
     f"{prefix}{key}" for prefix in ("linstor.csi.linbit.com/", "") for key in ("placementCount", "autoPlace")
 )
-# Keyed by the suffix of the driver name, because Rook prefixes its namespace.
+# Keyed by the suffix of the driver name, because Rook prefixes its namespace. An operator's profile applies only to an
+# input with its pods; these entries also cover manifests, partial snapshots and external Ceph clusters.
 SYSTEMS: Mapping[str, StorageSystem] = {
     "driver.longhorn.io": StorageSystem(  # longhorn.io/docs, "Storage Class Parameters"
         "Longhorn",

@@ -47,6 +47,7 @@ CAUSE_LABELS = {
     Cause.VOLUME_ZONE: "no other node in the volume's zone",
     Cause.NODE_NAME: "pinned by nodeName",
     Cause.BARE_POD: "bare pod, not recreated",
+    Cause.OPERATOR: "its operator is down",
     Cause.FAILED_JOB: "eviction exceeds backoffLimit",
     "one-off pod": "one-off pod, not recreated",
     "still stopping": "still Terminating at the timeout",

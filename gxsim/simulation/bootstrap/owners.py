@@ -179,7 +179,7 @@ class OwnerResolver:
             return
         if workload.kind in ("StatefulSet", "DaemonSet"):
             self._name_revision(self.state.owners[row], self.pods[key])
-        if workload.kind == "StatefulSet":
+        if workload.kind == "StatefulSet" and self.pods[key]:
             self.state.owners[row].role_labels = _role_labels(self.state.owners[row], self.pods[key])
         elif workload.kind in REPLICATED:
             self.state.owners[row].role_templates = _role_templates(workload.template, self.pods[key])
@@ -438,11 +438,6 @@ def _role_labels(stateful_set: Owner, pods: Sequence[Pod]) -> dict[int, dict[str
         labels = {name: value for name, value in pod.template.labels.items() if name not in expected}
         if labels and (ordinal := stateful_set.ordinal_of(pod.name)) >= 0:
             by_ordinal[ordinal] = labels
-    role = workload.template.managed and workload.template.managed.component.role
-    if role:  # the first pod to start becomes the leader, and added ones join as standbys
-        for number in range(len(pods), workload.replicas):
-            value = role.standby if number else role.leader[0]
-            by_ordinal.setdefault(workload.first_ordinal + number, dict.fromkeys(role.labels if value else (), value))
     return by_ordinal
 
 

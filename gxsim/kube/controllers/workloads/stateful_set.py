@@ -234,7 +234,7 @@ def _ordinal_template(stateful_set: Owner, ordinal: int, template: PodTemplate) 
     }
     claims = _claim_names(stateful_set, ordinal)
     # The controller does not set role labels, but whatever did is assumed to set them again.
-    return _extended(template, tuple(stateful_set.role_labels.get(ordinal, {}).items()), tuple(labels.items()), claims)
+    return _extended(template, tuple(stateful_set.labels_of_role(ordinal).items()), tuple(labels.items()), claims)
 
 
 def _claim_names(stateful_set: Owner, ordinal: int) -> tuple[str, ...]:

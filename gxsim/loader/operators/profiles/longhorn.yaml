@@ -40,7 +40,10 @@ spec:
           resource: Setting.longhorn.io
           name: node-drain-policy
           field: value
-          values: {block-if-contains-last-replica: Block, always-allow: Allow}
+          values:
+            block-if-contains-last-replica: Block
+            allow-if-replica-is-stopped: Allow  # A replica stops when its volume is detached.
+            always-allow: Allow
         - set: volumes.forceDelete
           resource: Setting.longhorn.io
           name: node-down-pod-deletion-policy
