@@ -415,7 +415,8 @@ class _OutageImpacts:
         services = tuple(service for impact in group for service in impact.services)
         name = min((impact.name for impact in group), key=len)
         workload, *others = backends
-        is_whole = not others and {service.key for service in self.graph.services_selecting(workload)} <= set(services)
+        down = {*services, *self.result.down_before}
+        is_whole = not others and all(service.key in down for service in self.graph.services_selecting(workload))
         if is_whole and len(workload.name) <= MAX_WORKLOAD_NAME:
             name = workload.name
         elif services and all(name != backend.name for backend in backends):
