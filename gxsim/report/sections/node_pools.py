@@ -9,7 +9,7 @@ from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node_pool import RefusalCause
 from gxsim.report.common.answer import Fix
-from gxsim.report.text.formatting import approximate_range, counted, duration, listed
+from gxsim.report.text.formatting import approximate_range, counted, duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
 
@@ -33,10 +33,10 @@ def find_pool_tables(tables: Mapping[str, Table]) -> tuple[Table | None, Table |
 def pool_facts(new_nodes: Table | None, refusals: Table | None, *, with_price: bool = True) -> Iterator[str]:
     """Yield a sentence on the first workload that gets no new node, and one on the nodes that are added."""
     if refused := _decisive_rows(refusals):
-        names = listed([name_in(entry["workload"]) for entry in refused if entry["why"] == refused[0]["why"]], 2)
-        subject = (
-            f"Whether {names} gets a new node is unknown" if refused[0]["is_unknown"] else f"No new node for {names}"
-        )
+        names = [name_in(entry["workload"]) for entry in refused if entry["why"] == refused[0]["why"]]
+        subject = f"No new node for {listed(names, 2)}"
+        if refused[0]["is_unknown"]:
+            subject = f"Whether {listed(names, 2)} {plural(len(names), 'gets', 'get')} a new node is unknown"
         yield f"{subject}: {refused[0]['why']}."
     if new_nodes:
         yield describe_new_nodes([*new_nodes.rows()], with_price=with_price)
