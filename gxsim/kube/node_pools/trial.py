@@ -181,7 +181,11 @@ class Trial:
 
     def bind_to_host(self, fit: PodFit) -> bool:
         """Bind the pod to a node that exists or is starting, and return True. Return False if none has capacity."""
-        hosts = np.flatnonzero(fit.diagnosis.codes[: self.host_count] == 0) if fit.diagnosis.pod is None else []
+        hosts = (
+            np.flatnonzero(fit.diagnosis.codes[: self.host_count] == 0)
+            if fit.diagnosis.pod is None
+            else np.zeros(0, int)
+        )
         if len(hosts):
             self.framework.bind(fit.pod, int(hosts[0]))
         return len(hosts) > 0
