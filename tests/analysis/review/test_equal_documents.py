@@ -45,9 +45,11 @@ def test_a_scenario_may_refer_to_further_files():
     assert not is_equal(files, files)
 
 
-def test_a_shared_snapshot_is_not_parsed():
-    snapshot = write_list("cluster.json", builders.snapshot(node("a", metadata={"resourceVersion": "1"})), indent=1)
-    snapshot.write_text(snapshot.read_text() + "}" * 2**20)
+@pytest.mark.parametrize("field", ["resourceVersion", "uid"])
+@pytest.mark.parametrize("layout", [{"indent": 1}, {"separators": (",", ":")}], ids=["indented", "compact"])
+def test_a_shared_snapshot_is_not_parsed(field, layout):
+    snapshot = write_list("cluster.json", [node("a", metadata={field: "1"})])
+    snapshot.write_text(json.dumps(json.loads(snapshot.read_text()), **layout) + "}" * 2**20)
     assert is_equal({"web.yaml": WEB}, {"web.yaml": f"# a comment\n{WEB}"}, snapshot)
 
 

@@ -17,7 +17,8 @@ from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT
 
-_LIVE_OBJECT = re.compile(rb'^ *"?resourceVersion"?: |"resourceVersion":"', re.MULTILINE)
+# In YAML, indented JSON or compact JSON. ``gxsim snapshot`` keeps only the uid.
+_LIVE_OBJECT = re.compile(rb'^ *"?(?:resourceVersion|uid)"?: |"(?:resourceVersion|uid)":"', re.MULTILINE)
 _HEAD_BYTES = 1 << 16
 
 
