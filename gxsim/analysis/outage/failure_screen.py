@@ -196,7 +196,11 @@ class FailureScreen:
             vertex for vertex, status in states.items() if status >= MAY_FAIL and status > self._before.get(vertex, 0)
         }
         reported = worse & self._reported
-        reported |= {workload for workload in (worse & dependents) - self._graph.internal if not self._graph.services_selecting(workload)}
+        reported |= {
+            workload
+            for workload in (worse & dependents) - self._graph.internal
+            if not self._graph.services_selecting(workload)
+        }
         reached = set(self._graph.with_dependents(vertices)) - vertices if has_dependents else set()
         only_quorums = all(vertex.kind in (GROUP, CONTROL_PLANE.kind) for vertex in reached)
         return GraphImpact(

@@ -220,7 +220,7 @@ def check(
     fetch_charts : bool, default False
         Download the remote charts that the chart cache lacks.
     allow_unrendered : bool, default False
-        Do not set ``fails`` if no release could be rendered, or the unrendered ones outnumber the workloads.
+        Do not set ``fails`` if the releases that could not be rendered outnumber the workloads.
 
     Returns
     -------

@@ -142,8 +142,7 @@ CATALOGUE = {
         "A chart, HelmRelease, Kustomization or Application could not be rendered, so its pods are unknown",
         "Run with --fetch-charts, or accept the gap with --allow-unrendered",
         commands=(CHECK, DIFF),
-        error="In diff, the release is changed; in check, no release could be rendered, or the unrendered ones "
-        "outnumber the workloads. The exit code is 2.",
+        error="In diff, the release is changed; in check, such releases outnumber the workloads. The exit code is 2.",
     ),
     NOT_JUDGED: Rule(
         "The effect is unknown because variables are unset or the workload runs no pod",

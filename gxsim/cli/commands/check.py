@@ -32,8 +32,8 @@ def check(
     ineffective selectors and privilege escalation, each with its file and line. Without nodes, it assumes
     three ample zones and does not judge capacity.
 
-    Exits with 1 if a finding is an error, or as set by --fail-on. Exits with 2 if no release could be rendered, or
-    the unrendered ones outnumber the workloads.
+    Exits with 1 if a finding is an error, or as set by --fail-on. Exits with 2 if the releases that could not be
+    rendered outnumber the workloads.
     """
     from gxsim.analysis.review.check import check as check_cluster
     from gxsim.cli.common.answers import show_answer

@@ -34,7 +34,7 @@ def diff(
     ] = None,
     release: Annotated[
         list[str] | None,
-        typer.Option(metavar="[CHART=]NAMESPACE[/NAME]", help="Namespace and release name of a chart. Repeatable."),
+        typer.Option(metavar="NAME", help="What a chart is installed as: [CHART=]NAMESPACE[/NAME]. Repeatable."),
     ] = None,
     api_versions: Annotated[
         list[str] | None,

@@ -16,7 +16,7 @@ def _declarations(
     ] = None,
     release: Annotated[
         list[str] | None,
-        typer.Option(metavar="[CHART=]NAMESPACE[/NAME]", help="What a chart in -f is installed as. Repeatable."),
+        typer.Option(metavar="NAME", help="What a chart in -f is installed as: [CHART=]NAMESPACE[/NAME]. Repeatable."),
     ] = None,
     fetch_charts: Annotated[
         bool, typer.Option("--fetch-charts", help="Download the remote charts that the chart cache lacks.")

@@ -247,7 +247,17 @@ class Components:
             pressures += [storage.limits, storage.disk_pressure]
         syncs = [DueSyncs(controller) for controller in controllers if isinstance(controller, Job)]
         first: list[Controller] = [*syncs, self.kubelets] if self.phases.syncs_first else [self.kubelets, *syncs]
-        return [*first, *physics, *pressures, *self.operators, self.evictions, *controllers, *scheduler, *pools, self.probes]
+        return [
+            *first,
+            *physics,
+            *pressures,
+            *self.operators,
+            self.evictions,
+            *controllers,
+            *scheduler,
+            *pools,
+            self.probes,
+        ]
 
     def fail(self, name: str, now: float) -> None:
         """Stop the component *name* for one more fault. Controllers and the scheduler lose their in-memory state."""

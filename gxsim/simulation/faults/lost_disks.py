@@ -1,4 +1,4 @@
-"""Faults that destroy a node's disks: the node is terminated or reclaimed, or is reinstalled empty under its old name."""
+"""Faults that destroy a node's disks: it is terminated, reclaimed, or reinstalled empty under its old name."""
 
 from dataclasses import dataclass
 
