@@ -3,7 +3,7 @@
 from collections.abc import Callable, Generator, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
-from itertools import pairwise
+from itertools import pairwise, product
 from typing import Any
 
 import numpy as np
@@ -111,11 +111,11 @@ class Framework:
             return self._gated(pod, template)
         if template.node_affinity is not None and (node := self._pinned_node(pod, template)) != PENDING:
             return Decision(pod, node, self._nodes.names)
-        demand, cached = self._look_up(pod)
-        feasible = self._feasible(pod, demand, cached)
-        if not np.count_nonzero(feasible):
-            return self._cached_failure(pod, demand, cached)
-        scores = self._relative_scores(demand, feasible)
+        with self._attempt(pod) as (demand, cached):
+            feasible = self._feasible(pod, demand, cached)
+            if not np.count_nonzero(feasible):
+                return self._cached_failure(pod, demand, cached)
+            scores = self._plugins.relative_scores(demand, feasible)
         node = self._choose(pod, self._ranked(cached, feasible, scores))
         if node in cached.overrated:
             cached.settle()
@@ -138,15 +138,15 @@ class Framework:
 
     def explain(self, pod: int) -> SchedulingExplanation:
         """Return every node's rejection or scores for *pod*, without binding it."""
-        demand, cached = self._look_up(pod)
-        diagnosis = self._diagnose(pod, demand)
-        feasible = self._feasible(pod, demand, cached)
-        if not feasible.any():
-            return SchedulingExplanation(pod, diagnosis, feasible, {}, np.full(self._nodes.count, -1), ())
-        total = np.where(feasible, self._exact_ranks(demand, cached, feasible) // self._nodes.count, -1)
+        with self._attempt(pod) as (demand, cached):
+            diagnosis = self._diagnose(pod, demand)
+            feasible = self._feasible(pod, demand, cached)
+            if not feasible.any():
+                return SchedulingExplanation(pod, diagnosis, feasible, {}, np.full(self._nodes.count, -1), ())
+            total = np.where(feasible, self._exact_ranks(demand, cached, feasible) // self._nodes.count, -1)
+            scores = self._plugins.scores(demand, feasible)
         best = np.flatnonzero(total == total.max())
         by_name = best[np.argsort(self._nodes.rank[best])]
-        scores = self._plugins.scores(demand, feasible)
         return SchedulingExplanation(pod, diagnosis, feasible, scores, total, tuple(by_name.tolist()))
 
     def prepared(self, pod: int, plugin: str) -> Any:
@@ -159,7 +159,8 @@ class Framework:
 
     def feasible(self, pod: int) -> NDArray[np.bool_]:
         """Return a (nodes,) mask of the nodes on which *pod* fits, or of only its nominated node if that fits."""
-        return self._feasible(pod, *self._look_up(pod))
+        with self._attempt(pod) as (demand, cached):
+            return self._feasible(pod, demand, cached)
 
     def eligible(self, template: PodTemplate) -> NDArray[np.bool_]:
         """Return the mask of nodes that pass the filters on node properties: name, labels, taints and cordons."""
@@ -266,11 +267,7 @@ class Framework:
         """Return the node that *pod* is pinned to if it certainly fits there, or PENDING to request a full attempt."""
         self._refresh_caches()
         node = self._pinned.pinned_node(template)
-        if (
-            node == PENDING
-            or self._observed_rejections.requested
-            or node in (*self.nominated.values(), *self.assumed.values())
-        ):
+        if node == PENDING or self._observed_rejections.requested or self.assumed or node in self.nominated.values():
             return PENDING
         return node if self._pinned.surely_fits(pod, node, self._demands.build_demand) else PENDING
 
@@ -280,6 +277,31 @@ class Framework:
         return bool(self.nominated or self.assumed or self._observed_rejections.requested)
 
     # ---- filtering and node selection --------------------------------------------------------------------------
+
+    @contextmanager
+    def _attempt(self, pod: int) -> Iterator[tuple[Demand, CachedScores]]:
+        """Yield the scheduling inputs of *pod*, in whose affinity and spread counts the assumed pods are bound.
+
+        Source: AssumePod in kubernetes pkg/scheduler/backend/cache.
+        """
+        if not self.assumed:
+            yield self._look_up(pod)
+            return
+        others = [other for other in self.assumed if other != pod and self._is_waiting(other)]
+        self._refresh_caches()
+        signatures = self._bindings.signatures_of(self.state.pod_template[others]).tolist()
+        demand, cached = self._look_up(pod)
+        bindings = [(signature, self.assumed[other]) for other, signature in zip(others, signatures, strict=True)]
+        for counts, (signature, node) in product(demand.counts, bindings):
+            counts.adjust(signature, node, 1)
+        try:
+            yield demand, cached
+        finally:
+            for counts, (signature, node) in product(demand.counts, bindings):
+                counts.adjust(signature, node, -1)
+
+    def _is_waiting(self, pod: int) -> bool:
+        return bool(self.state.pod_exists[pod] and self.state.pod_node[pod] == PENDING)
 
     def _feasible(self, pod: int, demand: Demand, cached: CachedScores) -> NDArray[np.bool_]:
         """Return a (nodes,) mask of the nodes on which the pod fits, or of only its nominated node if that fits."""
@@ -315,33 +337,12 @@ class Framework:
     def _exact_ranks(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
         """Return every node's rank (total score, ties broken by name), computing any that *cached* only estimates."""
         cached.settle()
-        return self._ranked(cached, feasible, self._relative_scores(demand, feasible))
-
-    def _relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[WeightedScore]:
-        """Return the scores that depend on the *feasible* set. Assumed pods count as bound for affinity and spread.
-
-        Source: AssumePod in kubernetes pkg/scheduler/backend/cache.
-        """
-        if not self.assumed:
-            return self._plugins.relative_scores(demand, feasible)
-        state = self.state
-        waiting = [pod for pod in self.assumed if state.pod_exists[pod] and state.pod_node[pod] == PENDING]
-        signatures = self._bindings.signatures_of(state.pod_template[waiting]).tolist()
-
-        def count(sign: int) -> None:
-            for counts in demand.counts:
-                for pod, signature in zip(waiting, signatures, strict=True):
-                    counts.adjust(signature, self.assumed[pod], sign)
-
-        count(1)
-        scores = self._plugins.relative_scores(demand, feasible)
-        count(-1)
-        return scores
+        return self._ranked(cached, feasible, self._plugins.relative_scores(demand, feasible))
 
     def _reservation_rejections(self, pod: int, demand: Demand, feasible: NDArray[np.bool_]) -> dict[int, Rejection]:
         """Return the rejection of each *feasible* node on which the pod does not fit beside the reserved pods."""
         reserved = self._reserved_pods(pod)
-        trial = FitTrial(self._plugins, self._bindings, demand, reserved)
+        trial = FitTrial(self._plugins, self._bindings, demand, reserved, self.assumed)
         return trial.rejections_with_reserved([node for node in reserved if feasible.item(node)])
 
     def _reserved_pods(self, pod: int) -> dict[int, list[int]]:
@@ -349,10 +350,10 @@ class Framework:
 
         These are all assumed pods, and the nominated pods of equal or higher priority.
         """
-        state, priority = self.state, self._priority(pod)
+        priority = self._priority(pod)
         others: dict[int, list[int]] = {}
         for other, node in {**self.nominated, **self.assumed}.items():
-            waits = other != pod and state.pod_exists[other] and state.pod_node[other] == PENDING
+            waits = other != pod and self._is_waiting(other)
             if waits and (other in self.assumed or self._priority(other) >= priority):
                 others.setdefault(node, []).append(other)
         return others
@@ -399,7 +400,7 @@ class Framework:
         diagnosis = self._diagnose(pod, demand)
         decision = Decision(pod, PENDING, self._nodes.names, diagnosis)
         if self.profile.preemption:
-            trial = FitTrial(self._plugins, self._bindings, demand, self._reserved_pods(pod))
+            trial = FitTrial(self._plugins, self._bindings, demand, self._reserved_pods(pod), self.assumed)
             nominated = self.nominated.get(pod, PENDING)
             decision.nomination = self._preemption.nominate(trial, diagnosis, nominated, self._get_pdbs)
         return decision

@@ -1,6 +1,6 @@
 """Test whether a pod would fit if other pods were hypothetically removed from or added to nodes."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from functools import cached_property
 from operator import sub
 
@@ -21,7 +21,7 @@ class FitTrial:
 
     *reserved* lists, by node, the nominated and assumed pods that the demand must leave capacity for. It must fit both
     with and without them, because neither outcome is certain (RunFilterPluginsWithNominatedPods in
-    pkg/scheduler/framework/runtime/framework.go).
+    pkg/scheduler/framework/runtime/framework.go). Those in *counted* are in the demand's counts already.
 
     The trial modifies the plugins' counts in place, so call ``undo`` before using the plugins again.
     """
@@ -32,12 +32,14 @@ class FitTrial:
         bindings: BindingLog,
         demand: Demand,
         reserved: Mapping[int, Sequence[int]],
+        counted: Container[int] = (),
     ):
         self._plugins = plugins
         self._state = plugins.nodes.state
         self._bindings = bindings
         self.demand = demand
         self._reserved = reserved
+        self._counted = counted
         self._counts = [part for part in demand.counts if part.filters]
         self._resources_only = not self._counts and "NodeVolumeLimits" not in demand.prepared
         self._requested = self._state.requested.copy()
@@ -187,7 +189,7 @@ class FitTrial:
         for resource, amount in enumerate(self._state.template_requests[template].tolist()):
             if amount:
                 requested[node, resource] = requested.item(node, resource) + sign * amount
-        for counts in self._counts:
+        for counts in () if pod in self._counted else self._counts:
             counts.adjust(self._bindings.signature_of(template), node, sign)
         if pod in self._changes:
             del self._changes[pod]

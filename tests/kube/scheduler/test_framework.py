@@ -400,3 +400,18 @@ def test_a_pod_that_waits_for_volumes_keeps_its_room_against_anyone() -> None:
     assert not framework.decide(rival).scheduled
     framework.forget(waiting)
     assert framework.decide(rival).scheduled
+
+
+@FEW
+@given(SEEDS)
+def test_pods_that_wait_for_volumes_exclude_the_same_nodes_as_bound_pods(seed: int) -> None:
+    random = Random(seed)
+    here = world(random)
+    incoming = [template(random), *(placed.template for placed in here.pods[:2])]
+    bound, waiting = Framework(ClusterState(here.cluster)), Framework(ClusterState(here.cluster))
+    for number, placed in enumerate(here.pods):
+        bound.state.bind(bound.state.create(f"placed-{number}", placed.template), placed.node)
+        waiting.assume(waiting.state.create(f"placed-{number}", placed.template), placed.node)
+    for number, asked in enumerate(incoming):
+        expected, actual = (side.feasible(side.state.create(f"asked-{number}", asked)) for side in (bound, waiting))
+        assert actual.tolist() == expected.tolist()
