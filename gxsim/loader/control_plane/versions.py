@@ -210,9 +210,9 @@ RULES = (
     ),
     VersionRule(
         name="minReadySeconds of parallel StatefulSets",
-        before=(34, 0),
-        values={"controlPlane.parallelUpdateIgnoresMinReady": True},
-        effect="a rollout deletes the next pod as soon as the previous one is Ready",
+        since=(34, 0),
+        values={"controlPlane.parallelUpdateIgnoresMinReady": False},
+        effect="a rollout waits for it; in earlier versions it deletes the next pod once the previous one is Ready",
         source="kubernetes#119234, pull request 130909",
     ),
     VersionRule(

@@ -199,7 +199,7 @@ class ControlPlane:
         False, doc="Whether StatefulSets honour `maxUnavailable` (feature gate MaxUnavailableStatefulSet)"
     )
     parallel_update_ignores_min_ready: bool = spec(
-        False, doc="Whether the rollout of a Parallel StatefulSet ignores `minReadySeconds`"
+        True, doc="Whether the rollout of a Parallel StatefulSet ignores `minReadySeconds`"
     )
     pod_level_resources: bool = spec(
         True, doc="Whether pod-level `resources` are enabled (feature gate PodLevelResources)"
