@@ -48,8 +48,11 @@ def calls(file: Path) -> Counter[str]:
     """How often each function of gxsim is called to place *file*; each step of a generator counts."""
     with cProfile.Profile() as profile:
         assert gxsim.place(file).beginning.pods
-    codes = ((entry.code, entry.callcount) for entry in profile.getstats() if not isinstance(entry.code, str))
-    return Counter({f"{code.co_filename}:{code.co_firstlineno} {code.co_name}": count for code, count in codes})
+    counts = Counter()
+    for entry in profile.getstats():
+        if not isinstance(code := entry.code, str):  # generated functions share a name, so their counts add up
+            counts[f"{code.co_filename}:{code.co_firstlineno} {code.co_name}"] += entry.callcount
+    return counts
 
 
 @pytest.mark.slow
