@@ -98,6 +98,11 @@ class Grant(Struct, frozen=True):
         """Whether every cluster has this binding for this subject."""
         return (self.binding.full_key, self.subject) in _bootstrap_subjects()
 
+    @property
+    def has_built_in_role(self) -> bool:
+        """Whether every cluster has the bound role, so that others depend on its rules."""
+        return any(role.full_key == self.binding.role_key for role in bootstrap_policy())
+
     def allows(self, request: AccessRequest) -> bool:
         return _is_in_scope(self.binding, request) and self.rule.allows(request)
 

@@ -244,6 +244,7 @@ def test_cluster_admin_is_expected_of_gitops_controllers(check, image, severity,
     assert summarise(checked) == [(severity, rule, "ops/sync") for rule in ("escalation", "power")]
     assert {result["level"] for result in json.loads(sarif(checked.findings))["runs"][0]["results"]} == {level}
     assert len(json.loads(code_quality(checked.findings))) == 2
+    assert not any(fix.startswith("Narrow") for fix in checked.findings.columns["fix"])  # the role is built in
 
 
 @pytest.mark.parametrize("others", [[], [WEB], snapshot(*NODES, *running(WEB, "ab"))])

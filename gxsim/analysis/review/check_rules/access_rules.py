@@ -180,6 +180,8 @@ def _finding(inspection: Inspection, subject: RbacSubject, phrase: str, *, grant
 
     *phrase* describes it, as in ``can read Secrets``.
     """
+    role = grant.binding.role
+    narrow = f"Bind a narrower role than {role}" if grant.has_built_in_role else f"Narrow {role}"
     return Finding(
         object=subject.key,
         rule=OPEN_GRANT if is_implicit_subject(subject) else PRIVILEGE,
@@ -188,7 +190,7 @@ def _finding(inspection: Inspection, subject: RbacSubject, phrase: str, *, grant
         after=phrase,
         message=f"{describe_subject(inspection, subject)} {phrase} through {grant.binding}",
         problem=phrase,
-        fix=f"Narrow {grant.binding.role}, or remove {subject.key} from {grant.binding}",
+        fix=f"{narrow}, or remove {subject.key} from {grant.binding}",
         summary=f"{subject} {phrase}",
         cause=grant.binding.full_key,
     )
