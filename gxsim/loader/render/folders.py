@@ -11,7 +11,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.files.files import LARGE_BYTES, SUFFIXES
 from gxsim.loader.render.checkout import find_checkout
 from gxsim.loader.render.kustomization import HEADER, kustomization_in, scan_kustomization
-from gxsim.loader.render.subcharts import CHART, chart_files, read_mapping
+from gxsim.loader.render.subcharts import CHART, SUBCHARTS, chart_files, dependencies_file, read_entries, read_mapping
 from gxsim.loader.render.tools import kustomize_command
 
 YAML_SUFFIXES = (".yaml", ".yml")
@@ -79,6 +79,14 @@ def several_clusters_error(given: Path, choices: Sequence[Sequence[str | Path]],
     return error
 
 
+def _is_renderable_chart(folder: Path) -> bool:
+    """Return True if *folder* is a chart that can yield objects. Files beside a lone Chart.yaml are manifests."""
+    if not (folder / CHART).is_file():
+        return False
+    has_content = any((folder / name).is_dir() for name in ("templates", "crds", SUBCHARTS))
+    return has_content or bool(read_entries(dependencies_file(folder)))
+
+
 def find_roots(given: Path) -> dict[Path, list[Path]]:
     """Return the files of each chart and kustomization in *given* that needs rendering and that no other includes.
 
@@ -87,7 +95,7 @@ def find_roots(given: Path) -> dict[Path, list[Path]]:
     folders, checkout = list[Path](), find_checkout(given)
     for name, subfolders, _ in os.walk(given):
         subfolders[:] = sorted(subfolder for subfolder in subfolders if not subfolder.startswith("."))
-        if kustomization_in(Path(name)) or Path(name, CHART).is_file():
+        if kustomization_in(Path(name)) or _is_renderable_chart(Path(name)):
             folders.append(Path(name))
             subfolders.clear()
     if not folders or is_gitops_folder(given):
