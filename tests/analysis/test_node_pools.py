@@ -10,6 +10,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.snapshot.exported_files import read_exported_objects
 from gxsim.cli import app as command_line
+from gxsim.report.failures.drain_outages import ImpactKind, find_impacts
 from tests.support.builders import deployment, resource, service, snapshot, write_list, write_yaml
 from tests.support.node_pools import (
     SPOT,
@@ -65,6 +66,13 @@ def test_an_unknown_limit_gives_an_unknown_verdict(write):
     path = write(*NODES, *app("api", "ab"))
     assert gxsim.lose(path, "node/a", advise=False).verdict is Verdict.UNKNOWN
     assert gxsim.whatif(path, scale="api=3").verdict is Verdict.UNKNOWN
+
+
+def test_a_drain_does_not_call_an_outage_permanent_if_the_limit_is_unknown(write):
+    plan = gxsim.drain(write(*NODES, *APPS), "a", with_range=False, advise=False)
+    assert [impact.effect for impact in find_impacts(plan) if impact.kind is ImpactKind.SERVICE] == [
+        "down for an unknown time"
+    ]
 
 
 def test_a_drained_pod_on_a_new_node_is_no_obstacle(write):

@@ -25,11 +25,12 @@ from gxsim.report.failures.drain_outages import (
     Plan,
     find_impacts,
     impacts_grid,
+    may_get_new_node,
     outage_end,
     time_range,
 )
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
-from gxsim.report.sections.node_pools import may_get_nodes, pool_facts, pool_fixes, pool_grids
+from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.wrapping import find_commands
 from gxsim.simulation.reasons import Cause
@@ -178,7 +179,9 @@ def _fixes(plan: Plan, impacts: Sequence[DrainImpact], simulated: Sequence[Fix])
 
 def _outcome(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> str:
     """Return the end of the headline, such as "times out" or "takes ~2m; no Service goes down"."""
-    harm = _worst_harm(impacts, f" in {namespace}" if namespace else "", may_recover=may_get_nodes(plan.pool_refusals))
+    permanent = (impact.name for impact in impacts if impact.verdict is Verdict.PERMANENT_OUTAGE)
+    may_recover = any(may_get_new_node(plan, name) for name in permanent)
+    harm = _worst_harm(impacts, f" in {namespace}" if namespace else "", may_recover=may_recover)
     if all(impact.verdict < Verdict.OUTAGE for impact in impacts):
         harm = race_clause(_races(plan, namespace)) or harm
     if plan.done_runs < plan.runs:

@@ -191,7 +191,7 @@ def _outage_clause(result: LossAnswer) -> str:
     if not parts:
         return "makes requests fail" if result.outages else ""
     counted_outages = main if len(main) > 1 else result.outages
-    permanent = sum(outage.is_permanent for outage in counted_outages)
+    permanent = sum(outage.is_permanent and outage.name not in result.on_unknown_pools for outage in counted_outages)
     clause = f"takes down {' and '.join(parts)}"
     if len(main) > 1 and 0 < permanent < len(main):
         return f"{clause}; {permanent} {plural(permanent, 'stays', 'stay')} down"

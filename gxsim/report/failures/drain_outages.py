@@ -34,6 +34,7 @@ from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, PROVIDER_NAM
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.causes import format_cause
+from gxsim.simulation.results.node_pools import uncertain_workloads
 
 Plan = DrainPlan | UpgradePlan
 Row = Mapping[str, Any]
@@ -155,11 +156,19 @@ def _outage(
     return DrainImpact(verdict, kind, name, effect, cause, downtimes_s, dependency)
 
 
+def may_get_new_node(plan: Plan, service: str) -> bool:
+    """Return True if a Pending pod of *service* may get a node from a pool that is not fully known."""
+    workloads = map(plan.affected_pods.workloads.get, plan.affected_pods.endpoints.get(service, ()))
+    return not uncertain_workloads(plan.pool_refusals).isdisjoint(workloads)
+
+
 def outage_end(plan: Plan, service: str = "") -> str:
     """Say when an outage ends that is still ongoing at the end of the simulation, such as ``until repair``.
 
     *service* names the Service that is down. Without it, the phrase covers the whole drain or upgrade.
     """
+    if may_get_new_node(plan, service):
+        return "for an unknown time"
     if isinstance(plan, UpgradePlan):
         return "until repair"
     if service and service_vertex(service) in plan.still_refused:

@@ -52,12 +52,6 @@ def pool_fixes(refusals: Table | None) -> list[Fix]:
     return [Fix(REMEDIES[entry["cause"]].format(pool=entry["pool"].partition("/")[0])) for entry in fixable]
 
 
-def may_get_nodes(refusals: Table | None) -> bool:
-    """Return True if each workload in *refusals* may get a node after all, from a pool that is not fully known."""
-    refused = _decisive_rows(refusals)
-    return bool(refused) and all(entry["is_unknown"] for entry in refused)
-
-
 def _decisive_rows(refusals: Table | None) -> list[Row]:
     """Return the first row of each workload, unless it only says that a pool has no autoscaler."""
     first: dict[str, Row] = {}

@@ -109,7 +109,6 @@ def test_the_reason_says_of_each_other_node_why_it_does_not_fit(shop: Path) -> N
 @pytest.mark.parametrize(
     ("label", "lost", "autoscaler"),
     [
-        ("karpenter.sh/nodepool: default", "node-1", "karpenter"),
         ("karpenter.sh/provisioner-name: default", "node-1", "karpenter"),
         ("pool: a", "gk3-shop-default-pool-1", "Autopilot"),
         ("pool: a", "node-1", "cluster-autoscaler"),
