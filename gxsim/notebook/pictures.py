@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from gxsim.analysis.core.result import CommandResult as Result
 from gxsim.analysis.core.result import Size
+from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.placement.place import Placed
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
@@ -23,7 +24,6 @@ from gxsim.util.units import counted, listed
 if TYPE_CHECKING:
     from datetime import date
 
-    from gxsim.analysis.lose.result import LossAnswer
     from gxsim.report.charts.notebook import ShownFigure
 
 NARROW = PAPERS["notebook"]._replace(width=660)  # fits a cell in an 800-pixel window without shrinking
@@ -74,7 +74,6 @@ def draw_picture(result: Result, paper: Paper, title: str = "", sides: tuple[Pla
     from gxsim.analysis.drain.drain import DrainPlan
     from gxsim.analysis.drain.upgrade import UpgradePlan
     from gxsim.analysis.headroom.headroom import Headroom
-    from gxsim.analysis.lose.result import LossAnswer
     from gxsim.analysis.review.diff import DiffResult
     from gxsim.analysis.scenario.result import Result as RunResult
     from gxsim.analysis.size.size import Sizing

@@ -4,14 +4,16 @@ Controllers create replacement pods concurrently, and the scheduler takes each o
 scarce, that order decides which pods stay Pending and which are preempted. Such a run is repeated with other seeds.
 """
 
+from __future__ import annotations
+
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from enum import StrEnum
 from functools import cache
+from typing import TYPE_CHECKING
 
 import numpy as np
 
-from gxsim.analysis.core.runner import SimulationStart, create_simulation
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.kube.state import PENDING, PHASE_PENDING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.node_pools import PoolActivity
@@ -23,6 +25,9 @@ from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import find_outages
 from gxsim.util.rng import Streams
+
+if TYPE_CHECKING:
+    from gxsim.analysis.core.runner import SimulationStart
 
 # An outcome with a probability of 10% shows in 32 runs with a probability of 97%. Large clusters get fewer runs.
 MIN_RUNS, MAX_RUNS, MAX_SIMULATED_PODS = 4, 32, 6400
@@ -84,6 +89,8 @@ def find_races(
     *only_with_preemption* skips the search if no pod can be preempted. Order then decides how long a Service is down,
     but not whether it goes down.
     """
+    from gxsim.analysis.core.runner import SimulationStart, create_simulation  # results need no simulator
+
     can_preempt = _can_preempt(timeline.state, from_s)
     if (only_with_preemption and not can_preempt) or not _is_capacity_contested(start, timeline, from_s):
         return RACES.table(())
