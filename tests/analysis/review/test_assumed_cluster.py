@@ -139,3 +139,18 @@ def test_a_new_database_is_not_told_to_spread():
     assert [(finding.rule, "replication" in finding.remediation) for finding in result.all_findings] == [
         ("node-loss", True)
     ]
+
+
+def test_workloads_that_share_a_pvc_all_run():
+    objects = [web(1, **MOUNT), deployment("shop/api", 1, cpu="30", pod_spec=MOUNT), pvc("shop/data")]
+    checked = gxsim.check(write_yaml("apps.yaml", [*objects, service("shop/web"), service("shop/api")]))
+    assert "error" not in {severity for _, severity in rules(checked)}
+
+
+@pytest.mark.parametrize(("selector", "expected"), [({}, set()), ({HOSTNAME: "nas"}, {("single-point", "warning")})])
+def test_versions_of_a_service_share_a_node_only_if_a_rule_says_so(selector, expected):
+    versions = [
+        deployment(f"shop/web-{name}", 1, labels={"app": "web", "version": name}, pod_spec={"nodeSelector": selector})
+        for name in ("v1", "v2")
+    ]
+    assert rules(gxsim.check(write_yaml("apps.yaml", [*versions, service("shop/web")]))) == expected
