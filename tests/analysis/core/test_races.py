@@ -136,7 +136,7 @@ def test_a_race_is_found_although_every_pod_fits_in_the_reported_run(tmp_path):
 
 
 def test_ample_capacity_needs_no_further_runs(tmp_path, monkeypatch):
-    monkeypatch.delattr("gxsim.analysis.core.races.SimulationStart")
+    monkeypatch.delattr("gxsim.analysis.core.races._list_outcomes")
     objects = [*app("cart", "1", ["a"]), *app("web", "1", ["a"])]
     result = gxsim.lose(write_cluster(tmp_path, {"a": "4", "b": "4"}, *objects), "a", advise=False)
     assert len(result.races) == len(result.pending) == 0

@@ -68,7 +68,11 @@ def test_the_stored_schemas_are_current(kind):
 @pytest.mark.slow
 def test_the_files_of_the_repository_pass_their_schemas():
     kinds = re.compile(rf"^kind: ({'|'.join(SPECS)})$", re.MULTILINE)
-    files = [file for name in ("scenarios", "docs", "benchmarks") for file in (ROOT / name).rglob("*.yaml")]
+    files = [
+        file
+        for name in ("scenarios", "docs", "benchmarks", "gxsim/loader/operators/profiles")
+        for file in (ROOT / name).rglob("*.yaml")
+    ]
     patches = ROOT / "scenarios" / "gx" / "overlays"  # no whole documents; loading their scenarios checks them
     files = [file for file in files if patches not in file.parents]
     documents = {file: read_one(file).value for file in files if kinds.search(file.read_text())}
