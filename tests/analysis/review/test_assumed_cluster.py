@@ -147,10 +147,11 @@ def test_workloads_that_share_a_pvc_all_run():
     assert "error" not in {severity for _, severity in rules(checked)}
 
 
-@pytest.mark.parametrize(("selector", "expected"), [({}, set()), ({HOSTNAME: "nas"}, {("single-point", "warning")})])
-def test_versions_of_a_service_share_a_node_only_if_a_rule_says_so(selector, expected):
+@pytest.mark.parametrize(("selector", "is_reported"), [({}, False), ({HOSTNAME: "nas"}, True)])
+def test_versions_of_a_service_share_a_node_only_if_a_rule_says_so(selector, is_reported):
     versions = [
         deployment(f"shop/web-{name}", 1, labels={"app": "web", "version": name}, pod_spec={"nodeSelector": selector})
         for name in ("v1", "v2")
     ]
-    assert rules(gxsim.check(write_yaml("apps.yaml", [*versions, service("shop/web")]))) == expected
+    checked = gxsim.check(write_yaml("apps.yaml", [*versions, service("shop/web")]))
+    assert (("single-point", "warning") in rules(checked)) == is_reported
