@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.custom_resources.keda import SCALED_OBJECT
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
@@ -74,7 +75,7 @@ def _is_rollout_manifest(document: Document) -> bool:
 
 def _name(document: Document) -> Name:
     identity = document.identity
-    return (identity[2] or "default", identity[3]) if identity else ("", "")
+    return (identity[2] or DEFAULT_NAMESPACE, identity[3]) if identity else ("", "")
 
 
 def _mapping_at(value: Any, *path: str) -> Mapping[str, Any]:

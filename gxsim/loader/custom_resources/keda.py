@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.scenario.strategic_patch import FieldSources, PatchedDocument
@@ -38,7 +39,7 @@ def _is_active_manifest(document: Document) -> bool:
 def _target(document: Document) -> tuple[str, str, str]:
     """Return the kind, namespace and name of the workload that an HPA or ScaledObject scales."""
     kind, name = (value_at(document.value, ("spec", "scaleTargetRef", field)) for field in ("kind", "name"))
-    return kind or "Deployment", (document.identity and document.identity[2]) or "default", name
+    return kind or "Deployment", (document.identity and document.identity[2]) or DEFAULT_NAMESPACE, name
 
 
 def _hpa(manifest: Document) -> Document:

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.kube.apiserver.pod_references import MANAGED_BY
 from gxsim.loader.files.documents import Document, value_at
 
@@ -47,7 +48,7 @@ def _created_secrets(document: Document) -> Iterator[tuple[str, str]]:
         return
     _, _, namespace, name = document.identity
     if name and value_at(document.value, ("spec", "target", "creationPolicy")) not in WITHOUT_CREATION:
-        yield namespace or "default", value_at(document.value, path) or name
+        yield namespace or DEFAULT_NAMESPACE, value_at(document.value, path) or name
 
 
 def _secret(key: tuple[str, str], creator: str) -> dict[str, Any]:
