@@ -35,7 +35,7 @@ AGREEING_RUNS = 12  # where pods can be preempted, the search ends if this many 
 
 
 class Outcome(StrEnum):
-    """What can differ between runs. Only counts of Pending pods have values above 1."""
+    """An outcome that can differ between runs. Only counts of Pending pods have values above 1."""
 
     GOES_DOWN = "goes down"  # a Service
     STAYS_DOWN = "stays down"

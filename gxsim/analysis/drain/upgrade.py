@@ -251,7 +251,7 @@ class UpgradePlan(CommandResult):
 
     @property
     def is_forced(self) -> bool:
-        """Whether a provider ends a drain by deleting pods in spite of their PDB."""
+        """True if a provider ends a drain by deleting pods despite their PDB."""
         return any(self.nodes.columns["forced"])
 
     @property

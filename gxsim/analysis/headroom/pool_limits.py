@@ -19,7 +19,7 @@ FIRST_BATCH, GROWTH = 16, 4  # copies that are tried first, and the factor by wh
 
 
 class Bound(Enum):
-    """How a count at the pools' limits relates to the real one."""
+    """The certainty of a pod count at the pools' limits."""
 
     EXACT = auto()
     SEARCH_LIMIT = auto()  # More may fit.

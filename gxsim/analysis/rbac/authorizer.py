@@ -100,7 +100,7 @@ class Grant(Struct, frozen=True):
 
     @property
     def has_built_in_role(self) -> bool:
-        """Whether every cluster has the bound role, so that others depend on its rules."""
+        """True if the bound role is a Kubernetes default, such as cluster-admin."""
         return any(role.full_key == self.binding.role_key for role in bootstrap_policy())
 
     def allows(self, request: AccessRequest) -> bool:

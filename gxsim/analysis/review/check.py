@@ -178,7 +178,7 @@ class CheckResult(CommandResult):
 
     @property
     def fails(self) -> bool:
-        """Whether any finding has a severity that fails under ``fail_on``, or too few releases could be rendered."""
+        """True if a finding fails under ``fail_on``, or too few releases could be rendered."""
         return has_failing_finding(self.findings, self.fail_on)
 
 

@@ -127,7 +127,7 @@ class DiffResult(Difference):
 
     @property
     def fails(self) -> bool:
-        """Whether any finding has a severity that fails under ``fail_on``, or a changed release was not rendered."""
+        """True if a finding fails under ``fail_on``, or a changed release was not rendered."""
         return has_failing_finding(self.findings, self.fail_on)
 
     @property

@@ -33,7 +33,7 @@ AMOUNT = re.compile(r"\d{1,6}|(\d{1,6}(ms|s|m|h))+|true|false")
 
 @dataclass(frozen=True, slots=True)
 class SavedResources:
-    """What a snapshot keeps of custom resources, by ``Kind.group``.
+    """The fields of custom resources that a snapshot keeps, by ``Kind.group``.
 
     ``paths`` are the dotted paths of the fields. If a kind is in ``names``, only the objects of those names are read.
     """

@@ -131,13 +131,13 @@ class WhatIf(CommandResult):
 
     @cached_property
     def emptying(self) -> Table:
-        """Whether each node could be emptied after the changes. It is computed on first use."""
+        """A table of the nodes that could be emptied after the changes, computed on first use."""
         after = self.after
         return build_emptying_table(after.state, after.case.model, after.framework.profile, self._decisions)
 
     @cached_property
     def scale_down(self) -> Table | None:
-        """What the node autoscalers do with each node after the changes, or None if there is no autoscaler."""
+        """The autoscalers' scale-down decision for each node after the changes, or None if there is no autoscaler."""
         return build_scale_down_table(self.after.state, self._decisions) if self._decisions else None
 
     @cached_property

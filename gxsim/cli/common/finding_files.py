@@ -1,4 +1,4 @@
-"""What ``diff`` and ``check`` give to CI systems: files with the findings, and the exit code."""
+"""Write the findings of ``diff`` and ``check`` for CI systems, and choose the exit code."""
 
 from __future__ import annotations
 

@@ -57,7 +57,7 @@ class NodePoolController:
 
     @property
     def next_join_s(self) -> float:
-        """When the next starting node registers, or inf."""
+        """The time at which the next starting node registers, or inf."""
         activity = self._activity
         if not activity.starting:
             return math.inf

@@ -1,4 +1,4 @@
-"""What the scale-down policies share: their decisions, and a trial in which pods leave their nodes."""
+"""Decisions and the rescheduling dry run that the scale-down policies share."""
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ from gxsim.model.k8s.pod import Pod
 
 
 class Action(StrEnum):
-    """What an autoscaler does with a node."""
+    """An autoscaler's scale-down action for a node."""
 
     REMOVE = "remove"
     REPLACE = "replace"
@@ -24,7 +24,7 @@ class Action(StrEnum):
 
 
 class KeepCause(StrEnum):
-    """Why an autoscaler keeps a node."""
+    """The reason that an autoscaler keeps a node."""
 
     NOT_AUTOSCALED = "not-autoscaled"
     AUTOSCALER_DOWN = "autoscaler-down"
@@ -71,7 +71,7 @@ class Blocker(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeDecision:
-    """What the autoscaler of *pool* does with the node in row ``node``.
+    """The decision of the autoscaler of *pool* for the node in row ``node``.
 
     ``is_left_over`` is True if the ``blockers`` arise only once other nodes are gone. A ``replacement`` may stand in
     for several nodes, which ``merged`` then lists.

@@ -1,4 +1,4 @@
-"""How managed Kubernetes services drain their nodes during an upgrade."""
+"""Drain timeouts and pauses of managed Kubernetes upgrades."""
 
 from typing import NamedTuple
 

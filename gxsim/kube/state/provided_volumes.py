@@ -1,4 +1,4 @@
-"""Which pods each volume of an in-cluster storage system depends on, according to its operator's profile."""
+"""Find the pods that each volume of an in-cluster storage system depends on, using operator profiles."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping

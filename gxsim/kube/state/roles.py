@@ -1,4 +1,4 @@
-"""Which pod of a group leads over time, and what that means for the Services and PDBs that select the role.
+"""Track each group's leader over time, and the Services and PDBs that select its role.
 
 Pod templates keep the role labels of the input. Once a role has moved, ``pod_labels`` and ``select_by_role`` replace
 them.

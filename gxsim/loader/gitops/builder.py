@@ -99,7 +99,7 @@ class SourceFiles:
 
 @dataclass(slots=True)
 class RenderContext:
-    """What all releases share: the cluster's ``capabilities``, the user's ``variables``, and the ``objects`` so far."""
+    """Shared input: the cluster's ``capabilities``, the user's ``variables``, and the ``objects`` so far."""
 
     capabilities: HelmCapabilities = UNKNOWN_CLUSTER
     variables: Mapping[str, str] = field(default_factory=dict)

@@ -21,7 +21,7 @@ from gxsim.loader.render.subcharts import CHART
 
 @dataclass(slots=True)
 class EntryPoints:
-    """What is applied to the cluster directly: ``files``, and ``folders`` with a kustomization or a chart.
+    """Input applied to the cluster directly: ``files``, and ``folders`` with a kustomization or a chart.
 
     ``deployed`` are the absolute paths of the folders to which releases point.
     """

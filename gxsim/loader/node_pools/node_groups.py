@@ -31,7 +31,7 @@ LEFT_OUT_FLAGS = ("cores-total", "memory-total", "gpu-total")  # cluster-wide li
 
 
 class CloudDefaults(NamedTuple):
-    """How long a cloud takes to start a node, and to give up on one whose host stopped or that is not Ready."""
+    """A cloud's node start time, and its delays before replacing a stopped or NotReady node."""
 
     start_s: float
     replace_stopped_after_s: float = math.inf
@@ -68,7 +68,7 @@ _UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GroupSize:
-    """What cluster-autoscaler knows about a group. Only an anonymised snapshot gives a ``node_selector``."""
+    """A node group as cluster-autoscaler reports it. Only an anonymised snapshot gives a ``node_selector``."""
 
     name: str
     min_nodes: int

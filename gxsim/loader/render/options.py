@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 
 class RenderOptions(NamedTuple):
-    """How to render the input.
+    """Options for rendering the input.
 
     ``values`` and ``releases`` (``[CHART=]NAMESPACE[/NAME]``) apply to the charts among the inputs. ``fetch_charts``
     allows downloads into the chart cache. ``destination`` selects one of the clusters to which Argo CD deploys.

@@ -11,7 +11,7 @@ from gxsim.model.base.notes import UNKNOWN, Note, NoteCode
 
 
 class UnrenderedCause(Enum):
-    """Why an object was not rendered. Each member has the ``problem`` and its ``fix``."""
+    """The reason that an object was not rendered. Each member has the ``problem`` and its ``fix``."""
 
     NOT_CACHED = "not in the chart cache", "run with --fetch-charts"
     FETCH_FAILED = "download failed", "check the address, version and credentials"

@@ -105,7 +105,7 @@ class HorizontalPodAutoscaler:
 
     @property
     def wakes_from_zero(self) -> bool:
-        """Whether demand scales its workload up from zero replicas. KEDA does that for the HPAs that it owns."""
+        """True if demand scales its workload up from zero replicas. KEDA does that for the HPAs that it owns."""
         return self.min_replicas == 0 or (self.owner is not None and self.owner.kind == SCALED_OBJECT)
 
     def replicas(self, manifest: int, live: int) -> int:

@@ -25,7 +25,7 @@ SPOT_LABELS = {
 
 
 class Scaler(StrEnum):
-    """What changes the size of a pool. The cloud alone only replaces failed nodes."""
+    """The component that resizes a pool. The cloud alone only replaces failed nodes."""
 
     KARPENTER = "karpenter"
     CLUSTER_AUTOSCALER = "cluster-autoscaler"
@@ -109,7 +109,7 @@ class NodeBudget:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DisruptionSettings:
-    """When Karpenter removes or replaces a pool's nodes. Defaults are from its pkg/apis/v1/nodepool.go.
+    """The disruption settings of a Karpenter NodePool. Defaults are from its pkg/apis/v1/nodepool.go.
 
     ``Never`` is inf.
     """
@@ -232,7 +232,7 @@ class NodePool:
 
 
 class RefusalCause(StrEnum):
-    """Why a pool adds no node for a Pending pod."""
+    """The reason that a pool adds no node for a Pending pod."""
 
     MISMATCH = "mismatch"  # the pod would not fit on a new node
     FIXED_SIZE = "fixed-size"  # the pool has no autoscaler
@@ -255,7 +255,7 @@ class RefusalCause(StrEnum):
 
 
 class PoolRefusal(NamedTuple):
-    """Why one pool adds no node for a pod.
+    """One pool's reason for adding no node for a pod.
 
     ``violations`` are the scheduler's reasons for a MISMATCH. ``limit`` is the resource and amount of a limit.
     """

@@ -50,7 +50,7 @@ class PodMatch:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failover:
-    """How a standby is promoted after the leader fails."""
+    """The promotion of a standby after the leader fails."""
 
     detection: str = spec(
         READINESS,
@@ -64,7 +64,7 @@ class Failover:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Switchover:
-    """How the operator moves the leader off a cordoned node."""
+    """A planned change of leader when its node is cordoned."""
 
     downtime_s: float = spec(10.0, ge=0, doc="Time without a leader")
     single_pod: str = spec(
@@ -106,7 +106,7 @@ class Role:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recreation:
-    """How the operator replaces pods that a custom resource owns directly. It must be running to do so."""
+    """The replacement of pods that a custom resource owns directly. It requires a running operator."""
 
     like: str = spec(
         "StatefulSet",
@@ -249,7 +249,7 @@ class Component:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class OperatorProfile:
-    """What an operator does when its pods fail or are drained. It replaces a built-in profile of the same name."""
+    """An operator's behaviour when its pods fail or are drained. It replaces a built-in profile of the same name."""
 
     name: str = spec("", doc="Set from metadata.name")
     title: str = spec(doc="The operator's name in answers")

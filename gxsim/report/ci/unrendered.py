@@ -1,4 +1,4 @@
-"""What ``check`` and ``diff`` say about releases that could not be rendered."""
+"""Describe the releases that ``check`` and ``diff`` could not render."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -158,7 +158,7 @@ class Change:
 
     @property
     def has_assumed_nodes(self) -> bool:
-        """Whether gxsim made up the nodes, so that capacity and cost cannot be judged."""
+        """True if the nodes are assumed, so that capacity and cost cannot be judged."""
         return has_assumed_nodes(self.sides.new.cluster)
 
     @cached_property

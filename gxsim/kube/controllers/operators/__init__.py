@@ -1,4 +1,4 @@
-"""What operators do, as their profiles describe it: move roles, release PDBs and replace pods.
+"""Simulate operators from their profiles: move roles, release PDBs and replace pods.
 
 Start with ``controller``. Nothing here is specific to one operator.
 """
