@@ -6,7 +6,7 @@ from typing import Any
 
 from gxsim.analysis.drain.blocked_drains import find_suspect_nodes
 from gxsim.analysis.drain.blockers import LOST_VOTER, LOST_WEBHOOK
-from gxsim.analysis.drain.drain import find_drain_blockers
+from gxsim.analysis.drain.drain_run import find_drain_blockers
 from gxsim.analysis.drain.node_removal import MAX_SIMULATED_DRAINS, describe_removal_caveats
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import describe_drain_side_effect

@@ -14,7 +14,7 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 
 if TYPE_CHECKING:
-    from gxsim.analysis.drain.drain import DrainPlan
+    from gxsim.analysis.drain.drain_plan import DrainPlan
     from gxsim.analysis.drain.upgrade import UpgradePlan
 
 DEFAULT_TIMEOUT = "30m"

@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from gxsim.analysis.drain.blockers import OBSTACLES
-from gxsim.analysis.drain.drain import DRAINS, INTERRUPTED, DrainPlan
+from gxsim.analysis.drain.drain_plan import DRAINS, INTERRUPTED, DrainPlan
 from gxsim.analysis.drain.evictions import EVICTIONS, NEW_NODE, NOT_READY
 from gxsim.analysis.drain.outages import API_SERVER, QUORUMS, SERVICES_AWAY, has_any_outage
 from gxsim.analysis.drain.upgrade import UPGRADES, UpgradePlan

@@ -19,7 +19,7 @@ from gxsim.analysis.drain.blockers import (
     OUT_OF_MEMORY,
     PREEMPTED,
 )
-from gxsim.analysis.drain.drain import DrainPlan
+from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.evictions import NEVER, NEW_NODE, NOT_ON_UNCORDON, UNCORDON
 from gxsim.analysis.drain.outages import API_SERVER, has_any_outage
 from gxsim.analysis.drain.upgrade import FORCED, LOST_VOLUME, UpgradePlan

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Any
 
-from gxsim.analysis.drain.drain import DrainPlan
+from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.upgrade import REPLACED, UpgradePlan
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.headroom import Headroom

@@ -1,0 +1,381 @@
+"""Define ``DrainPlan``, the result of ``drain``, and build its tables from simulated drains."""
+
+import shlex
+from collections import ChainMap
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import numpy as np
+
+from gxsim.analysis.core.edit import Patch
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.races import PENDING_AT_END, RACES
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.core.runner import CompletedRun, SimulationStart
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.drain.blockers import (
+    BEGIN_S,
+    OBSTACLES,
+    Obstacle,
+)
+from gxsim.analysis.drain.drain_run import DrainSequence
+from gxsim.analysis.drain.evictions import (
+    EVICTIONS,
+    NEW_NODE,
+    UNCORDON,
+    find_service_recovery,
+)
+from gxsim.analysis.drain.jobs import DRAIN_JOBS, find_failed_jobs
+from gxsim.analysis.drain.outages import (
+    QUORUMS,
+    SERVICES_AWAY,
+    AffectedPods,
+    build_quorum_rows,
+    build_service_rows,
+    drain_verdict,
+)
+from gxsim.analysis.drain.ranges import (
+    as_range,
+    max_duration_s,
+    min_duration_s,
+    pair_rows,
+    widen_range,
+)
+from gxsim.analysis.drain.runs import widen_shared_fields
+from gxsim.analysis.outage.roles import failover_remarks
+from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
+from gxsim.kube.kubelet.node_local_data import empty_dirs
+from gxsim.kube.state import ClusterState, pod_workload_kind
+from gxsim.kube.state.selection import service_pod_mask
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.model import Model
+from gxsim.simulation.dependencies.endpoints import service_series
+from gxsim.simulation.dependencies.graph import Vertex
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent
+from gxsim.simulation.dependencies.propagation import MAY_FAIL
+from gxsim.simulation.raft.control_plane_roles import control_plane_roles
+from gxsim.simulation.results.health import FAILING, outage_table
+
+DRAINS = TableSchema(
+    "drains",
+    "Nodes in drain order, with their evictions and times",
+    (
+        Column("node", str, "Name of the node", "Node"),
+        Column("evicted", int, "Pods that are evicted", "Evicted"),
+        Column("starts_s", float, "When its drain starts, from the start of the plan", "Starts"),
+        Column("ends_s", float, "When it ends; empty: it is blocked"),
+        Column("obstacles", int, "Its rows in the table obstacles", "Obstacles"),
+        Column("with_local_data", int, "Pods that lose the data of an emptyDir", "With emptyDir"),
+        Column("command", str, "The command that drains it"),
+        Column("fastest_starts_s", float, "Minimum starts_s over all simulated pod timings and seeds"),
+        Column("slowest_starts_s", float, "Maximum starts_s; empty: an earlier drain can be blocked"),
+        Column("fastest_ends_s", float, "Minimum ends_s; empty: always blocked"),
+        Column("slowest_ends_s", float, "Maximum ends_s; empty: it can be blocked"),
+        Column("fastest_drain_s", float, "Minimum duration of its drain"),
+        Column("slowest_drain_s", float, "Maximum duration of its drain"),
+    ),
+    given_by=("gxsim drain",),
+)
+INTERRUPTED = TableSchema(
+    "interrupted",
+    "Services without a ready endpoint",
+    (
+        Column("service", str, "Namespace and name of the Service", "Service"),
+        Column("none_s", float, "Time without a ready endpoint; empty: it does not recover", "Downtime"),
+        Column(
+            "degraded_s",
+            float,
+            "Time with fewer ready endpoints than at the start; empty: it does not recover, or none_s is 0",
+        ),
+        Column("lasts", bool, "Whether it is still down when the plan ends"),
+        Column("earlier", str, "What could restore it earlier; empty: nothing", "Note"),
+        Column("until", str, "When it recovers: uncordon, longer or never; empty: during the plan"),
+        Column("fastest_none_s", float, "Minimum none_s over all timings and seeds; empty: it never recovers"),
+        Column("slowest_none_s", float, "Maximum none_s; empty: it may not recover"),
+    ),
+    given_by=("gxsim drain",),
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DrainPlan(CommandResult):
+    """The result of ``drain``.
+
+    With several runs, the tables describe the first. Fields and columns named ``fastest_…`` and ``slowest_…`` cover all
+    runs, each also simulated with the fastest and slowest pod timings.
+
+    Attributes
+    ----------
+    nodes : Table
+        One row per node, in drain order.
+    obstacles : Table
+        Pods that block the drain or are harmed by it.
+    pods : Table
+        Evicted pods and their replacements, in order of eviction.
+    services : Table
+        Services that have no ready endpoint at some time.
+    failing : Table
+        These Services, and everything that is down or at risk because of them.
+    still_refused : frozenset of Vertex
+        Objects of ``failing`` that a NetworkPolicy keeps down after uncordon, because uncordon moves no pod back.
+    helped_s : float or None
+        Duration of a blocked plan once its blockers are fixed. None if it is not blocked or the fixes are not enough.
+    assumed : str
+        The pod timings that are not configured: ``stop``, ``start``, ``stop and start``, or empty.
+    away, quorums : Table
+        Downtime of Services and of consensus groups, with ranges.
+    jobs : Table
+        Jobs that fail permanently.
+    pending : Table
+        Workloads with pods that are Pending at the end.
+    new_nodes, pool_refusals : Table or None
+        Nodes that node pools add, and why they add none for Pending pods. None without node pools.
+    races : Table
+        Outcomes that depend on the order in which pods reach the scheduler.
+    is_drawn : bool
+        Whether some pod timings are configured as ranges and sampled.
+    runs, done_runs : int
+        Number of runs, and of runs in which every drain completes.
+    ranges : Table or None
+        Distribution of each metric over the runs. None for a single run.
+    only_control_plane_node : str
+        The drained node that runs the only API server, if any.
+    model : Model or None
+        The Model with the request paths that ``failing`` names.
+    """
+
+    nodes: Table
+    obstacles: Table
+    pods: Table
+    services: Table
+    verdict: Verdict = Verdict.OK
+    failing: Table = field(default_factory=lambda: FAILING.table(()))
+    still_refused: frozenset[Vertex] = frozenset()
+    new_nodes: Table | None = None
+    pool_refusals: Table | None = None
+    helped_s: float | None = None
+    beginning: InputSummary | None = None
+    assumed: str = ""
+    away: Table = field(default_factory=lambda: SERVICES_AWAY.table(()))
+    quorums: Table = field(default_factory=lambda: QUORUMS.table(()))
+    jobs: Table = field(default_factory=lambda: DRAIN_JOBS.table(()))
+    pending: Table = field(default_factory=lambda: PENDING_AT_END.table(()))
+    races: Table = field(default_factory=lambda: RACES.table(()))
+    is_drawn: bool = False
+    seed: int = 0
+    runs: int = 1
+    done_runs: int = 0
+    ranges: Table | None = None
+    fastest_duration_s: float | None = None
+    slowest_duration_s: float | None = None
+    only_control_plane_node: str = ""
+    fastest_helped_s: float | None = None
+    slowest_helped_s: float | None = None
+    remedy_patches: tuple[Patch, ...] = ()
+    advice: Mapping[str, Table] = field(default_factory=dict)
+    model: Model | None = field(default=None, repr=False)
+    affected_pods: AffectedPods = field(default_factory=AffectedPods, repr=False)
+
+    @property
+    def tables(self) -> Mapping[str, Table]:
+        """The result's tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
+        return ChainMap(self.advice, super(DrainPlan, self).tables)  # type: ignore[arg-type]  # only read
+
+    @property
+    def done(self) -> bool:
+        """Whether every drain completes within the timeout."""
+        return all(end is not None for end in self.nodes.columns["ends_s"])
+
+    @property
+    def commands(self) -> list[str]:
+        """The kubectl commands that carry out the plan."""
+        names = self.nodes.columns["node"]
+        cordon = [shlex.join(["kubectl", "cordon", *names])] if len(names) > 1 else []
+        return [*cordon, *self.nodes.columns["command"]]
+
+    @property
+    def duration_s(self) -> float | None:
+        """Time from the first eviction to the end of the last drain, or None if a drain is blocked."""
+        ends = self.nodes.columns["ends_s"]
+        return float(max(ends)) if self.done and len(ends) else None
+
+
+def with_outages(
+    plan: DrainPlan,
+    start: SimulationStart,
+    run: CompletedRun,
+    health: Health,
+    outages: Sequence[Outage],
+    obstacles: Sequence[Obstacle],
+) -> DrainPlan:
+    """Return *plan* with the outages, failed Jobs and verdict of *run*.
+
+    Its fastest and slowest times are this run's.
+    """
+    down = {outage.name for outage in outages if outage.kind is OutageKind.SERVICE}
+    roles = control_plane_roles(start.state, health.model)
+    api_nodes = [start.state.nodes[node].name for node in roles.api_servers or roles.nodes]
+    drains_only_api_node = len(api_nodes) == 1 and api_nodes[0] in plan.nodes.columns["node"]
+    return replace(
+        plan,
+        verdict=drain_verdict(start.state, outages, obstacles, plan.pods, is_done=plan.done),
+        services=plan.services.where(lambda row: row["service"] in down),
+        away=SERVICES_AWAY.table(build_service_rows(health, outages, ())),
+        quorums=QUORUMS.table(build_quorum_rows(health, ())),
+        jobs=find_failed_jobs(start, run),
+        only_control_plane_node=api_nodes[0] if drains_only_api_node else "",
+        seed=start.seed,
+        done_runs=int(plan.done),
+        **as_range(duration_s=plan.duration_s, helped_s=plan.helped_s),
+    )
+
+
+def build_failing_rows(health: Health, outages: Sequence[Outage]) -> Iterator[dict[str, Any]]:
+    """Yield the rows of the ``failing`` table.
+
+    A permanent outage has no duration, which would only reflect the timeout.
+    """
+    vertices = {(vertex.kind, vertex.key): vertex for vertex in called_or_dependent(health)}
+    listed = [outage for outage in outages if (outage.vertex.kind, outage.name) in vertices]
+    for row in outage_table(health, listed, BEGIN_S).typed_rows():
+        if health.states.overall(vertices[row["kind"], row["object"]]).states[-1] == MAY_FAIL:
+            row["may_fail_s"] = None
+        if row["to_s"] is None:
+            row["failing_s"] = None
+        yield row | {end: _since_begin_s(row[end]) for end in ("from_s", "to_s")}
+
+
+def widen_drain_plan(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan:
+    """Return *plan* with its fastest and slowest times extended to cover *other*, a simulation of the same drains.
+
+    *other* used another seed if *is_run* is set, and otherwise other pod start and stop times.
+    """
+    others = {row["pod"]: row for row in other.pods.rows()}
+    pods = (row | widen_range(row, others.get(row["pod"], row), "without_s") for row in plan.pods.rows())
+    no_outage = {"none_s": 0.0, "degraded_s": None, "lasts": False, "until": ""} | as_range(none_s=0.0)
+    services = pair_rows(plan.services, other.services, ("service",), lambda row: row | no_outage)
+    fixed = other if other.helped_s is not None or not is_run else plan  # another seed may have no blocker
+    return replace(
+        plan,
+        nodes=DRAINS.table(_merge_node_time_ranges(plan.nodes, other.nodes)),
+        pods=EVICTIONS.table(pods),
+        still_refused=plan.still_refused | other.still_refused,
+        services=INTERRUPTED.table(row | widen_range(row, other_row, "none_s") for row, other_row in services),
+        **widen_shared_fields(plan, other, services="away", is_run=is_run),
+        fastest_helped_s=min_duration_s(plan.fastest_helped_s, fixed.fastest_helped_s),
+        slowest_helped_s=max_duration_s(plan.slowest_helped_s, fixed.slowest_helped_s),
+    )
+
+
+def _merge_node_time_ranges(drains: Table, other_drains: Table) -> Iterator[dict[str, Any]]:
+    """Yield each node's row of a ``drains`` table, with its fastest and slowest times extended to cover another run.
+
+    *other_drains* is the same table as *drains*, simulated with another seed or other pod timings. After a drain that
+    is blocked only there, the slowest start and end times are None: they would only reflect the timeout.
+    """
+    is_comparable = True
+    for row, other_row in pair_rows(drains, other_drains, ("node",), dict):
+        unknown = {} if is_comparable else dict.fromkeys(("slowest_starts_s", "slowest_ends_s"))
+        yield row | widen_range(row, other_row, "starts_s", "ends_s", "drain_s") | unknown
+        is_comparable &= other_row["slowest_ends_s"] is not None or row["ends_s"] is None
+
+
+def _since_begin_s(time_s: float | None) -> float | None:
+    """Convert a simulation time to seconds since the drains began. None stays None."""
+    return None if time_s is None else time_s - BEGIN_S
+
+
+def _count_empty_dir_pods(state: ClusterState, node: int) -> int:
+    """Count the pods on *node* that lose an emptyDir, for which kubectl requires ``--delete-emptydir-data``."""
+    pods = np.flatnonzero(state.pod_active & ~state.pod_static & (state.pod_node == node)).tolist()
+    return sum(pod_workload_kind(state, pod) != "DaemonSet" and bool(empty_dirs(state, pod)) for pod in pods)
+
+
+def _format_drain_command(node: str, empty_dir_pods: int, *, has_bare_pods: bool) -> str:
+    command = ["kubectl", "drain", node, "--ignore-daemonsets"]
+    if empty_dir_pods:
+        command.append("--delete-emptydir-data")
+    if has_bare_pods:
+        command.append("--force")
+    return shlex.join(command)
+
+
+def _describe_new_node_recovery(state: ClusterState, pods: Table) -> dict[str, str]:
+    """Return a note, by Service, for the Services whose evicted *pods* get a dedicated new node, as on Fargate."""
+    waiting = {row["pod"] for row in pods.rows() if row["cause"] == NEW_NODE}
+    rows = [pod for pod in range(len(state.pod_names)) if state.pod_key(pod) in waiting] if waiting else []
+    return {
+        service.key: f"back earlier, as {explain_node_autoscaling(state, rows[0])}"
+        for service in state.cluster.services
+        if service_pod_mask(state, service)[rows].any()
+    }
+
+
+def build_drain_plan(
+    state: ClusterState,
+    order: Sequence[int],
+    drains: DrainSequence,
+    pods: Table,
+    obstacles: Sequence[Obstacle],
+    helped_s: float | None,
+) -> DrainPlan:
+    """Build the plan's node, obstacle and Service tables from the simulated *drains* of the nodes in *order*.
+
+    *pods* is the eviction table. *helped_s* is the total duration once the blockers are fixed, or None if there is
+    none.
+    """
+    names = [state.nodes[node].name for node in order]
+    rows = []
+    for node, name, starts_s, ends_s in zip(order, names, drains.starts, drains.ends, strict=True):
+        causes = [obstacle.cause for obstacle in obstacles if obstacle.node == name]
+        empty_dir_pods = _count_empty_dir_pods(state, node)
+        rows.append(
+            {
+                "node": name,
+                "evicted": pods.columns["node"].count(name),
+                "starts_s": _since_begin_s(starts_s),
+                "ends_s": _since_begin_s(ends_s),
+                "obstacles": len(causes),
+                "with_local_data": empty_dir_pods,
+                "command": _format_drain_command(name, empty_dir_pods, has_bare_pods="bare pod" in causes),
+                **as_range(starts_s=_since_begin_s(starts_s), ends_s=_since_begin_s(ends_s)),
+                **as_range(drain_s=None if ends_s is None else ends_s - starts_s),
+            }
+        )
+    return DrainPlan(
+        nodes=DRAINS.table(rows),
+        pods=pods,
+        obstacles=OBSTACLES.table(obstacle.cells for obstacle in obstacles),
+        remedy_patches=tuple(patch for obstacle in obstacles for patch in obstacle.patches),
+        services=_build_interrupted_table(state, order, drains.run, pods),
+        helped_s=helped_s,
+    )
+
+
+def _build_interrupted_table(state: ClusterState, order: Sequence[int], run: CompletedRun, pods: Table) -> Table:
+    """Tabulate the Services that go down in *run*, which drains the nodes in *order*. *pods* is its eviction table."""
+    down = [row for row in run.tables["services"].rows() if row["none_s"]]
+    elsewhere = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, order)
+    earlier = _describe_new_node_recovery(state, pods)
+    earlier |= failover_remarks(state, {row["service"] for row in down}, elsewhere)
+    until = find_service_recovery(state, pods)
+    series = service_series(run.timeline) if down else []
+    degraded = {counts.name for counts in series if 0 < counts.answering[-1] < counts.expected[-1]}
+    interrupted = []
+    for row in down:
+        name, is_permanent = row["service"], row["none_to_s"] is None
+        recovery = until.get(name, UNCORDON) if is_permanent else ""
+        interrupted.append(
+            {
+                "service": name,
+                "none_s": None if is_permanent else row["none_s"],
+                "degraded_s": None if name in degraded else row["degraded_s"],
+                "lasts": is_permanent,
+                "earlier": earlier.get(name, ""),
+                "until": recovery,
+                **as_range(none_s=None if is_permanent else row["none_s"]),
+            }
+        )
+    return INTERRUPTED.table(interrupted)

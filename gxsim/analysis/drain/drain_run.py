@@ -1,0 +1,136 @@
+"""Simulate ``kubectl drain`` on a sequence of nodes, and record when each drain starts and ends."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
+from gxsim.analysis.drain.blockers import (
+    BEGIN_S,
+    Obstacle,
+    find_blocked_evictions,
+    find_control_plane_blockers,
+    find_terminating_pods,
+)
+from gxsim.analysis.remediation.drain_remedies import DrainRemedy, apply_switchovers
+from gxsim.model.spec.fault import Fault, FaultSelector
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.upgrade import TIMEOUT_S
+
+PAUSE_S = 1.0  # between the end of one drain and the start of the next
+SCALING_S = 300.0  # time allowed for the extra replicas of a fix to become Ready
+
+
+@dataclass(frozen=True, slots=True)
+class DrainSequence:
+    """A simulated sequence of drains: the start and end time of each, and the run that contains them all.
+
+    An end time is None if that drain times out.
+    """
+
+    starts: tuple[float, ...]
+    ends: tuple[float | None, ...]
+    run: CompletedRun
+
+    def timed_out_s(self, order: Sequence[int], timeout_s: float) -> dict[int, float]:
+        """Return the time at which each blocked drain times out, by node index. *order* lists the drained nodes."""
+        times = zip(order, self.starts, self.ends, strict=True)
+        return {node: starts_s + timeout_s for node, starts_s, ends_s in times if ends_s is None}
+
+
+def find_drain_blockers(start: SimulationStart, nodes: Sequence[int]) -> list[Obstacle] | None:
+    """Simulate the drain of *nodes* and return what blocks it, or None if it completes."""
+    drains = simulate_drains(start, nodes, TIMEOUT_S)
+    if not (timed_out_s := drains.timed_out_s(nodes, TIMEOUT_S)):
+        return None
+    blocked_evictions = find_blocked_evictions(start.state, nodes, drains.run, start.case.profile)
+    return [
+        *(eviction.obstacle for eviction in blocked_evictions if eviction.obstacle.blocks),
+        *find_control_plane_blockers(timed_out_s, Health(drains.run.timeline, start.case.model)),
+        *find_terminating_pods(start.state, timed_out_s, drains.run),
+    ]
+
+
+def rerun_drains(order: Sequence[int], timeout_s: float, start: SimulationStart) -> CompletedRun:
+    """Simulate draining the nodes with the indices *order* from another initial state, and return the run."""
+    return simulate_drains(start, order, timeout_s).run
+
+
+def simulate_fixed_duration_s(
+    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy]
+) -> float | None:
+    """Return how long draining the nodes in *order* takes once the fixes *remedies* are applied to the blockers.
+
+    Return None if there is no fix, a fix cannot be simulated, or a drain still exceeds *timeout_s*.
+    """
+    if not remedies or not all(remedy.workload or remedy.switch for remedy in remedies):
+        return None
+    switches = [remedy.switch for remedy in remedies if remedy.switch]
+    fixed_start = SimulationStart(apply_switchovers(start.case, switches)) if switches else start
+    fixed = simulate_drains(fixed_start, order, timeout_s, [remedy for remedy in remedies if remedy.workload])
+    ends = [ends_s for ends_s in fixed.ends if ends_s is not None]
+    return ends[-1] - fixed.starts[0] if len(ends) == len(order) else None
+
+
+def simulate_drains(
+    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy] = ()
+) -> DrainSequence:
+    """Cordon the nodes in *order*, then simulate their drains one after another.
+
+    The workloads of *remedies* are scaled up first, and get ``SCALING_S`` to become Ready.
+    """
+    names = [start.state.nodes[node].name for node in order]
+    starts, ends, start_s = list[float](), list[float | None](), BEGIN_S + (SCALING_S if remedies else 0.0)
+    actions = [*_build_scale_operations(remedies), _build_node_fault("node-cordon", names, start_s)]
+    for name in names:
+        starts.append(start_s)
+        actions.append(_build_node_fault("node-drain", [name], start_s))
+        spec = RunSpec(faults=(), horizon_s=start_s + timeout_s)
+        run = next(simulate_failures(start, actions, [spec], ("pods", "services")))
+        ends.append(_find_drain_end_s(run, name))
+        start_s = start_s + timeout_s if ends[-1] is None else ends[-1] + PAUSE_S
+    return DrainSequence(tuple(starts), tuple(ends), run)
+
+
+def _build_scale_operations(remedies: Sequence[DrainRemedy]) -> list[Fault]:
+    """Build one ``scale`` operation at ``BEGIN_S`` per workload of *remedies*. Its last remedy sets the replicas."""
+    return [
+        Fault(
+            name=f"scale/{workload}",
+            kind="Operation",
+            action="scale",
+            selector=FaultSelector(workloads=(workload,)),
+            parameters={"replicas": replicas},
+            at_s=BEGIN_S,
+        )
+        for workload, replicas in {remedy.workload: remedy.replicas for remedy in remedies}.items()
+    ]
+
+
+def simulate_uncordon(
+    start: SimulationStart, order: Sequence[int], drains: DrainSequence, timeout_s: float
+) -> CompletedRun:
+    """Repeat the *drains* of the nodes in *order*, then uncordon them all and simulate for another *timeout_s*."""
+    names, until_s = [start.state.nodes[node].name for node in order], drains.run.spec.horizon_s
+    actions = [_build_node_fault("node-cordon", names, BEGIN_S, until_s)]
+    actions += [
+        _build_node_fault("node-drain", [name], starts_s, until_s)
+        for name, starts_s in zip(names, drains.starts, strict=True)
+    ]
+    return next(simulate_failures(start, actions, [RunSpec(faults=(), horizon_s=until_s + timeout_s)], ("pods",)))
+
+
+def _build_node_fault(action: str, names: Sequence[str], at_s: float, until_s: float | None = None) -> Fault:
+    return Fault(
+        name=f"{action}/{', '.join(names)}",
+        kind="NodeChaos",
+        action=action,
+        selector=FaultSelector(nodes=tuple(names)),
+        at_s=at_s,
+        duration_s=None if until_s is None else until_s - at_s,
+    )
+
+
+def _find_drain_end_s(run: CompletedRun, node: str) -> float | None:
+    """Return the time at which the drain of *node* completed, or None if it did not complete in *run*."""
+    events = run.timeline.events
+    return next((event.time_s for event in events if event.reason == "NodeDrained" and event.name == node), None)
