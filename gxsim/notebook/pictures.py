@@ -72,7 +72,7 @@ def draw_picture(result: Result, paper: Paper, title: str = "", sides: tuple[Pla
     *sides* are the placements before and after the change, if *result* is a diff.
     """
     from gxsim.analysis.drain.drain_plan import DrainPlan
-    from gxsim.analysis.drain.upgrade import UpgradePlan
+    from gxsim.analysis.drain.upgrade_plan import UpgradePlan
     from gxsim.analysis.headroom.headroom import Headroom
     from gxsim.analysis.review.diff import DiffResult
     from gxsim.analysis.scenario.result import Result as RunResult

@@ -15,7 +15,7 @@ from gxsim.util.shell_command import command_words
 
 if TYPE_CHECKING:
     from gxsim.analysis.drain.drain_plan import DrainPlan
-    from gxsim.analysis.drain.upgrade import UpgradePlan
+    from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 
 DEFAULT_TIMEOUT = "30m"
 

@@ -11,7 +11,7 @@ from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.drain.blockers import NO_ACTION, NO_API_SERVER, NODE_DOWN, PREEMPTED
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.outages import API_SERVER, PDB, PROBE, has_any_outage
-from gxsim.analysis.drain.upgrade import NOT_READY, UpgradePlan
+from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace

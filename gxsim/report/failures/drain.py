@@ -7,7 +7,7 @@ from gxsim.analysis.drain.blockers import OBSTACLES
 from gxsim.analysis.drain.drain_plan import DRAINS, INTERRUPTED, DrainPlan
 from gxsim.analysis.drain.evictions import EVICTIONS, NEW_NODE, NOT_READY
 from gxsim.analysis.drain.outages import API_SERVER, QUORUMS, SERVICES_AWAY, has_any_outage
-from gxsim.analysis.drain.upgrade import UPGRADES, UpgradePlan
+from gxsim.analysis.drain.upgrade_plan import UPGRADES, UpgradePlan
 from gxsim.report.common.ranges import grid_of_ranges
 from gxsim.report.failures.drain_outages import UNTIL, Plan, Row, service_outages, time_range
 from gxsim.report.text.formatting import duration, listed

@@ -22,7 +22,8 @@ from gxsim.analysis.drain.blockers import (
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.evictions import NEVER, NEW_NODE, NOT_ON_UNCORDON, UNCORDON
 from gxsim.analysis.drain.outages import API_SERVER, has_any_outage
-from gxsim.analysis.drain.upgrade import FORCED, LOST_VOLUME, UpgradePlan
+from gxsim.analysis.drain.upgrade_plan import UpgradePlan
+from gxsim.analysis.drain.upgrade_run import FORCED, LOST_VOLUME
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 
 from gxsim.analysis.drain.drain_plan import DrainPlan
-from gxsim.analysis.drain.upgrade import REPLACED, UpgradePlan
+from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.headroom import Headroom
 from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, Damage, EvaluationMethod, sort_worst_first
@@ -17,6 +17,7 @@ from gxsim.report.charts.bar_rows import Bar, BarRow, count_scale, draw_rows, ro
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.sheet import LINE, Key, Paper, Sheet
 from gxsim.report.charts.short_labels import shorten_labels
+from gxsim.simulation.upgrade import REPLACED
 from gxsim.util.units import counted, human_duration
 
 MEASURES = {

@@ -1,0 +1,230 @@
+"""Define ``UpgradePlan``, the result of ``upgrade``, and build its tables from a simulated upgrade."""
+
+import math
+from collections import ChainMap, Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from gxsim.analysis.core.edit import Patch
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.races import RACES
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.core.runner import CompletedRun
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.drain.blockers import (
+    BEGIN_S,
+    Obstacle,
+)
+from gxsim.analysis.drain.evictions import (
+    EVICTIONS,
+    NOT_ON_UNCORDON,
+    build_eviction_table,
+    find_evicted_pods,
+    index_pod_outcomes,
+)
+from gxsim.analysis.drain.outages import (
+    AffectedPods,
+    has_any_outage,
+)
+from gxsim.analysis.drain.ranges import as_range, widen_range
+from gxsim.analysis.drain.runs import widen_shared_fields
+from gxsim.analysis.drain.upgrade_run import UpgradeOrder, UpgradeRun
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.simulation.results.pods import pod_key_in_row
+from gxsim.simulation.upgrade import REBOOTED, REPLACED, NodeUpgrade, blocked_s
+
+NOT_READY = "not Ready"
+UPGRADES = TableSchema(
+    "upgrades",
+    "Nodes in upgrade order; times count from the start and exclude waits for blocked drains",
+    (
+        Column("node", str, "Name of the node", "Node"),
+        Column("role", str, "server (a control-plane node) or worker", "Role"),
+        Column("outcome", str, "rebooted, replaced, not back, no API server; not Ready: left out", "Outcome"),
+        Column("blocked", bool, "Whether its drain times out; the blocking pods are then deleted"),
+        Column("forced", bool, "Whether its drain times out, but the provider deletes the pods and goes on"),
+        Column("timeout_s", float, "Timeout of its drain"),
+        Column("provider", str, "EKS or GKE, if the timeout is that of its provider"),
+        Column("slowest_blocked", bool, "The same with any simulated pod timing or seed"),
+        Column("stays_cordoned", bool, "Whether it was cordoned before, and is not uncordoned"),
+        Column("evicted", int, "Pods that are evicted", "Evicted"),
+        Column("starts_s", float, "When its upgrade starts; with a surge, when the new node starts", "Starts"),
+        Column("drain_s", float, "Duration of its drain; empty: blocked", "Drain"),
+        Column("ends_s", float, "When it is uncordoned or deleted; empty: it is not upgraded", "Done after"),
+        Column("fastest_drain_s", float, "Minimum drain_s over all timings and seeds; empty: always blocked"),
+        Column("slowest_drain_s", float, "Maximum drain_s; empty: it can be blocked"),
+        Column("fastest_ends_s", float, "Minimum ends_s"),
+        Column("slowest_ends_s", float, "Maximum ends_s"),
+        Column("obstacles", int, "Its rows in the table obstacles", "Obstacles"),
+    ),
+    given_by=("gxsim drain --all",),
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UpgradePlan(CommandResult):
+    """The result of ``upgrade``. See ``DrainPlan`` for the attributes that both have.
+
+    Attributes
+    ----------
+    nodes : Table
+        One row per node, in upgrade order.
+    services : Table
+        Services that are down or at risk at some time.
+    quorums : Table
+        Every known consensus group, with its time without quorum.
+    surge : int
+        Number of workers replaced at a time, or 0 if they reboot in place.
+    away_s : float
+        Time for a node to reboot, or for a surge node to join. ``is_away_assumed`` is True if this is the default.
+    new_nodes, pool_refusals : Table or None
+        Nodes that node pools add for Pending pods, and why they add none. None without node pools.
+    races : Table
+        Outcomes that depend on scheduling order. Orders are compared only if the upgrade is otherwise safe.
+    unguarded : mapping of str to tuple of str
+        The safeguards (PDB, readiness probe) that the pods of each consensus group lack.
+    """
+
+    nodes: Table
+    services: Table
+    quorums: Table
+    obstacles: Table
+    pods: Table
+    surge: int
+    away_s: float
+    is_away_assumed: bool
+    assumed: str
+    beginning: InputSummary
+    jobs: Table
+    is_drawn: bool
+    seed: int
+    verdict: Verdict = Verdict.OK
+    runs: int = 1
+    done_runs: int = 0
+    ranges: Table | None = None
+    new_nodes: Table | None = None
+    pool_refusals: Table | None = None
+    fastest_duration_s: float | None = None
+    slowest_duration_s: float | None = None
+    races: Table = field(default_factory=lambda: RACES.table(()))
+    unguarded: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    remedy_patches: tuple[Patch, ...] = ()
+    advice: Mapping[str, Table] = field(default_factory=dict)
+    affected_pods: AffectedPods = field(default_factory=AffectedPods, repr=False)
+
+    @property
+    def tables(self) -> Mapping[str, Table]:
+        """The result's tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
+        return ChainMap(self.advice, super(UpgradePlan, self).tables)  # type: ignore[arg-type]  # only read
+
+    @property
+    def done(self) -> bool:
+        """Whether every Ready node is upgraded without a blocked drain. False if no node is Ready."""
+        columns = self.nodes.columns
+        is_upgraded = {*columns["outcome"]} <= {REBOOTED, REPLACED, NOT_READY} and bool(self._known_times_s("ends_s"))
+        return is_upgraded and not any(columns["blocked"])
+
+    @property
+    def is_forced(self) -> bool:
+        """True if a provider ends a drain by deleting pods despite their PDB."""
+        return any(self.nodes.columns["forced"])
+
+    @property
+    def duration_s(self) -> float | None:
+        """Time until the last node is upgraded, or None if the upgrade does not complete."""
+        return max(self._known_times_s("ends_s")) if self.done else None
+
+    @property
+    def keeps_quorum(self) -> bool | None:
+        """Whether every known consensus group keeps quorum for all timings and seeds. None if no group is known."""
+        return not any(map(has_any_outage, self.quorums.rows())) if len(self.quorums) else None
+
+    def _known_times_s(self, column: str) -> list[float]:
+        return [ends_s for ends_s in self.nodes.columns[column] if ends_s is not None]
+
+
+def widen_upgrade_plan(plan: UpgradePlan, other: UpgradePlan, *, is_run: bool) -> UpgradePlan:
+    """Return *plan* with its fastest and slowest times extended to cover *other*, a simulation of the same upgrade.
+
+    *other* used another seed if *is_run* is set, and otherwise other pod start and stop times.
+    """
+    nodes = (
+        row
+        | widen_range(row, other_row, "drain_s", "ends_s")
+        | {"slowest_blocked": row["slowest_blocked"] or other_row["slowest_blocked"]}
+        for row, other_row in zip(plan.nodes.rows(), other.nodes.rows(), strict=True)
+    )
+    return replace(
+        plan, nodes=UPGRADES.table(nodes), **widen_shared_fields(plan, other, services="services", is_run=is_run)
+    )
+
+
+def build_upgrade_evictions(run: CompletedRun) -> Table:
+    """Build the eviction table of an upgrade.
+
+    If a replacement pod is itself evicted before it serves, only its own row reports the recovery.
+    """
+    state, outcomes = run.state, index_pod_outcomes(run, BEGIN_S)
+    last_s = {state.pod_key(pod): evicted_s - BEGIN_S for pod, evicted_s in find_evicted_pods(run).items()}
+    rows = list(build_eviction_table(run, BEGIN_S).rows())
+    for row in rows:
+        row |= as_range(without_s=None)
+        if row["until"] == NOT_ON_UNCORDON:
+            replacement = pod_key_in_row(outcomes[row["pod"], row["evicted_s"]], "successor")
+            if last_s.get(replacement, 0.0) > row["evicted_s"]:
+                row |= {"until": "", "cause": ""}
+    return EVICTIONS.table(rows)
+
+
+def build_node_rows(
+    order: UpgradeOrder, simulated: UpgradeRun, pods: Table, obstacles: Sequence[Obstacle]
+) -> Iterator[dict[str, Any]]:
+    """Yield an ``UPGRADES`` row for each *simulated* node upgrade, then for each node that *order* skips.
+
+    *pods* is the eviction table.
+    """
+    state, turns = order.start.state, simulated.turns
+    evicted, counts = Counter(pods.columns["node"]), Counter(obstacle.node for obstacle in obstacles)
+    skipped = [NodeUpgrade(node, math.nan, NOT_READY) for node in order.skipped]
+    for turn in (*turns, *skipped):
+        node = state.nodes[turn.node]
+        yield {
+            "node": node.name,
+            "role": "server" if turn.node in order.control_plane_nodes else "worker",
+            "outcome": turn.outcome,
+            "blocked": turn.given_up_s is not None,
+            "forced": turn.is_forced,
+            "timeout_s": simulated.policy_for(turn.node).timeout_s,
+            "provider": simulated.policy_for(turn.node).provider.value,
+            "slowest_blocked": turn.given_up_s is not None,
+            "stays_cordoned": bool(state.unschedulable[turn.node]) and turn.outcome != REPLACED,
+            "evicted": evicted[node.name],
+            "starts_s": None if turn.outcome == NOT_READY else _since_begin_s(turn.starts_s, turns),
+            "drain_s": _drain_s(turn),
+            "ends_s": _ends_s(turn, turns),
+            **as_range(drain_s=_drain_s(turn), ends_s=_ends_s(turn, turns)),
+            "obstacles": counts[node.name],
+        }
+
+
+def _drain_s(turn: NodeUpgrade) -> float | None:
+    """Return how long the drain in the node upgrade *turn* took, or None if it timed out or did not happen."""
+    if turn.drained_s is None or turn.cordoned_s is None or turn.given_up_s is not None:
+        return None
+    return turn.drained_s - turn.cordoned_s
+
+
+def _ends_s(turn: NodeUpgrade, turns: Sequence[NodeUpgrade]) -> float | None:
+    """Return the seconds into the upgrade at which the node of *turn* is done, or None if it is not upgraded.
+
+    *turns* are all node upgrades. Their waits for blocked drains are excluded.
+    """
+    if turn.ends_s is None or turn.outcome not in (REBOOTED, REPLACED):
+        return None
+    return _since_begin_s(turn.ends_s, turns)
+
+
+def _since_begin_s(time_s: float, turns: Sequence[NodeUpgrade]) -> float:
+    """Convert a simulation time to seconds into the upgrade, without the waits for blocked drains in *turns*."""
+    return time_s - BEGIN_S - blocked_s(turns, BEGIN_S, time_s)
