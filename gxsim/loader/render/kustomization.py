@@ -25,7 +25,7 @@ from gxsim.loader.render.placeholders import (
     placeholder_note,
 )
 from gxsim.loader.render.subcharts import CHART, SUBCHARTS, chart_files, copy_chart, find_remote_charts, read_mapping
-from gxsim.loader.render.tools import digest_files, digest_of, parse_objects, run_once, run_tool, to_json
+from gxsim.loader.render.tools import digest_files, digest_of, parse_objects, run_kustomize, run_once, to_json
 from gxsim.loader.render.unrendered import CannotRender, Gap, RemoteSource, UnrenderedCause
 from gxsim.model.base.notes import Note
 
@@ -326,11 +326,11 @@ def build_kustomization(
             for file, content in contents.items():
                 path_below(top, file).parent.mkdir(parents=True, exist_ok=True)
                 path_below(top, file).write_bytes(to_json(content))
-            build = [*command, *options, str(path_below(top, tree.folder))]
+            folder = str(path_below(top, tree.folder))
             for metadata in ({"buildMetadata": ["originAnnotations"]}, {}):  # kustomize before 4.5 lacks the field
                 path_below(top, root).write_bytes(to_json(contents[root] | metadata))
                 try:
-                    return run_tool(build, tree.folder)
+                    return run_kustomize([*command, *options, folder], tree.folder)
                 except ScenarioError as error:
                     problem = error.problem.replace(str(top), "")
                     if "buildMetadata" not in problem:

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from gxsim.errors import ScenarioError
@@ -15,6 +16,14 @@ from gxsim.loader.files.cache import cache_for
 MISSING_TOOL = "which is not on the PATH"
 TIMEOUT_S = 300
 RENAMED_PER_RELEASE = "gxsim/named-anew"  # gxsim's annotation for a chart's Job whose name changes with every release
+
+# kustomize before 5.8, including the one in kubectl up to 1.35, runs `helm version -c` and requires Helm 3. Helm 4 has
+# no such flag, but accepts the same `helm template` command. See kubernetes-sigs/kustomize#6013.
+_HELM_4_REJECTED = "unknown shorthand flag: 'c'"
+_HELM_4_ADAPTER = """\
+#!/bin/sh
+if [ "$1" = version ]; then echo v3.0.0; else exec helm "$@"; fi
+"""
 
 
 def kustomize_command() -> list[str]:
@@ -42,6 +51,23 @@ def run_tool(command: Sequence[str], folder: Path, environment: Mapping[str, str
     if done.returncode:
         raise ScenarioError(str(folder), f"{command[0]} {command[1]} failed: {' '.join(done.stderr.split())}")
     return done.stdout
+
+
+def run_kustomize(command: Sequence[str], folder: Path) -> str:
+    """Run the kustomize *command* like `run_tool`, adapting Helm 4 to a kustomize that predates it."""
+    try:
+        return run_tool(command, folder)
+    except ScenarioError as error:
+        if _HELM_4_REJECTED not in error.problem:
+            raise
+        if os.name != "posix":
+            problem = "this kustomize cannot run Helm 4 for helmCharts; install kustomize 5.8.1 or newer, or Helm 3"
+            raise ScenarioError(str(folder), problem) from None
+    with TemporaryDirectory(prefix="gxsim-") as temporary:
+        adapter = Path(temporary, "helm")
+        adapter.write_text(_HELM_4_ADAPTER, encoding="utf-8")
+        adapter.chmod(0o700)
+        return run_tool([*command, "--helm-command", str(adapter)], folder)
 
 
 def run_once(key: str, folder: Path, run: Callable[[], str]) -> str:

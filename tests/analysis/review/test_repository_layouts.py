@@ -104,12 +104,18 @@ def test_a_kustomization_may_read_files_outside_its_folder():
     assert {made.source for made in render_all(["prod"])[0].objects} == {Path("web.yaml")}
 
 
+HELM_3_VERSION = "version*) echo v3.16.0;;"
+HELM_4_VERSION = """version*-c*) echo "Error: unknown shorthand flag: 'c' in -c" >&2; exit 1;;
+version*) echo v4.0.0;;"""
+
+
 @pytest.mark.usefixtures("kubectl")
-def test_the_charts_of_a_kustomization_get_the_version_of_the_cluster():
-    script = """#!/bin/sh
-case $1 in
-version) echo v3.16.0;;
-*) echo "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {words: '$*'}}";;
+@pytest.mark.parametrize("version_command", [HELM_3_VERSION, HELM_4_VERSION], ids=["Helm 3", "Helm 4"])
+def test_the_charts_of_a_kustomization_get_the_version_of_the_cluster(version_command):
+    script = f"""#!/bin/sh
+case "$*" in
+{version_command}
+*) echo "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {{words: '$*'}}}}";;
 esac
 """
     files = {"kustomization.yaml": "helmCharts: [{name: web}]", "charts/web/Chart.yaml": "name: web"}
