@@ -9,15 +9,24 @@ from typing import Any
 
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import InputSummary
-from gxsim.analysis.core.races import PENDING_AT_END, RACES, races_verdict
+from gxsim.analysis.core.races import (
+    PENDING_AT_END,
+    RACES,
+    races_verdict,
+)
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
-from gxsim.model.base.table import Column, Table
+from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
+from gxsim.simulation.dependencies.graph import (
+    CONTROL_PLANE,
+    GROUP,
+    NODE,
+    SERVICE,
+)
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage
 from gxsim.simulation.results.node_pools import uncertain_workloads
@@ -46,6 +55,21 @@ from gxsim.util.units import listed
 
 WHY = Column("why", str, "Cause of the downtime; empty if there is none")
 SERVICES_AFTER_LOSS = replace(SERVICES, columns=(*SERVICES.columns, WHY), given_by=("gxsim lose",))
+WORKLOADS_WITHOUT_SERVICE = TableSchema(
+    "workloads_without_service",
+    "Ready pods and downtime of the workloads that no Service selects",
+    (
+        Column("workload", str, "Namespace and name of the workload"),
+        Column("kind", str, "Kind of the workload"),
+        Column("ready_before", int, "Ready pods just before the failure"),
+        Column("fewest_ready", int, "Minimum number of ready pods after the failure"),
+        Column("none_s", float, "Downtime: how long no pod is ready"),
+        Column("none_from_s", float, "Start of the downtime; empty if there is none"),
+        Column("none_to_s", float, "End of the downtime; empty if it is permanent"),
+        WHY,
+    ),
+    given_by=("gxsim lose",),
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

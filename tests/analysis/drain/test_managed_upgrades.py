@@ -3,10 +3,10 @@
 import json
 
 import pytest
-from gxsim.analysis.drain.upgrade_run import SPEED_UP
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.drain.upgrade_run import SPEED_UP
 from gxsim.cli import app as cli
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import container, pdb, snapshot, write_list

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from gxsim.analysis.core.case import resolve_case
-from gxsim.analysis.lose.lose import LossAnswer, lose
+from gxsim.analysis.lose.lose import lose
+from gxsim.analysis.lose.result import LossAnswer
 from tests.support import builders
 from tests.support.messages import Like
 from tests.support.outages import outage_reasons

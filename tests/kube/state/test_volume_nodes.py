@@ -5,11 +5,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from gxsim.analysis.drain.drain_plan import DrainPlan
 
 import gxsim
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.drain.drain import drain
+from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.loader.case import Case
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.results.pod_reasons import volume_blocker

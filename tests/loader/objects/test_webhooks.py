@@ -9,7 +9,8 @@ import yaml
 
 import gxsim
 from gxsim.analysis.drain.drain import drain
-from gxsim.analysis.lose.lose import LossAnswer, build_failure_case
+from gxsim.analysis.lose.lose import build_failure_case
+from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.survive.survive import survive
 from gxsim.loader.objects.objects import assemble_cluster

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from gxsim.analysis.core.case import resolve_case
-from gxsim.analysis.lose.lose import LossAnswer, lose
+from gxsim.analysis.lose.lose import lose
+from gxsim.analysis.lose.result import LossAnswer
 from gxsim.model.base.notes import ABOUT_RUN_TIMES
 from tests.support import builders
 

@@ -11,7 +11,7 @@ import gxsim
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.drain.drain import drain
-from gxsim.analysis.lose.lose import LossAnswer
+from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.survive.survive import survive
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState

@@ -1,0 +1,550 @@
+"""Collect the analyses of one simulated failure in a ``LossAnswer``.
+
+The failure is not blamed for what also goes wrong in the baseline, a run of the same length without it.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
+from operator import itemgetter
+from typing import Any
+
+import numpy as np
+
+from gxsim.analysis.core.failures import BEGIN_S
+from gxsim.analysis.core.input_summary import InputSummary, summarise_input
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preempted
+from gxsim.analysis.core.races import pending_at_end_table
+from gxsim.analysis.lose.result import (
+    SERVICES_AFTER_LOSS,
+    WORKLOADS_WITHOUT_SERVICE,
+    LossAnswer,
+)
+from gxsim.analysis.outage.failed_jobs import (
+    failed_jobs_table,
+    failed_pods_table,
+    find_affected_jobs,
+    scoped_job_tables,
+)
+from gxsim.analysis.outage.lost_data import LostData
+from gxsim.analysis.outage.missing_pods import missing_pods_table
+from gxsim.analysis.outage.out_of_memory import out_of_memory_table
+from gxsim.analysis.outage.outage_reasons import OutageReasons
+from gxsim.analysis.outage.quorum_loss import (
+    LOST_QUORUMS,
+    LOST_VOTERS,
+    find_group_clients,
+    find_workloads_with_hung_volumes,
+    lost_quorums_table,
+    lost_voters_table,
+)
+from gxsim.analysis.outage.roles import failover_remarks
+from gxsim.analysis.outage.simulated_failure import SimulatedFailure
+from gxsim.analysis.outage.webhook_rejections import webhook_rejections_table
+from gxsim.analysis.placement.restart_tables import build_not_restartable_table
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.selection import (
+    ONLY_WITH_SERVICE,
+    all_member_pods,
+    long_running_services,
+    pods_on_unknown_nodes,
+    services_of_pods,
+    workloads_without_service,
+)
+from gxsim.model.base.notes import (
+    ABOUT_ATTACHMENTS,
+    ABOUT_CONTROL_PLANE,
+    ABOUT_CONTROL_PLANE_NODES,
+    ABOUT_NODE_FAILURE,
+    ABOUT_OUTAGES,
+    ABOUT_PULLS,
+    ABOUT_RUN_TIMES,
+    ASSUMED,
+    Note,
+)
+from gxsim.model.base.table import Table
+from gxsim.model.k8s.names import is_in_namespace, split_key
+from gxsim.model.k8s.node import PLATFORM_LABELS
+from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since
+from gxsim.simulation.dependencies.graph import (
+    CHANNEL,
+    CONTROL_PLANE,
+    DNS,
+    ENTRY,
+    GROUP,
+    NODE,
+    PATH,
+    SERVICE,
+    Vertex,
+    service_vertex,
+)
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent, find_outages
+from gxsim.simulation.dependencies.propagation import DEGRADED, is_selector
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder
+from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
+from gxsim.simulation.results.health import outage_table
+from gxsim.simulation.results.lags import lag_table
+from gxsim.simulation.results.node_pools import pool_tables, uncertain_workloads
+from gxsim.simulation.results.pod_reasons import PodReasons
+from gxsim.simulation.results.recovery_order import RETURNS, returns_table
+from gxsim.simulation.results.scalings import SCALINGS, scaling_table
+from gxsim.simulation.results.scope import is_in_scope
+from gxsim.simulation.results.services import service_table
+
+KINDS_WITH_PODS = (OutageKind.SERVICE, OutageKind.WORKLOAD)
+CLUSTER_SCOPED_KINDS = (PATH, ENTRY, CHANNEL, DNS.kind)
+
+
+class ResultBuilder:
+    """Build the ``LossAnswer`` for one simulated failure.
+
+    Several methods take a mapping from the name of a Service or workload to the rows of its pods.
+    """
+
+    def __init__(self, failure: SimulatedFailure):
+        self.failure, self.state, self.timeline = failure, failure.state, failure.timeline
+        self.data_loss = LostData(failure)
+        self.all_outages = find_outages(
+            failure.health,
+            lambda: self._baseline,
+            from_s=failure.lost_s,
+            include_at_risk=True,
+            include_preexisting=True,
+        )
+        self.new_outages = [outage for outage in self.all_outages if not outage.is_preexisting]
+        self.directly_down = {
+            outage.name for outage in self.new_outages if outage.is_direct and outage.kind in KINDS_WITH_PODS
+        }
+        self.reasons = OutageReasons(failure, self.data_loss)
+
+    def build(self) -> LossAnswer:
+        """Run all analyses of the failure and collect their results."""
+        state, case, lost_s = self.state, self.failure.start.case, self.failure.lost_s
+        service_pods, workload_pods = self._group_pods(state)
+        service_series = [
+            series_since(series, lost_s) for series in self.failure.health.services if series.name in service_pods
+        ]
+        workload_series = [series_since(series, lost_s) for series in ready_series(self.timeline, workload_pods)]
+        summary = self._summarise_input()
+
+        unready = summary.unready_services if lost_s == BEGIN_S else ()
+        starting = self._credit_interrupted_startups(
+            [
+                series
+                for series in (*service_series, *workload_series)
+                if series.answering_at_start == 0 or series.name in unready
+            ]
+        )
+        service_series = [starting.get(series.name, series) for series in service_series]
+        workload_series = [starting.get(series.name, series) for series in workload_series]
+        down_in_baseline = tuple(
+            series.name
+            for series in (*service_series, *workload_series)
+            if series.answering_at_start and not series.answering.all() and series.name not in self.directly_down
+        )
+
+        outages, listed_vertices = self._reported_outages(), set(called_or_dependent(self.failure.health))
+        failing = outage_table(
+            self.failure.health, (outage for outage in outages if outage.vertex in listed_vertices), lost_s
+        )
+        services = self._services_table(service_series, service_pods)
+        workloads = self._workloads_table(workload_series, workload_pods)
+        quorums = lost_quorums_table(self.failure.health, lost_s, lambda: self._baseline)
+        jobs, cron_jobs = scoped_job_tables(self.failure, self.failure.run)
+        unknown, as_placed = self._find_on_unknown_nodes({*service_pods, *workload_pods})
+        down_at_end = self._workloads_down_at_end(services, service_pods)
+        down_at_end |= self._workloads_down_at_end(workloads, workload_pods)
+        missing = missing_pods_table(self.failure, down_at_end)
+        # Connections to these Services do not depend on when the control plane detects the failure.
+        fixed_or_headless = {
+            service.key for service in state.cluster.services if service.selector is None or service.headless
+        }
+        new_nodes, refusals = pool_tables(state) or (None, None)
+        refusals = refusals and refusals.where(lambda row: self._is_in_scope(row["workload"]))
+        uncertain = uncertain_workloads(refusals)
+        return LossAnswer(
+            new_nodes=new_nodes,
+            pool_refusals=refusals,
+            on_unknown_pools=frozenset(
+                name
+                for name, pods in (service_pods | workload_pods).items()
+                if uncertain and uncertain.intersection(pod_workload_key(state, pod) for pod in pods) & down_at_end
+            ),
+            health=self.failure.health,
+            outages=tuple(outage for outage in outages if outage.is_certain),
+            on_unknown_nodes=unknown,
+            down_as_placed=tuple(row["service"] for row in as_placed),
+            outages_as_placed=as_placed,
+            case=case,
+            state=self.failure.start.state,
+            targets=self.failure.targets,
+            namespace=self.failure.namespace,
+            lost_s=self.failure.lost_s,
+            duration_s=self.failure.duration_s,
+            services=services,
+            workloads=workloads,
+            lost_majorities=LOST_QUORUMS.table(row for row in quorums.rows() if self._is_in_scope(row["workload"])),
+            lost_voters=self._lost_voters_table(),
+            hanging=tuple(
+                filter(self._is_in_scope, find_workloads_with_hung_volumes(self.failure.start.state, quorums))
+            ),
+            failed_jobs=failed_jobs_table(self.failure),
+            failed_pods=failed_pods_table(
+                self.timeline, float(np.nextafter(self.failure.lost_s, 0.0)), self.failure.namespace
+            ),
+            jobs=jobs,
+            cron_jobs=cron_jobs,
+            scalings=SCALINGS.table(
+                row
+                for row in scaling_table(self.timeline).typed_rows()
+                if row["time_s"] >= self.failure.lost_s and self._is_in_scope(row["workload"])
+            ),
+            hurt_jobs=find_affected_jobs(self.failure, jobs, cron_jobs),
+            played_s=self.timeline.horizon_s,
+            out_of_memory=out_of_memory_table(self.failure),
+            refused_by_webhooks=webhook_rejections_table(self.failure),
+            missing_pods=missing,
+            not_restartable=build_not_restartable_table(case, self.failure.start.state, self.failure.restart_checks),
+            refused_connections=self._newly_denied_connections(),
+            node_losses=self.failure.run.tables["node_losses"],
+            pods=self.failure.run.tables["pods"].where(lambda row: self._is_in_scope(row["workload"])),
+            volumes=self.data_loss.local_volumes_table(),
+            host_paths=self.data_loss.host_paths_table(),
+            required_paths=self.data_loss.required_paths_by_workload(),
+            unknown_copies=self.data_loss.systems_with_unknown_replicas(),
+            cluster_state_lost=self.data_loss.is_cluster_state_lost(),
+            unknown_volumes=len(self.data_loss.pvcs_without_pv),
+            empty_dirs=self._empty_dirs_table(missing),
+            emptied=len(self.data_loss.cleared_empty_dirs),
+            control_plane_down=self._is_control_plane_down(),
+            failing={
+                series.name: _count_dead_endpoints(series)
+                for series in service_series
+                if series.name not in fixed_or_headless and series.answering.min() > 0
+            },
+            anyway=down_in_baseline,
+            failing_objects=failing,
+            callers_of_groups=find_group_clients(self.failure.health),
+            afterwards=self._reasons_after_repair(failing, workloads, workload_pods),
+            outlasting=self._reasons_after_endpoint_recovery(failing, services),
+            returns=self._recovery_order_table(),
+            lags=lag_table(self.failure.health).where(lambda row: self._is_in_scope(row["workload"])),
+            degraded=self._find_degraded(service_pods, failing),
+            pending=pending_at_end_table(self.timeline).where(lambda row: self._is_in_scope(row["workload"])),
+            partly_evicted=self.failure.is_partly_evicted(),
+            on_new_nodes=self._find_waiting_for_nodes(services, service_pods)
+            | self._find_waiting_for_nodes(workloads, workload_pods),
+            beginning=summary.with_run(self.failure.health, has_outage=len(failing) > 0),
+            stopped=tuple(self._find_scaled_to_zero()),
+            starting=frozenset(starting),
+        )
+
+    def _services_table(self, series: list[ServiceSeries], service_pods: Mapping[str, list[int]]) -> Table:
+        """Tabulate the endpoints and downtime of each Service, with the cause of the downtime."""
+        rows = list(service_table(series, self.timeline.horizon_s, self.failure.health).rows())
+        down = {row["service"] for row in rows if row["none_s"]}
+        remarks_by_service = failover_remarks(self.state, down, self.failure.surviving_pods())
+        explained = []
+        for row in rows:
+            why = self.reasons.explain(service_pods[row["service"]], row)
+            explained.append({**row, "why": _append_remark(why, remarks_by_service.get(row["service"], ""))})
+        return SERVICES_AFTER_LOSS.table(explained)
+
+    def _workloads_down_at_end(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> set[str]:
+        """Return the workloads behind the rows of *table* that are still down when the run ends."""
+        name_column = next(iter(table.columns))
+        down = (row[name_column] for row in table.rows() if row["none_s"] and row["none_to_s"] is None)
+        return {pod_workload_key(self.state, pod) for name in down for pod in pods_by_name[name]}
+
+    def _empty_dirs_table(self, missing: Table) -> Table:
+        """Build the table ``empty_dirs``, leaving out workloads whose affected pods are all permanently *missing*."""
+        never_replaced = Counter[str]()
+        for row in missing.rows():
+            if row["for_good"]:
+                never_replaced[row["workload"]] += row["pods"]
+        restarting = (
+            Counter(pod_workload_key(self.state, pod) for pod in self.failure.pods_on_failed_nodes) - never_replaced
+        )
+        return self.data_loss.empty_dirs_table().where(lambda row: row["workload"] in restarting)
+
+    def _newly_denied_connections(self) -> Table | None:
+        """Tabulate the connections that NetworkPolicies deny only because of the failure; None without policies."""
+        if not self.failure.health.denials:
+            return None
+        # Imported late, because most runs have no policy.
+        from gxsim.analysis.scenario.denied_connections import denied_connections_table
+
+        case, connection_key = self.failure.start.case, itemgetter("kind", "caller", "target", "port", "is_certain")
+        denied = denied_connections_table(case, self.failure.health)[0].where(
+            lambda row: (
+                row["from_s"] >= self.failure.lost_s and any(map(self._is_in_scope, (row["caller"], row["target"])))
+            )
+        )
+        in_baseline = (
+            set(map(connection_key, denied_connections_table(case, self._baseline)[0].rows())) if len(denied) else set()
+        )
+        return denied.where(lambda row: connection_key(row) not in in_baseline)
+
+    def _reasons_after_repair(
+        self, failing: Table, workloads: Table, workload_pods: Mapping[str, list[int]]
+    ) -> dict[str, str]:
+        """Explain, by name, why dependent objects and workloads without a Service stay down after the repair."""
+        reasons = {
+            row["object"]: brief_text(
+                self.reasons.root_cause_after_repair(Vertex(row["kind"], *split_key(row["object"])), row)
+            )
+            for row in failing.rows()
+            if not row["by_itself"] and row["kind"] not in CLUSTER_SCOPED_KINDS
+        }
+        down = (row for row in workloads.rows() if row["none_s"])
+        reasons |= {
+            row["workload"]: brief_text(self.reasons.explain_after_repair(workload_pods[row["workload"]], row))
+            for row in down
+        }
+        return {name: reason for name, reason in reasons.items() if reason}
+
+    def _reasons_after_endpoint_recovery(self, failing: Table, services: Table) -> dict[str, str]:
+        """Explain, by name, why Services stay down after they have regained a ready endpoint."""
+        recovered_s = {row["service"]: row["none_to_s"] for row in services.rows() if row["none_to_s"] is not None}
+        reasons = {
+            row["object"]: brief_text(
+                self.reasons.root_cause_despite_endpoint(service_vertex(row["object"]), recovered_s[row["object"]])
+            )
+            for row in failing.rows()
+            if row["kind"] == SERVICE and row["by_itself"] and row["object"] in recovered_s
+        }
+        return {name: reason for name, reason in reasons.items() if reason}
+
+    def _recovery_order_table(self) -> Table:
+        """Tabulate the order of recovery. Objects with pods are left out if it is unknown which pods were affected."""
+        rows = list(returns_table(self.failure.health, PodReasons(self.timeline, self.failure.health)).typed_rows())
+        if self.failure.on_unknown_node.any() and len(self.failure.nodes) < len(self.state.nodes):
+            rows = [row for row in rows if row["kind"] in (NODE, CONTROL_PLANE.kind)]
+        return RETURNS.table(row for row in rows if "/" not in row["object"] or self._is_in_scope(row["object"]))
+
+    def _reported_outages(self) -> list[Outage]:
+        """Return the new outages in the requested namespace, except those that depend on pods with unknown nodes."""
+        health, namespace = self.failure.health, self.failure.namespace
+        outages = [
+            outage
+            for outage in self.new_outages
+            if is_in_scope(namespace, outage.vertex.kind, outage.name, health.model)
+        ]
+        if not self.failure.on_unknown_node.any():
+            return outages
+        unknown = set(map(service_vertex, services_of_pods(self.state, self.failure.on_unknown_node)))
+        workloads = {health.intrinsic.pod_workloads[pod] for pod in np.flatnonzero(self.failure.on_unknown_node)}
+        causes = RootCauseFinder(health)
+        return [
+            outage
+            for outage in outages
+            if not (outage.is_direct and outage.vertex in workloads)
+            and unknown.isdisjoint(link.vertex for link in causes.chain(outage.vertex, outage.start_s))
+        ]
+
+    def _find_degraded(self, services: Collection[str], failing: Table) -> dict[str, str]:
+        """Map each of *services* that stays up but loses an optional dependency to the name of that dependency."""
+        health, degraded = self.failure.health, dict[str, str]()
+        causes = RootCauseFinder(health)
+        down = set(failing.columns["object"])
+        for name in services:
+            if name in down:
+                continue
+            times_s, states = health.states.from_dependencies(service_vertex(name))
+            degraded_at_s = times_s[(states == DEGRADED) & (times_s >= self.failure.lost_s)]
+            if not len(degraded_at_s):
+                continue
+            dependencies = (link.dependency for link in causes.chain(service_vertex(name), degraded_at_s[0]))
+            lacking = next(
+                (dependency.target for dependency in dependencies if dependency and not is_selector(dependency)), None
+            )
+            if lacking and lacking.kind != GROUP:
+                degraded[name] = lacking.key
+        return degraded
+
+    def _summarise_input(self) -> InputSummary:
+        """Summarise the input, keeping only the notes that matter to this failure."""
+        summary = summarise_input(self.failure.start.case, self.failure.start.state)
+        topics = {"", *ABOUT_OUTAGES}
+        if self.failure.nodes:
+            topics.add(ABOUT_NODE_FAILURE)
+        if self.failure.lost_s > BEGIN_S:
+            topics.add(ABOUT_RUN_TIMES)
+        if self._is_control_plane_down():
+            topics.add(ABOUT_CONTROL_PLANE)
+        if not self.data_loss.is_attachment_assumed(self.failure.pods_on_failed_nodes):
+            topics.discard(ABOUT_ATTACHMENTS)
+        if self.failure.start.roles.nodes.intersection(self.failure.nodes):
+            topics.add(ABOUT_CONTROL_PLANE_NODES)
+        topics.discard(ABOUT_PULLS)  # image pulls matter only for displaced workloads
+
+        owners = pod_top_owners(self.state)[self.failure.pods_on_failed_nodes].tolist()
+        displaced = {self.state.owners[owner].subject for owner in owners if owner != NO_OWNER}
+        notes = [
+            note
+            for note in summary.notes
+            if note.about in topics or (note.about == ABOUT_PULLS and note.subject in displaced)
+        ]
+        summary = replace(summary, notes=(*notes, *self._retained_wal_notes(), *dict.fromkeys(self._platform_notes())))
+        preempts = has_preempted(self.timeline)
+        return add_missing_kind_notes(
+            summary, self.state, placed=self.failure.rescheduled, preempts=preempts, interrupts=True
+        )
+
+    def _retained_wal_notes(self) -> Iterator[Note]:
+        """Yield notes on database primaries whose volume fills with WAL after the run, because a standby stays down."""
+        start = self.failure.start
+        if start.case.model.stores and self.failure.duration_s is None:
+            from gxsim.simulation.storage import retained_wal  # the growth model is slow to import
+
+            yield from retained_wal.retained_wal_notes(
+                start.state, self.state, start.case.model, end_s=self.timeline.horizon_s
+            )
+
+    def _platform_notes(self) -> Iterator[Note]:
+        """Yield notes on workloads that move to an OS or architecture on which none of their pods ran before."""
+        state, root = self.state, pod_top_owners(self.state)
+        ready_pods = np.flatnonzero(self.failure.ready).tolist()
+        for key in PLATFORM_LABELS:
+            platforms = [node.labels.get(key, "") for node in state.nodes]
+            proven = {(int(root[pod]), platforms[state.pod_node[pod]]) for pod in ready_pods}
+            for pod, fate in self.failure.rescheduled.items():
+                old, new = platforms[state.pod_node[pod]], platforms[state.node_index[fate["successor_node"]]]
+                if old and new and (int(root[pod]), new) not in proven:
+                    reason = f"its image runs on {new} as well as on {old}"
+                    yield Note(category=ASSUMED, subject=state.owners[root[pod]].subject, reason=reason)
+
+    def _group_pods(self, state: ClusterState) -> tuple[dict[str, list[int]], dict[str, list[int]]]:
+        """Return the pod rows of each Service, and of each workload that no Service selects.
+
+        For a node failure, objects with pods on unknown nodes are left out, because the effect on them is unknown.
+        """
+        services = {name: all_member_pods(periods) for name, periods in long_running_services(state).items()}
+        workloads = workloads_without_service(state)
+        if self.failure.nodes and (unknown := pods_on_unknown_nodes(state)).any():
+            services, workloads = (
+                {name: pods for name, pods in pods_by_name.items() if not unknown[pods].any()}
+                for pods_by_name in (services, workloads)
+            )
+        return self.failure.filter_by_namespace(services), self.failure.filter_by_namespace(workloads)
+
+    def _find_on_unknown_nodes(self, known: Collection[str]) -> tuple[tuple[str, ...], tuple[dict[str, Any], ...]]:
+        """Return the Services and workloads that are not among the *known* ones because their nodes are unknown.
+
+        Also return the downtime rows of those that go down if their pods run where gxsim places them.
+        """
+        if not self.failure.on_unknown_node.any():
+            return (), ()
+        pods_by_name = {name: all_member_pods(periods) for name, periods in long_running_services(self.state).items()}
+        pods_by_name = self.failure.filter_by_namespace({**workloads_without_service(self.state), **pods_by_name})
+        pods_by_name = {name: pods for name, pods in pods_by_name.items() if name not in known}
+        after_failure = (
+            series_since(series, self.failure.lost_s) for series in ready_series(self.timeline, pods_by_name)
+        )
+        down = {
+            series.name: series
+            for series in after_failure
+            if series.name in self.directly_down and not series.answering.all()
+        }
+        table = service_table([down[name] for name in sorted(down)], self.timeline.horizon_s, self.failure.health)
+        return (*sorted(down), *sorted(pods_by_name.keys() - down)), tuple(table.rows())
+
+    def _find_scaled_to_zero(self) -> Iterator[str]:
+        """Yield the workloads without a Service that had a ready pod until a manifest scaled them to 0."""
+        state = self.failure.start.state
+        owners_with_pods = set(pod_top_owners(state)[state.pod_active].tolist())
+        for row, owner in enumerate(state.owners):
+            name = owner.key
+            if owner.parent != NO_OWNER or row in owners_with_pods or name not in self.failure.start.case.ran_before:
+                continue
+            if owner.kind not in ONLY_WITH_SERVICE and not any(
+                service.selects(owner.template) for service in state.cluster.services
+            ):
+                yield name
+
+    def _credit_interrupted_startups(self, unready: Sequence[ServiceSeries]) -> dict[str, ServiceSeries]:
+        """Return, by name, the endpoint series of the *unready* objects whose start-up the failure interrupts.
+
+        These Services and workloads had no ready pod to lose. To report them as outages all the same, each series
+        starts with the highest number of endpoints that it reaches in the baseline.
+        """
+        interrupted = {series.name: series for series in unready if series.name in self.directly_down}
+        if not interrupted:
+            return {}
+        service_pods, workload_pods = self._group_pods(self._baseline.timeline.state)
+        pods = {name: rows for name, rows in (workload_pods | service_pods).items() if name in interrupted}
+        return {
+            series.name: replace(interrupted[series.name], answering_at_start=int(series.answering.max()))
+            for series in ready_series(self._baseline.timeline, pods)
+        }
+
+    def _find_waiting_for_nodes(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> frozenset[str]:
+        """Return the names in *table* that stay down only until a per-pod node starts, as on Fargate."""
+        name_column = next(iter(table.columns))
+        still_down = (
+            row[name_column]
+            for row in table.rows()
+            if row["none_s"] and (row["none_to_s"] or np.inf) >= self.failure.ends_s
+        )
+        return frozenset(
+            name
+            for name in still_down
+            if self.failure.is_waiting_for_own_nodes([pod for pod in pods_by_name[name] if self.failure.ready[pod]])
+        )
+
+    def _workloads_table(
+        self, workload_series: Sequence[ServiceSeries], workload_pods: Mapping[str, list[int]]
+    ) -> Table:
+        """Tabulate the ready pods and downtime of each workload that no Service selects."""
+        rows = []
+        downtimes = service_table(list(workload_series), self.timeline.horizon_s).rows()
+        for series, row in zip(workload_series, downtimes, strict=True):
+            kind = pod_workload_kind(self.state, workload_pods[series.name][0])
+            rows.append(
+                {
+                    "workload": series.name,
+                    "kind": kind,
+                    "ready_before": series.answering_at_start,
+                    "fewest_ready": row["fewest_answering"],
+                    "none_s": row["none_s"],
+                    "none_from_s": row["none_from_s"],
+                    "none_to_s": row["none_to_s"],
+                    "why": self.reasons.explain(workload_pods[series.name], row) or "",
+                }
+            )
+        return WORKLOADS_WITHOUT_SERVICE.table(rows)
+
+    def _is_in_scope(self, name: str) -> bool:
+        return is_in_namespace(name, self.failure.namespace)
+
+    def _lost_voters_table(self) -> Table:
+        """Tabulate the members that lose their Raft log because of the failure."""
+        voters = lost_voters_table(self.failure.health, self.failure.lost_s)
+        in_baseline = lost_voters_table(self._baseline, self.failure.lost_s).columns["pod"] if len(voters) else ()
+        return LOST_VOTERS.table(
+            row for row in voters.rows() if row["pod"] not in in_baseline and self._is_in_scope(row["pod"])
+        )
+
+    @cached_property
+    def _baseline(self) -> Health:
+        """The status of every object in the run without the failure."""
+        return Health(self.failure.baseline.timeline, self.failure.start.case.model)
+
+    def _is_control_plane_down(self) -> bool:
+        return any(outage.kind is OutageKind.CONTROL_PLANE for outage in self.all_outages)
+
+
+def _append_remark(why: Reason | None, remark: str) -> Reason | str:
+    """Return *why* followed by *remark*, or whichever of the two is given."""
+    if why is None or not remark:
+        return why or remark
+    return why.also(Reason(ReasonCode.VERBATIM, details={"message": remark}))
+
+
+def _count_dead_endpoints(series: ServiceSeries) -> tuple[int, int]:
+    """Return how many endpoints get traffic but do not respond as the failure begins, and how many get traffic."""
+    return int(series.believed[0] - series.answering[0]), int(series.believed[0])
