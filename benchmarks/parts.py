@@ -75,7 +75,7 @@ def unit(file: str) -> Metrics:
 def load(file: str) -> Metrics:
     """Time reading the objects in *file* into a Cluster."""
     from gxsim.loader.apply.manifests import build_cluster
-    from gxsim.loader.files.documents import read_documents
+    from gxsim.loader.files.reader import read_documents
     from gxsim.util.gc_tuning import collector_paused
 
     with collector_paused():  # as when a Case is loaded

@@ -10,8 +10,9 @@ from gxsim.loader.apply.immutable_fields import find_rejected_updates
 from gxsim.loader.apply.pod_security import SUBJECT as POD_SECURITY
 from gxsim.loader.case import Case, admit_manifests
 from gxsim.loader.files.bundled_files import read_bundled
-from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.problems import raise_if_any_left_out
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.scenario.kinds import attribute_errors_to
 from gxsim.loader.scenario_apply_checks import check_changes

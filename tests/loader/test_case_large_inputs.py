@@ -17,7 +17,7 @@ from benchmarks.realistic import write_cluster
 from benchmarks.snapshots import write_snapshot
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver import decoding
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.files.yaml_values import yaml_documents
 from tests.support.fuzz_inputs import places
 

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 import gxsim
-from gxsim.loader.files.documents import read_one
+from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.kinds import bundled_folder, find_scenario, incident_names, read_kind
 from tests.support.loading import judge_expectations
 from tests.support.paths import ROOT

@@ -17,8 +17,8 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import pod_usage
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import read_documents, read_one
 from gxsim.loader.files.fields import read_fields
+from gxsim.loader.files.reader import read_documents, read_one
 from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.spec.model import Model

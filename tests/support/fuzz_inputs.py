@@ -14,7 +14,7 @@ from typing import Any
 import yaml
 from hypothesis import strategies as st
 
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.reader import read_documents
 from tests.support.paths import TESTS
 
 Value = Any  # of JSON

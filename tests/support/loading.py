@@ -14,7 +14,7 @@ from gxsim.fabric.capacity import without_faults
 from gxsim.fabric.channel import Channel
 from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.reader import read_documents
 from gxsim.model.base.notes import Note
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Cluster

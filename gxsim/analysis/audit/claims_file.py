@@ -5,8 +5,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import read_documents
 from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.scenario.kinds import check_header, scenario_names
 from gxsim.monitoring.config.config_node import ConfigNode
 

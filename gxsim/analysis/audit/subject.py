@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import read_one
+from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.bases import has_manifests, load_layers
 from gxsim.loader.scenario.kinds import bundled_name, find_scenario
 

@@ -7,8 +7,8 @@ from pathlib import Path
 from gxsim.errors import ScenarioError
 from gxsim.loader import case as reading
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import STDIN
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.files import STDIN
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.unrendered import unrendered_error

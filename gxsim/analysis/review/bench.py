@@ -55,8 +55,9 @@ from gxsim.analysis.review.suite.suite import (
 from gxsim.analysis.survive.survive import HORIZON_S, SIMULATION_LIMIT, WARM_UP_S, list_domains
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import Document, read_one
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list, suggest_name
+from gxsim.loader.files.reader import read_one
 from gxsim.loader.files.typed_values import check_kind, read_typed
 from gxsim.model.base.notes import Note
 from gxsim.model.base.table import Column, Table, TableSchema

@@ -7,9 +7,10 @@ from pathlib import Path
 
 from gxsim.analysis.sweep.metrics import StudyMetric
 from gxsim.analysis.sweep.settings import FieldRef, FieldSetting
-from gxsim.loader.files.documents import STDIN, Document, read_documents
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list, read_fields
-from gxsim.loader.files.files import stat_large_file
+from gxsim.loader.files.files import STDIN, stat_large_file
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.scenario.inputs import Input
 from gxsim.loader.scenario.kinds import CLUSTER, check_header
 from gxsim.model.base.notes import Note

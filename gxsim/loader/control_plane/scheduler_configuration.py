@@ -19,8 +19,9 @@ from gxsim.kube.decode.pods import topology_spread_constraint
 from gxsim.kube.decode.selectors import node_selector, node_selector_term
 from gxsim.kube.scheduler.registry import enabled_filters, score_weights
 from gxsim.loader.control_plane import scheduler_fields as declared
-from gxsim.loader.files.documents import Document, read_one, split_path
+from gxsim.loader.files.documents import Document, split_path
 from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.files.reader import read_one
 from gxsim.loader.files.typed_values import check_kind, read_typed
 from gxsim.model.k8s.cluster import Unmodelled
 from gxsim.model.k8s.control_plane import POD_BACKOFF

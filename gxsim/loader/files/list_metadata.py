@@ -1,6 +1,9 @@
-"""Read the metadata of Lists: the header that ``gxsim snapshot`` writes, and the continue tokens of paginated lists."""
+"""Read what a List or a file name says about its objects: their kind, the snapshot header and missing pages."""
 
+import functools
+import re
 from collections.abc import Mapping
+from pathlib import PurePosixPath
 from typing import Any
 
 from msgspec import Struct
@@ -11,6 +14,12 @@ from gxsim.model.k8s.snapshot_header import FIELD, SnapshotHeader
 from gxsim.util.file_formats import SNAPSHOT_FORMAT
 
 _TEXTS = ("time", "context", "cluster", "namespace")
+_SHORT_NAMES = {"pvs": "PersistentVolume", "pvcs": "PersistentVolumeClaim", "ingress": "Ingress"}
+_RESOURCES = {
+    **{kind.plural: kind for kind in KINDS.values()},
+    **{kind.name.lower(): kind for kind in KINDS.values()},
+    **{name: KINDS[kind] for name, kind in _SHORT_NAMES.items()},
+}
 
 
 def read_snapshot_header(metadata: Any, source: str) -> SnapshotHeader | None:
@@ -73,3 +82,29 @@ class PaginationTracker:
                 rest = "more remain" if page.rest is None else f"{page.rest} are missing"
                 problem = f"contains only one page of {kind.plural}, and {rest} (metadata.continue)"
                 raise ScenarioError(page.source, f"{problem}; save all pages with {command}")
+
+
+@functools.lru_cache(maxsize=1)
+def implied_header(file: str) -> Mapping[str, str]:
+    """Infer ``apiVersion`` and ``kind`` from the folder or file name. Return {} if neither names a resource.
+
+    troubleshoot.sh support bundles omit both in files such as ``pods/NAMESPACE.json`` and ``nodes.json``.
+    """
+    path = PurePosixPath(file.replace("\\", "/"))
+    for name in (path.parent.name, path.name.partition(".")[0]):
+        kind = _RESOURCES.get(re.sub(r"[-_]", "", name.lower()))
+        if kind is not None:
+            return {"apiVersion": kind.api_versions[0], "kind": kind.name}
+    return {}
+
+
+def is_list(kind: Any, items: Any) -> bool:
+    """Return True if an object with these ``kind`` and ``items`` fields is a List or a typed list."""
+    return isinstance(kind, str) and kind.endswith("List") and (items is None or isinstance(items, list))
+
+
+def item_header(value: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the ``apiVersion`` and ``kind`` that a typed list such as ``PodList`` implies for its items."""
+    if value["kind"] == "List":
+        return {}
+    return {"apiVersion": value.get("apiVersion"), "kind": value["kind"].removesuffix("List")}

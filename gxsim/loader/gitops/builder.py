@@ -11,8 +11,9 @@ from typing import Any
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.default_namespace import in_namespace
-from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.files import SUFFIXES
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.gitops.releases import Key, Object, Release, ReleaseKind, key_of, release_kind
 from gxsim.loader.render.checkout import Checkout
 from gxsim.loader.render.folders import APP_OF_APPS_CHART, YAML_SUFFIXES, declares_paths, read_small_file, walk_folders

@@ -10,8 +10,9 @@ from pathlib import Path
 
 from gxsim.loader.files.cache import cache_for, shared_load_cache
 from gxsim.loader.files.default_namespace import current_default_namespace, in_namespace, use_default_namespace
-from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.files import SUFFIXES, FolderOverride, current_override, note_skipped_file, override_folders
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.gitops.builder import Builder, RenderContext
 from gxsim.loader.gitops.entry_points import EntryPoints, find_entry_points
 from gxsim.loader.gitops.reconcile import Reconciler, at_own_line, created_namespaces, describe_gaps, select_cluster

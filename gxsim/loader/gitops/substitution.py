@@ -10,7 +10,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
-from gxsim.loader.files.documents import VARIABLE, value_at
+from gxsim.loader.files.documents import value_at
+from gxsim.loader.files.reader import VARIABLE
 from gxsim.loader.render.tools import parse_objects
 
 Lookup = Callable[[str, bool], str]  # the value of a name, given whether the expression has a default

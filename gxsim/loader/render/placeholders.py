@@ -10,7 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from gxsim.loader.files.documents import VARIABLE, Document, describe_document
+from gxsim.loader.files.documents import Document, describe_document
+from gxsim.loader.files.reader import VARIABLE
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.loader.render.template_values import TemplateAction, parse_actions
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note

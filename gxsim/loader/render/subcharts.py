@@ -14,7 +14,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.render.chart_cache import cached_chart, is_pinned
 from gxsim.loader.render.checkout import Checkout, UnsafeInput, find_checkout
 from gxsim.loader.render.unrendered import CannotRender, Gap, RemoteSource

@@ -5,9 +5,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from gxsim.loader.files.documents import Document, read_one
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.files import nearest_file
+from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.kinds import (
     CLUSTER,
     attribute_errors_to,

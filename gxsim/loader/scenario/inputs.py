@@ -11,10 +11,11 @@ from pathlib import Path, PurePath
 from typing import TYPE_CHECKING
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import STDIN, Document, read_documents
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import suggest_name
-from gxsim.loader.files.files import read_text_file
+from gxsim.loader.files.files import STDIN, read_text_file
 from gxsim.loader.files.monitoring_files import detect_monitoring_format, named_rule_files, note_on_monitoring_file
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.files.skipped_files import record_skipped
 from gxsim.loader.gitops.releases import release_kind
 from gxsim.loader.render.unrendered import Unrendered, unrendered_error

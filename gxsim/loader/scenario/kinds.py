@@ -15,8 +15,10 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import STDIN, Document, read_one, split_path
+from gxsim.loader.files.documents import Document, split_path
 from gxsim.loader.files.fields import read_fields, suggest_name
+from gxsim.loader.files.files import STDIN
+from gxsim.loader.files.reader import read_one
 from gxsim.loader.files.size_limits import check_steps
 from gxsim.model.base.fields import python_names
 from gxsim.model.spec.dependencies import LocatedNeed

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Sequence
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.kinds import Identity
 from gxsim.kube.apiserver.live_types import find_type_error
-from gxsim.loader.files.documents import Document, describe_document, read_documents, split_path
+from gxsim.loader.files.documents import Document, describe_document, split_path
 from gxsim.loader.files.fields import nearest_name, suggest_name
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.scenario.bases import ScenarioLayer
 from gxsim.loader.scenario.inputs import InputDocuments

@@ -5,8 +5,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from gxsim.loader.files.documents import STDIN, Document, read_one
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.file_names import portable_names
+from gxsim.loader.files.files import STDIN
+from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.bases import ScenarioLayer
 from gxsim.loader.scenario.inputs import SCHEDULER, Input, InputDocuments
 from gxsim.loader.scenario.kinds import attribute_errors_to, bundled_folder

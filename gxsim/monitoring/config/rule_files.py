@@ -9,7 +9,8 @@ from pathlib import Path
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.bundled_files import read_bundled
-from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.documents import Document
+from gxsim.loader.files.reader import read_documents
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.model.prometheus.labels import NAME
 from gxsim.model.prometheus.prometheus import PrometheusRule, RuleGroup

@@ -10,7 +10,7 @@ from pathlib import Path
 import yaml
 
 from gxsim.analysis.core.edit import Patch
-from gxsim.loader.files.documents import SUGGESTED_PATCH
+from gxsim.loader.files.reader import SUGGESTED_PATCH
 
 PATCHES = "patches"
 MAX_STEM_LENGTH = 200  # file names are limited to 255 bytes, object names only to 253

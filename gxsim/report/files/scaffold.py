@@ -12,8 +12,8 @@ from gxsim.analysis.placement.place import place
 from gxsim.analysis.run.scaffold import choose_scaffold_targets
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import STDIN
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.files import STDIN
 from gxsim.loader.scenario.bases import ScenarioLayer, has_manifests, load_layers
 from gxsim.loader.scenario.inputs import SCHEDULER, InputDocuments, resolve_input_path
 from gxsim.loader.scenario.kinds import bundled_name

@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.loader.apply.immutable_fields import find_rejected_updates
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from tests.support.builders import write_files
 from tests.support.cases.diffs import NODES, WEB

@@ -8,7 +8,7 @@ import pytest
 from gxsim.analysis.review.source.chart_dependencies import resolve_dependencies
 from gxsim.analysis.review.source.moved_paths import find_origins
 from gxsim.analysis.review.source.repository import checkout_base, share_ignored, with_inputs
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.render.helm_capabilities import HelmCapabilities, detect_kube_version, find_tested_apis
 from gxsim.loader.render.rendering import render_all, to_render_folder
 from gxsim.loader.render.subcharts import chart_files, read_dependencies

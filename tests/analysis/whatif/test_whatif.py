@@ -16,7 +16,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.state import PENDING
 from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.reader import read_documents
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import TopologySpreadConstraint

@@ -10,8 +10,8 @@ import gxsim
 from gxsim.errors import ScenarioError
 from gxsim.loader.apply import manifests
 from gxsim.loader.files.cache import shared_load_cache
-from gxsim.loader.files.documents import read_documents
 from gxsim.loader.files.files import LARGE_BYTES
+from gxsim.loader.files.reader import read_documents
 from tests.support.cases.diffs import NODES, WEB
 
 LIMITS = """\

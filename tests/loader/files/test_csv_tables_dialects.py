@@ -7,7 +7,7 @@ from gxsim.analysis.conformance import _read_csv
 from gxsim.analysis.conformance.components.fabric_performance import parse_measurement
 from gxsim.analysis.size.pools import load_shapes
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.nodes.node_shape import split_shape
 from gxsim.loader.usage_formats.detect import is_usage
 from tests.support.builders import node, write_list

@@ -13,7 +13,8 @@ import pytest
 import yaml
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import Document, read_documents, read_one
+from gxsim.loader.files.documents import Document
+from gxsim.loader.files.reader import read_documents, read_one
 from gxsim.model.base.notes import Note
 from tests.support import builders
 from tests.support.messages import Like

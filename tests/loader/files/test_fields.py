@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import Document, read_one
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import read_fields
+from gxsim.loader.files.reader import read_one
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.expectation import Expectation
 from tests.support.messages import Like

@@ -6,8 +6,9 @@ from dataclasses import fields
 import pytest
 
 from gxsim.loader.case import load_case
-from gxsim.loader.files.documents import PodDocument, read_documents
+from gxsim.loader.files.documents import PodDocument
 from gxsim.loader.files.live_objects import LiveObjects
+from gxsim.loader.files.reader import read_documents
 from gxsim.model.base.notes import NoteCode
 from tests.support import builders
 from tests.support.paths import SHARED, TESTS

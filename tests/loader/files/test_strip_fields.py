@@ -12,8 +12,8 @@ from gxsim.analysis.snapshot.exported_files import read_exported_objects
 from gxsim.analysis.snapshot.kept_fields import structs
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.loader.apply.manifests import build_cluster
-from gxsim.loader.files.documents import read_documents
 from gxsim.loader.files.files import LARGE_BYTES
+from gxsim.loader.files.reader import read_documents
 from tests.support import builders
 from tests.support.paths import TESTS
 

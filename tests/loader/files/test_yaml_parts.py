@@ -5,8 +5,8 @@ import tracemalloc
 import pytest
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files import documents, files
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files import files, yaml_documents
+from gxsim.loader.files.reader import read_documents
 
 
 def pod(name, more=""):
@@ -52,7 +52,7 @@ def outcome(file):
 def test_objects_lines_notes_and_errors_are_those_of_the_whole_text(tmp_path, monkeypatch, name):
     (file := tmp_path / "cluster.yaml").write_bytes(TEXTS[name].encode())
     whole = outcome(file)
-    for module in (documents, files):
+    for module in (files, yaml_documents):
         monkeypatch.setattr(module, "LARGE_BYTES", 0)
     assert outcome(file) == whole
 

@@ -13,7 +13,7 @@ from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.whatif.whatif import whatif
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import read_documents as documents
+from gxsim.loader.files.reader import read_documents as documents
 from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.base.notes import NoteCode
 from gxsim.model.k8s.snapshot_header import SnapshotHeader

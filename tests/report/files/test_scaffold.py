@@ -17,7 +17,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.cli import app
-from gxsim.loader.files.documents import read_one
+from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.kinds import read_kind
 from gxsim.report.files.json_schema import SPECS, schema_text
 from gxsim.report.files.scaffold_files import schema_name

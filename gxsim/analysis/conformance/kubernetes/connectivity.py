@@ -18,8 +18,9 @@ from gxsim.kube.decode.pods import decode_pod_template
 from gxsim.kube.netpol.connections import NetworkPolicies, get_network_policies
 from gxsim.kube.netpol.peers import NetworkPeer, external_peer, template_peer
 from gxsim.kube.netpol.ranges import ALL_PORTS, NO_PORTS, Addresses, PortSet
-from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.files import read_text_file
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.objects import objects
 from gxsim.loader.objects.ingresses import INGRESS, find_backends
 from gxsim.model.k8s.cluster import Cluster, ServicePort

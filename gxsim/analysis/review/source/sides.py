@@ -23,10 +23,11 @@ from gxsim.loader.apply.storage_classes import assume_platform_classes
 from gxsim.loader.case import Case
 from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.files.default_namespace import use_default_namespace
-from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.file_names import portable_names
 from gxsim.loader.files.files import KUSTOMIZATIONS, FolderOverride, nearest_file, override_folders
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.render.chart_releases import (
     ReleaseOptions,
     check_releases,

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from gxsim.analysis.review.source.source_lines import RenderedSources
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.reader import read_documents
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.loader.render.subcharts import CHART, VALUES
 from gxsim.model.base.notes import NO_EFFECT, Note

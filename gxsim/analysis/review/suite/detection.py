@@ -4,7 +4,8 @@ import json
 import re
 from pathlib import Path
 
-from gxsim.loader.files.documents import read_documents, value_at
+from gxsim.loader.files.documents import value_at
+from gxsim.loader.files.reader import read_documents
 
 KIND = "BenchSuite"
 MAX_SUITE_BYTES = 2**20

@@ -23,9 +23,10 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.storage_classes import NO_CLASS, assume_platform_classes, with_storage_classes
 from gxsim.loader.case import Case
 from gxsim.loader.files.csv_tables import read_table
-from gxsim.loader.files.documents import Document, read_one
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import read_fields, suggest_name
 from gxsim.loader.files.files import nearest_file
+from gxsim.loader.files.reader import read_one
 from gxsim.loader.files.size_limits import check_growth
 from gxsim.loader.files.typed_values import read_typed
 from gxsim.loader.render.chart_releases import ReleaseOptions, parse_release

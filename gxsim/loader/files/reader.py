@@ -1,0 +1,207 @@
+"""Read files, folders and archives into Documents, choosing a parser for each file."""
+
+import hashlib
+import os
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+
+from gxsim.errors import ScenarioError
+from gxsim.kube.apiserver.field_errors import FieldError
+from gxsim.loader.files.cache import cache_for
+from gxsim.loader.files.default_namespace import current_default_namespace, in_namespace
+from gxsim.loader.files.documents import Document, PodDocument, describe_document, split_path
+from gxsim.loader.files.files import (
+    InputText,
+    note_skipped_file,
+    read_texts,
+    stat_large_file,
+)
+from gxsim.loader.files.json_documents import JsonError, looks_like_json, parse_json, scan_json_values, try_json_values
+from gxsim.loader.files.list_metadata import PaginationTracker, implied_header
+from gxsim.loader.files.live_objects import LiveObjects, is_live_object
+from gxsim.loader.files.syntax_problems import reject_kubectl_text, syntax_error_hint
+from gxsim.loader.files.yaml_documents import parse_yaml
+from gxsim.loader.usage_formats.detect import QueriedUsage, is_usage, read_usage
+from gxsim.loader.usage_formats.series import USAGE_SERIES, UsageFile
+from gxsim.model.base.notes import LEFT_OUT, Note
+from gxsim.model.k8s.metrics import GROUP
+
+VARIABLE = re.compile(rb"\$\{(?P<inner>(?P<name>\w+)(?::?[=-](?P<default>[^{}\n]*))?)\}")  # default as in sh
+# What `kubectl cluster-info dump` prints between its objects, and in some versions after them
+# (k8s.io/kubectl/pkg/cmd/clusterinfo/clusterinfo_dump.go).
+_LOGS = re.compile(
+    rb"^==== START logs .*?^==== END logs [^\n]*$|^Cluster info dumped to standard output$", re.MULTILINE | re.DOTALL
+)
+# Custom resources and their definitions in a troubleshoot.sh support bundle.
+_BUNDLED_CUSTOM_RESOURCES = re.compile(r"(?:^|/)cluster-resources/custom-resource(?:s/|-definitions\.)")
+_DAMAGED = "the snapshot is corrupt; save it again"
+_EMPTY = "the input is empty; check the command that produced it"
+SUGGESTED_PATCH = "# Suggested by gxsim."  # first line of the patches that --out writes; skipped in folders
+
+
+def read_documents(
+    paths: Sequence[str | Path],
+    digests: dict[str, str] | None = None,
+    variables: Mapping[str, str] | None = None,
+    notes: list[Note] | None = None,
+    *,
+    whole: bool = False,
+) -> list[Document]:
+    """Read all documents from *paths*: files, folders (recursively, by name), archives, or ``-`` for standard input.
+
+    Lists (``kind: List``, typed lists and bare arrays) are flattened. A usage file becomes one document. *digests*
+    receives the SHA-256 of each file, and *notes* what was skipped or has no effect. *variables* replace ``${NAME}`` as
+    envsubst does, and unknown names stay.
+
+    Live objects keep only the fields that gxsim reads, unless *whole* is set. A live object with a wrongly typed value
+    is left out, or raises if it is a Node. A missing path or unparsable text also raises ScenarioError.
+    """
+    file_notes = [] if notes is None else notes
+    documents: list[Document] = []
+    damaged: list[tuple[Document, FieldError]] = []
+    pages, live, cached = PaginationTracker(), LiveObjects(whole=whole), cache_for("read")
+    for path in paths:
+        if isinstance(path, QueriedUsage):
+            documents.append(_usage_document(str(path), path.usage))
+            continue
+        file_key = str(path), stat_large_file(path), whole, *(variables or {}).items()
+        if cached and file_key in cached:
+            name, digest, file_documents = cached[file_key]
+            if digests is not None:
+                digests[name] = digest
+            documents += file_documents
+            continue
+        for text in read_texts(path, file_notes):
+            if not text.named and text.data.startswith(SUGGESTED_PATCH.encode()):
+                continue
+            if (not text.data or text.data.isspace()) and str(path) != os.devnull:
+                if text.named:
+                    raise ScenarioError(text.name, _EMPTY)
+                file_notes.append(note_skipped_file(text.name, _EMPTY))
+            has_usage = is_usage(text.data)
+            if not has_usage:
+                reject_kubectl_text(text)
+            digest = "" if digests is None and cached is None else hashlib.sha256(text.data).hexdigest()
+            if digests is not None:
+                digests[text.name] = digest
+            if has_usage:
+                documents += _usage_documents(text, file_notes, whole=whole)
+                continue
+            key = digest, whole, *implied_header(text.name).values(), Path(text.name).suffix, *(variables or {}).items()
+            if cached and key in cached:
+                documents += (document.in_file(text) for document in cached[key])
+                continue
+            first, counts_before = len(documents), (len(file_notes), len(damaged), pages.seen)
+            for document in _parse_or_skip(text, variables or {}, file_notes, pages, live):
+                is_unchecked = not isinstance(document, PodDocument) and is_live_object(document.value)
+                if is_unchecked and (problem := live.add(document.value)):
+                    damaged.append((document, problem))
+                else:
+                    documents.append(document)
+            # these name the file, so do not cache
+            if cached is not None and counts_before == (len(file_notes), len(damaged), pages.seen):
+                cached[key] = documents[first:]
+                if text.stored and text.stored == file_key[1]:
+                    cached[file_key] = text.name, digest, cached[key]
+    pages.check()
+    for document, problem in damaged:
+        reason, where = f"{problem}; {_DAMAGED}", document.at(split_path(problem.path))
+        if notes is None or not documents or document.value["kind"] == "Node":
+            raise ScenarioError(f"{where}: {describe_document(document)}", reason)
+        notes.append(
+            Note(
+                category=LEFT_OUT,
+                subject=describe_document(document),
+                reason=reason,
+                source=where,
+                first=True,
+                field_path=tuple(split_path(problem.path)),
+            )
+        )
+    if namespace := current_default_namespace():
+        return [
+            document if document.is_live else document.with_value(in_namespace(document.value, namespace))
+            for document in documents
+        ]
+    return documents
+
+
+def _usage_documents(text: InputText, notes: list[Note], *, whole: bool) -> Iterator[Document]:
+    """Yield the usage document in *text*. On errors, raise if the user named the file, and otherwise skip it.
+
+    Usage data is an error if *whole* objects are requested.
+    """
+    try:
+        if whole:
+            raise ScenarioError(
+                text.name, "contains usage data, which cannot be part of a snapshot; keep it as a separate file"
+            )
+        yield _usage_document(text.name, read_usage(text.name, text.data), named=text.named)
+    except ScenarioError as error:
+        if text.named:
+            raise
+        notes.append(note_skipped_file(text.name, error.problem))
+
+
+def _usage_document(name: str, usage: UsageFile, *, named: bool = True) -> Document:
+    value = {"apiVersion": f"{GROUP}/v1beta1", "kind": USAGE_SERIES, "metadata": {"name": name}, "usage": usage}
+    return Document(value, name, named=named)
+
+
+def read_one(path: str | Path, digests: dict[str, str] | None = None) -> Document:
+    """Read a file that must contain exactly one document. Raises ScenarioError."""
+    documents = read_documents([path], digests)
+    if len(documents) != 1:
+        raise ScenarioError(str(path), f"expected one document, found {len(documents)}")
+    return documents[0]
+
+
+def _substitute_variable(variable: re.Match[bytes], variables: Mapping[str, str]) -> bytes:
+    """Look up a ``${...}`` match by its name, then by the full text in the braces. An unknown variable is kept."""
+    names = (variable[part].decode(errors="replace") for part in ("name", "inner"))
+    return next((variables[name].encode() for name in names if name in variables), variable[0])
+
+
+def _parse_or_skip(
+    text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker, live: LiveObjects
+) -> Iterable[Document]:
+    """Parse *text*, but skip it with a note if it is an invalid file of custom resources in a support bundle.
+
+    Those files are optional, and the bundle's redactor can break their syntax.
+    """
+    documents = _parse(text, variables, notes, pages, live)
+    if text.named or not _BUNDLED_CUSTOM_RESOURCES.search(Path(text.name).absolute().as_posix()):
+        return documents
+    try:
+        return list(documents)
+    except ScenarioError as error:
+        notes.append(note_skipped_file(text.name, f"skipped: {error.problem}"))
+        return ()
+
+
+def _parse(
+    text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker, live: LiveObjects
+) -> Iterator[Document]:
+    """Substitute *variables* in *text* and parse it as JSON or YAML.
+
+    Each list is recorded in *pages*, so that a missing last page can be detected.
+    """
+    data = text.data
+    if variables:
+        data = VARIABLE.sub(lambda match: _substitute_variable(match, variables), data)
+    values = try_json_values(data)
+    if not values and (b"\n====" in data or b"\nCluster" in data):
+        data = _LOGS.sub(lambda match: b"\n" * match[0].count(b"\n"), data)
+    if looks_like_json(data):
+        try:
+            yield from parse_json(text, data, values or list(scan_json_values(data)), notes, pages, live)
+            return
+        except RecursionError:
+            raise ScenarioError(text.name, "nested too deeply") from None
+        except JsonError as error:
+            # YAML flow mappings look like invalid JSON.
+            if text.name.lower().endswith(".json") or error.is_truncated:
+                hint = syntax_error_hint(data)
+                raise ScenarioError(f"{text.name}:{error.line}", f"{error.problem}{hint}") from None
+    yield from parse_yaml(text, data, notes, pages)
