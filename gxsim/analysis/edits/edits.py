@@ -13,7 +13,7 @@ from typing import Any, TypedDict
 
 from gxsim.analysis.core.edit import Documents, Edit
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.apply.manifests import check_change
+from gxsim.loader.apply.admission import check_change
 from gxsim.loader.custom_resources.generated import with_generated_objects
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list, nearest_name, suggest_name

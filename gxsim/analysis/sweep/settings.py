@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.edits.edits import REMOVED, FieldPath, find_document, parse_field_path, with_field
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.merge import LAST_APPLIED
-from gxsim.loader.apply.manifests import check_change
+from gxsim.loader.apply.admission import check_change
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.precedence import as_manifest
 from gxsim.loader.reading import ParsedInput

@@ -1,1 +1,5 @@
-"""Combine manifests and snapshots into a Cluster, as ``kubectl apply`` would. Start with ``manifests``."""
+"""Combine manifests and snapshots into a Cluster, as ``kubectl apply`` would.
+
+Start with ``manifests``. It indexes the objects (``object_index``), merges manifests into live objects (``updates``)
+and admits the result (``admission``).
+"""

@@ -8,7 +8,7 @@ import yaml
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.loader.apply import manifests
+from gxsim.loader.apply import admission, updates
 from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.files.files import LARGE_BYTES
 from gxsim.loader.files.reader import read_documents
@@ -85,8 +85,8 @@ def test_the_second_input_beside_a_snapshot_is_as_if_it_were_read_alone(tmp_path
 
 
 def test_a_manifest_that_changes_nothing_is_applied_once(tmp_path, monkeypatch):
-    applied, apply = [], manifests.applied_to
-    monkeypatch.setattr(manifests, "applied_to", lambda live, obj: applied.append(obj["kind"]) or apply(live, obj))
+    applied, apply = [], updates.apply_manifest
+    monkeypatch.setattr(updates, "apply_manifest", lambda live, obj: applied.append(obj["kind"]) or apply(live, obj))
     with shared_load_cache():
         cases = [gxsim.load(inputs) for inputs in beside_snapshot(tmp_path, ONE, ONE)]
     assert applied.count("Deployment") == 1
@@ -96,9 +96,9 @@ def test_a_manifest_that_changes_nothing_is_applied_once(tmp_path, monkeypatch):
 def test_an_edit_in_a_notebook_admits_only_the_workloads_that_it_changes(tmp_path, monkeypatch):
     (tmp_path / "cluster.yaml").write_text(f"{WEB}---\n{NODES}")
     cluster, admitted = gxsim.cluster(tmp_path / "cluster.yaml"), []
-    admit = manifests.with_admitted_template
+    admit = admission.with_admitted_template
     monkeypatch.setattr(
-        manifests, "with_admitted_template", lambda obj, *rest: admitted.append(obj) or admit(obj, *rest)
+        admission, "with_admitted_template", lambda obj, *rest: admitted.append(obj) or admit(obj, *rest)
     )
     assert cluster.add_nodes("m6i.xlarge", 1).case
     assert not admitted

@@ -10,7 +10,7 @@ from msgspec.structs import asdict
 from gxsim.analysis.conformance.kubernetes.failures_fields import InitialPod, RecordedEvent, RecordedPod, RecordedRun
 from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.kube.apiserver.defaulting import default_and_mutate
-from gxsim.loader.apply.manifests import with_admitted_template
+from gxsim.loader.apply.admission import with_admitted_template
 from gxsim.loader.files.typed_values import convert_typed
 from gxsim.loader.objects import objects as load
 from gxsim.model.k8s.cluster import Cluster, Workload
