@@ -29,7 +29,8 @@ from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.size.future_pods import FuturePods
 from gxsim.analysis.size.limit import LOSS, STAYING
-from gxsim.analysis.size.size import REMOVED, SCHEDULED, Sizing, size
+from gxsim.analysis.size.result import REMOVED, SCHEDULED, Sizing
+from gxsim.analysis.size.size import size
 from gxsim.analysis.size.worker_pool import WorkerPool, describe_worker_pool
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState

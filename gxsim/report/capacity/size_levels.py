@@ -6,8 +6,8 @@ from functools import partial
 from typing import Any
 
 from gxsim.analysis.size.limit import LOSS, RESOURCE, SizeLimit, surviving_nodes
-from gxsim.analysis.size.resilience_table import RESILIENCE, Rows
-from gxsim.analysis.size.size import REMOVED, Sizing
+from gxsim.analysis.size.resilience_table import RESILIENCE
+from gxsim.analysis.size.result import REMOVED, Rows, Sizing
 from gxsim.errors import ScenarioError
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_nodes

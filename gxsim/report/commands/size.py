@@ -11,8 +11,8 @@ from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.size.feasibility import Shortage, enumerate_failures
 from gxsim.analysis.size.limit import RESOURCE, RULE, requested_shares, surviving_nodes
 from gxsim.analysis.size.pool_limits import CLUSTER_NODES
-from gxsim.analysis.size.resilience_table import RESILIENCE, Rows, format_mix, total_monthly_cost
-from gxsim.analysis.size.size import MIXES, PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Sizing
+from gxsim.analysis.size.resilience_table import RESILIENCE, format_mix, total_monthly_cost
+from gxsim.analysis.size.result import MIXES, PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Rows, Sizing
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.ownership import pods_by_top_owner

@@ -7,7 +7,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.size.size import REMOVED
+from gxsim.analysis.size.result import REMOVED
 from gxsim.simulation.reasons import Reason, ReasonCode
 from tests.support import builders
 from tests.support.random_clusters import random_cluster

@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain import node_removal
-from gxsim.analysis.size.size import REMOVED
+from gxsim.analysis.size.result import REMOVED
 from gxsim.analysis.whatif import whatif as whatif_module
 from gxsim.cli import app
 from gxsim.model.base.notes import NoteCode
