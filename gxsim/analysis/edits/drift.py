@@ -4,7 +4,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.core.rollout import APPLY_AT_S, Rollout
+from gxsim.analysis.core.rollout import export_rollout
+from gxsim.analysis.core.rollout_run import APPLY_AT_S, Rollout
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.drain.node_removal import describe_data_loss, find_running_jobs
 from gxsim.analysis.edits.rollout_result import RolloutResult
@@ -37,7 +38,7 @@ def replace_drifted_nodes(before: Placed, drifts: Sequence[Drift]) -> RolloutRes
     run = Rollout(case, start, [drift.node for drift in drifts], create_remover)
     assert isinstance(run.drains, DriftReplacement)
     rows = tuple(_build_rows(state, run.state, run.drains))
-    case = run.result()
+    case = export_rollout(run)
     model = remove_nodes_from_model(case.model, [row["node"] for row in rows if row["replaced"]])[0]
     cluster = replace(case.cluster, shown_namespaces=namespaces_with_known_pods(before.case.cluster))
     result = summarise_rollout(before, run, place_case(replace(case, cluster=cluster, model=model)), lambda: start)

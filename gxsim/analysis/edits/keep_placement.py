@@ -11,7 +11,8 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from gxsim.analysis.core.rollout import Rollout, can_roll_out_from, roll_out, simulate_rollout
+from gxsim.analysis.core.rollout import can_roll_out_from, export_rollout, roll_out, simulate_rollout
+from gxsim.analysis.core.rollout_run import Rollout
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.drain.node_removal import NodeRemoval
 from gxsim.analysis.edits.drift import replace_drifted_nodes
@@ -81,7 +82,7 @@ def _remove_nodes(before: Placed, names: Sequence[str]) -> RolloutResult:
     """Simulate draining and deleting the named nodes."""
     start = SimulationStart(before.case, state=before.state)
     run = Rollout(before.case, start, names)
-    case = run.result()
+    case = export_rollout(run)
     cluster = replace(case.cluster, shown_namespaces=namespaces_with_known_pods(before.case.cluster))
     after = place_case(replace(case, cluster=cluster, model=remove_nodes_from_model(case.model, names)[0]))
     return replace(

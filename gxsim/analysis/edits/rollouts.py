@@ -10,7 +10,7 @@ import numpy as np
 
 from gxsim.analysis.core.input_summary import find_unready_services, pending_pods_table
 from gxsim.analysis.core.races import find_races
-from gxsim.analysis.core.rollout import APPLY_AT_S, PROGRESS_DEADLINE_S, Rollout, simulate_rollout_baseline
+from gxsim.analysis.core.rollout_run import APPLY_AT_S, PROGRESS_DEADLINE_S, Rollout, simulate_rollout_baseline
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
 from gxsim.analysis.drain.node_removal import describe_obstacle
