@@ -29,7 +29,7 @@ from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugin import POD_ADDED
 from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.kube.scheduler.registry import retry_on
-from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, PODS, ClusterState, pod_workload_kind
+from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, PODS, READY, ClusterState, pod_workload_kind
 from gxsim.kube.state.columns import LONG_AGO_S
 from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.kube.state.usage import PodUsage, host_usage
@@ -177,13 +177,20 @@ def simulate_rescheduling(
 
 
 def pending_despite_pools(rescheduling: Rescheduling, profile: SchedulerProfile) -> list[Decision]:
-    """Return the decisions on those Pending pods of *rescheduling* for which no autoscaler adds a node.
+    """Return the decisions on those Pending pods of *rescheduling* for which no autoscaler adds a node."""
+    if not (rescheduling.pending and any(pool.autoscaler for pool in rescheduling.state.cluster.node_pools)):
+        return list(rescheduling.pending)
+    pods = [decision.pod for decision in rescheduling.pending]
+    refused = plan_scale_up(state_for_autoscalers(rescheduling), pods, profile).refusals
+    return [decision for decision in rescheduling.pending if decision.pod in refused]
+
+
+def state_for_autoscalers(rescheduling: Rescheduling) -> ClusterState:
+    """Return a copy of the state after *rescheduling* in which the moved pods run and failed zones are marked.
 
     A zone counts as down if it had several nodes and all of them are unavailable.
     """
     state = rescheduling.state
-    if not (rescheduling.pending and any(pool.autoscaler for pool in state.cluster.node_pools)):
-        return list(rescheduling.pending)
     sizes = Counter(zone_of(node) for node in state.nodes)
     failed = Counter(zone_of(state.nodes[node]) for node in rescheduling.nodes)
     state = state.copy(same_owners=True)
@@ -191,8 +198,7 @@ def pending_despite_pools(rescheduling: Rescheduling, profile: SchedulerProfile)
     state.records.get_or_create(PoolActivity).lost_zones.update(lost_zones)
     for _, replacement in rescheduling.moved:  # the autoscaler itself may have moved
         state.start(replacement, 0.0)
-    refused = plan_scale_up(state, [decision.pod for decision in rescheduling.pending], profile).refusals
-    return [decision for decision in rescheduling.pending if decision.pod in refused]
+    return state
 
 
 class _Rescheduler:
@@ -313,6 +319,20 @@ def pods_on_nodes(state: ClusterState, nodes: Iterable[int]) -> list[int]:
     is_selected = np.zeros(len(state.nodes) + 1, bool)  # Pending pods index the extra, last entry
     is_selected[list(nodes)] = True
     return np.flatnonzero(state.pod_active & is_selected.take(state.pod_node)).tolist()
+
+
+def find_stranded_pods(state: ClusterState) -> list[int]:
+    """Return the indices of the pods on NotReady nodes that will be evicted and rescheduled."""
+    not_ready = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
+    return [pod for pod in pods_on_nodes(state, not_ready) if is_reschedulable(state, pod, not_ready)]
+
+
+def reschedule_stranded_pods(state: ClusterState, profile: SchedulerProfile) -> ClusterState:
+    """Return *state* with the pods of NotReady nodes rescheduled onto the other nodes."""
+    stranded = find_stranded_pods(state)
+    if not stranded:
+        return state
+    return simulate_rescheduling(state, np.unique(state.pod_node[stranded]).tolist(), profile, moving=stranded).state
 
 
 def recreate(state: ClusterState, pod: int) -> int:

@@ -1,5 +1,7 @@
 """Forecast the month in which growing workloads no longer fit, with all nodes up and at N-1.
 
+Node pools grow up to their limits, so a pod counts only if no pool is certain to add a node for it.
+
 Months are found by bisection, each as one change to today's cluster. If more pods happen to pack better than fewer, an
 earlier month may be short too. Only the first limit is reported: behind a full quota, the month in which CPU runs out
 is not searched.
@@ -17,11 +19,14 @@ import numpy as np
 
 from gxsim.analysis.core.parallel import Nodes, map_failures
 from gxsim.analysis.core.reschedule import (
+    Rescheduling,
     belongs_to_node,
     is_reschedulable,
+    pending_despite_pools,
     pending_reason,
     pods_on_nodes,
     simulate_rescheduling,
+    state_for_autoscalers,
 )
 from gxsim.analysis.core.result import tables_by_name
 from gxsim.analysis.edits.edits import parse_edits
@@ -29,16 +34,17 @@ from gxsim.analysis.edits.rebuild import Key
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.headroom.failure_cases import FailureCases, select_failure_cases
 from gxsim.analysis.headroom.requested_increment import median_pod
+from gxsim.analysis.placement.new_node import NewNodePrediction, NewNodePredictor
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.unschedulable import explain_denial, limiting_reason
 from gxsim.analysis.placement.webhook_failures import WebhookFailures
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.scheduler import Decision, Framework
+from gxsim.kube.node_pools.scale_up import plan_scale_up
+from gxsim.kube.scheduler import Decision, Framework, SchedulerProfile
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from gxsim.kube.scheduler.registry import enabled_filters
 from gxsim.kube.state import ClusterState, pod_workload_key, top_owner
 from gxsim.kube.state.columns import NOT_CREATED
-from gxsim.loader.objects.node_autoscalers import detect_node_autoscaler
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.denial import Denial
 from gxsim.simulation.reasons import Reason, brief_text
@@ -128,11 +134,14 @@ class WorkloadShortage:
 class FirstShortage:
     """The first ``month`` in which pods do not fit (None if beyond the horizon), and the affected workloads, worst
     first.
+
+    ``new_node`` says why their Pending pods get no new node, or that they still might. It is None if there are none.
     """
 
     month: int | None
     lacks: Sequence[WorkloadShortage] = ()
     worst_loss: str = ""
+    new_node: NewNodePrediction | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -141,7 +150,6 @@ class PodGrowthForecast:
 
     ``waiting`` counts pods that are already Pending or rejected for reasons unrelated to growth, which are ignored.
     ``losses`` are the single-node failures checked for today's cluster, or None if it has only one node.
-    ``node_autoscaler`` names the autoscaler that could add nodes, which is not simulated.
     """
 
     rate: GrowthRate
@@ -152,8 +160,14 @@ class PodGrowthForecast:
     waiting: int
     nodes: int
     losses: FailureCases | None
-    node_autoscaler: str
+    has_autoscaled_pools: bool = False
     staying: tuple[str, ...] = ()  # bare pods and pods pinned by a volume, which cannot be rescheduled
+
+    @property
+    def node_autoscaler(self) -> str:
+        """The name of the autoscaler that would or might add nodes for the first Pending pods, or ""."""
+        names = (shortage.new_node.autoscaler for shortage in self.shortages.values() if shortage.new_node)
+        return next(filter(None, names), "")
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -218,21 +232,24 @@ def forecast_pod_growth(first: Revision, rate: GrowthRate, horizon_days: int) ->
         )
         return FirstShortage(month=month, lacks=_sort_worst_first(missing for missing in increases if missing.pods > 0))
 
+    @cache
+    def shortage_with_new_node(month: int) -> FirstShortage:
+        return _predict_new_node(shortage_with_all_nodes(month), placed(month).state, placed(month).framework.profile)
+
     def is_short_at_n1(month: int) -> bool:
         return bool(shortage_with_all_nodes(month).lacks) or any(
-            _shortages_after_failure(placed(month), failed_nodes)
-            for failed_nodes in _schedulable_failures(placed(month))
+            _reschedule(placed(month), failed_nodes).pending for failed_nodes in _schedulable_failures(placed(month))
         )
 
     stride = max(1, int(math.log(2) / rate.monthly_log))
     month = _bisect_months(lambda month: bool(shortage_with_all_nodes(month).lacks), last_month, stride)
-    shortages = {NOW: FirstShortage(month=None) if month is None else shortage_with_all_nodes(month)}
+    shortages = {NOW: FirstShortage(month=None) if month is None else shortage_with_new_node(month)}
     if _schedulable_failures(today):
         month = _bisect_months(is_short_at_n1, last_month if month is None else month, stride)
         if month is None:
             shortages[N_MINUS_1] = FirstShortage(month=None)
         else:
-            shortages[N_MINUS_1] = _worst_failure_shortage(placed(month), shortage_with_all_nodes(month))
+            shortages[N_MINUS_1] = _worst_failure_shortage(placed(month), shortage_with_new_node(month))
     return PodGrowthForecast(
         rate=rate,
         months=months,
@@ -242,7 +259,7 @@ def forecast_pod_growth(first: Revision, rate: GrowthRate, horizon_days: int) ->
         waiting=waiting.total(),
         nodes=int(np.count_nonzero(today.state.node_exists)),
         losses=_single_node_failures(today),
-        node_autoscaler=detect_node_autoscaler(today.state.cluster),
+        has_autoscaled_pools=any(pool.autoscaler for pool in today.state.cluster.node_pools),
         staying=tuple(sorted(_find_pinned_pods(today.state, _schedulable_failures(today)))),
     )
 
@@ -336,10 +353,16 @@ def _schedulable_failures(placed: Placed) -> Sequence[Nodes]:
     return failures.schedulable if failures else ()
 
 
-def _shortages_after_failure(placed: Placed, failed_nodes: Nodes) -> list[WorkloadShortage]:
-    """Return the pods that are Pending after *failed_nodes* fail, by workload."""
-    rescheduled = simulate_rescheduling(placed.state, failed_nodes, placed.framework.profile)
-    names = [placed.state.nodes[node].name for node in failed_nodes]
+def _reschedule(placed: Placed, failed_nodes: Nodes) -> Rescheduling:
+    """Reschedule the pods of *failed_nodes*. Only those for which no pool adds a node count as Pending."""
+    profile = placed.framework.profile
+    rescheduled = simulate_rescheduling(placed.state, failed_nodes, profile)
+    return replace(rescheduled, pending=tuple(pending_despite_pools(rescheduled, profile)))
+
+
+def _shortages_after_failure(rescheduled: Rescheduling) -> list[WorkloadShortage]:
+    """Return the pods that are Pending after a node failure, by workload."""
+    names = [rescheduled.state.nodes[node].name for node in rescheduled.nodes]
     decisions = {decision.pod: decision for decision in rescheduled.pending}
     return [*_group_pending(rescheduled.state, decisions, decisions.__getitem__, failed_nodes=names)]
 
@@ -350,17 +373,24 @@ def _worst_failure_shortage(placed: Placed, with_all: FirstShortage) -> FirstSho
     If no failure leaves any, as when a quota rejects them instead, return *with_all*, the shortage with all nodes up.
     """
     state, profile, failures = placed.state, placed.framework.profile, _schedulable_failures(placed)
-    pending = map_failures(
-        lambda failed_nodes: len(simulate_rescheduling(state, failed_nodes, profile).pending), failures
-    )
+    pending = map_failures(lambda failed_nodes: len(_reschedule(placed, failed_nodes).pending), failures)
     if not any(pending):
         return with_all
     failed_nodes = failures[pending.index(max(pending))]
-    return replace(
-        with_all,
-        lacks=_sort_worst_first(_shortages_after_failure(placed, failed_nodes)),
+    rescheduled = _reschedule(placed, failed_nodes)
+    shortage = FirstShortage(
+        month=with_all.month,
+        lacks=_sort_worst_first(_shortages_after_failure(rescheduled)),
         worst_loss=state.nodes[failed_nodes[0]].name,
     )
+    return _predict_new_node(shortage, state_for_autoscalers(rescheduled), profile)
+
+
+def _predict_new_node(shortage: FirstShortage, state: ClusterState, profile: SchedulerProfile) -> FirstShortage:
+    """Return *shortage* with the prediction for those of its pods that are Pending in *state*."""
+    workloads = {missing.workload for missing in shortage.lacks}
+    pods = [pod for pod in state.pending_pods() if pod_workload_key(state, pod) in workloads]
+    return replace(shortage, new_node=NewNodePredictor(state, profile).predict_worst(pods)) if pods else shortage
 
 
 def _sort_worst_first(shortages: Iterable[WorkloadShortage]) -> list[WorkloadShortage]:
@@ -370,7 +400,8 @@ def _sort_worst_first(shortages: Iterable[WorkloadShortage]) -> list[WorkloadSho
 def _current_shortages(placed: Placed) -> list[WorkloadShortage]:
     """Return the Pending or rejected pods of each workload. A rejection takes precedence as the reason."""
     state = placed.state
-    pods = state.pending_pods()
+    served = {pod for node in plan_scale_up(state, profile=placed.framework.profile).nodes for pod in node.pods}
+    pods = [pod for pod in state.pending_pods() if pod not in served]
     shortages = {missing.workload: missing for missing in _group_pending(state, pods, placed.framework.decide)}
     denials = {event.name: event.denial for event in state.events if event.reason in NOT_CREATED}
     owners = {(owner.kind, owner.key): index for index, owner in enumerate(state.owners)}

@@ -1,5 +1,6 @@
 """``gxsim place``, and the placement checks that other commands share.
 
 Start with ``place``. ``restarts`` checks whether running pods could be recreated, ``unschedulable`` explains Pending
-pods, and ``resource_measures`` counts pods by requests, limits or usage.
+pods, ``new_node`` predicts whether an autoscaler adds a node for them, and ``resource_measures`` counts pods by
+requests, limits or usage.
 """

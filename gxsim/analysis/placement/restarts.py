@@ -10,10 +10,10 @@ import numpy as np
 from msgspec import Struct
 from numpy.typing import NDArray
 
+from gxsim.analysis.core.source_locations import ObjectField
 from gxsim.analysis.placement.admission_denials import find_recorded_denial, locate_denial, locate_in_pod_spec
+from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.placement.replacement_fit import KUBELET, ReplacementFit, SchedulingFailure
-from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
 from gxsim.kube.apiserver.pod_references import find_absent_references, is_missing, missing_configuration
 from gxsim.kube.apiserver.pod_security_enforcement import runtime_class
@@ -25,12 +25,12 @@ from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.selection import one_off_pods, service_pod_mask
 from gxsim.loader.apply.required_objects import reference_path
 from gxsim.loader.case import Case
-from gxsim.loader.objects.node_autoscalers import detect_node_autoscaler
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.k8s.rbac import Key
 from gxsim.simulation.bootstrap.snapshot import has_no_status
+from gxsim.simulation.reasons.pools import refusal_reason
 from gxsim.simulation.results.pod_reasons import volume_blocker
 
 # the stages of a restart, along with KUBELET
@@ -124,6 +124,7 @@ class _RestartChecker:
     def __init__(self, case: Case, state: ClusterState, restarts: RestartChecks):
         self.state, self.cluster, self.restarts = state, state.cluster, restarts
         self.admission, self.places = Admission(state), ReplacementFit(state, case.profile)
+        self.new_nodes = NewNodePredictor(state, case.profile)
         self.scheduler_name = case.profile.scheduler_name
         self.claims = {pvc.key for pvc in state.cluster.claims if not pvc.assumed}
         self.pods_by_owner = defaultdict[int, list[int]](list)
@@ -281,10 +282,13 @@ class _RestartChecker:
             place = ObjectField(
                 ("Node", "", self.state.nodes[self.state.pod_node[pod]].name), ("spec", NODE_FIELDS[plugin])
             )
-        if self._autoscaler and explain_node_autoscaling(self.state, pod) and not volume_blocker(self.state, pod):
+        new_node = self.new_nodes.predict_for_template(stored, replaces=pod)
+        if new_node.is_possible and not volume_blocker(self.state, pod):
             return RestartObstacle(
-                SCHEDULER, f"{message}; it waits for {self._autoscaler} to add a node", place, stops=False
+                SCHEDULER, f"{message}; it waits for {new_node.autoscaler} to add a node", place, stops=False
             )
+        if new_node.refusal:
+            message = f"{message}; {refusal_reason(new_node.refusal)}"
         return RestartObstacle(KUBELET if plugin == KUBELET else SCHEDULER, message, place)
 
     def _find_broken_pvc(self, stored: PodTemplate, message: str) -> RestartObstacle | None:
@@ -360,8 +364,3 @@ class _RestartChecker:
     def _one_off(self) -> NDArray[np.bool_]:
         """A mask of the bare pods that run to completion and back no Service."""
         return one_off_pods(self.state)
-
-    @cached_property
-    def _autoscaler(self) -> str:
-        """The name of the cluster's node autoscaler, or an empty string."""
-        return detect_node_autoscaler(self.cluster)

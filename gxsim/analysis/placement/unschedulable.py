@@ -1,14 +1,13 @@
 """Explain why no node fits a pod, node by node, and why admission rejects it."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable
 
-from gxsim.kube.node_pools.scale_up import check_pools
+from gxsim.analysis.placement.new_node import NewNodePrediction, NewNodePredictor, is_fargate_pod  # noqa: F401
 from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.scheduler.status import Rejection
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.node_pools import PoolActivity
-from gxsim.loader.objects.node_autoscalers import FARGATE_SCHEDULER, detect_node_autoscaler
+from gxsim.loader.objects.node_autoscalers import FARGATE, FARGATE_SCHEDULER  # noqa: F401
 from gxsim.model.k8s.denial import (
     INVALID,
     LIMIT_RANGE,
@@ -20,10 +19,8 @@ from gxsim.model.k8s.denial import (
     Denial,
 )
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint, Violation, count_violations
-from gxsim.model.k8s.node import HOSTNAME
-from gxsim.model.k8s.node_pool import PoolRefusal
 from gxsim.simulation.reasons import Reason, ReasonCode
-from gxsim.simulation.reasons.pools import decisive_refusal, refusal_reason
+from gxsim.simulation.reasons.pools import refusal_reason
 from gxsim.util.units import listed
 
 INELIGIBLE_NODES = {Constraint.TAINT, Constraint.CORDON, *NODE_AFFINITY_CONSTRAINTS}  # never candidates for the pod
@@ -62,44 +59,19 @@ def explain_denial(denial: Denial) -> Reason:
 
 def explain_node_autoscaling(state: ClusterState, pod: int) -> Reason | None:
     """Return a reason if Fargate or a node autoscaler could start a node for the pod."""
-    if is_fargate_pod(state, pod):
-        return Reason(ReasonCode.FARGATE_STARTS_NODE)
-    if _has_simulated_autoscaler(state):
-        return _explain_possible_node(state, check_pools(state, pod))
-    autoscaler, template = detect_node_autoscaler(state.cluster), state.templates[state.pod_template[pod]]
-    terms = template.node_affinity.terms if template.node_affinity else ()
-    names = {expression.key for term in terms for expression in term.expressions} | template.node_selector.keys()
-    if not autoscaler or HOSTNAME in names or any(term.fields for term in terms):
-        return None
-    return Reason(ReasonCode.AUTOSCALER_MAY_ADD_NODE, autoscaler)
+    return _explain_possible_node(NewNodePredictor(state).predict(pod))
 
 
 def explain_new_node(state: ClusterState, pod: int) -> Reason | None:
     """Return why the pod gets no new node from its cluster's autoscaler, or else that it may get one."""
-    if is_fargate_pod(state, pod) or not _has_simulated_autoscaler(state):
-        return explain_node_autoscaling(state, pod)
-    refusals = state.records.read(PoolActivity).refusals.get(pod) or check_pools(state, pod)
-    if len(refusals) < len(state.cluster.node_pools):
-        return _explain_possible_node(state, refusals)
-    autoscaled = {pool.name for pool in state.cluster.node_pools if pool.autoscaler}
-    refusal = decisive_refusal(refusal for refusal in refusals if refusal.pool in autoscaled)
-    return refusal_reason(refusal) if refusal else None
+    prediction = NewNodePredictor(state).predict(pod)
+    return refusal_reason(prediction.refusal) if prediction.refusal else _explain_possible_node(prediction)
 
 
-def _has_simulated_autoscaler(state: ClusterState) -> bool:
-    return any(pool.autoscaler for pool in state.cluster.node_pools)
-
-
-def _explain_possible_node(state: ClusterState, refusals: Sequence[PoolRefusal]) -> Reason | None:
-    """Return a reason that names the autoscaler of a pool without a definite refusal, or None if there is none."""
-    refusing = {refusal.pool for refusal in refusals if not refusal.cause.is_unknown}
-    pool = next((pool for pool in state.cluster.node_pools if pool.name not in refusing), None)
-    return Reason(ReasonCode.AUTOSCALER_MAY_ADD_NODE, pool.scaler.value) if pool else None
-
-
-def is_fargate_pod(state: ClusterState, pod: int) -> bool:
-    """Return True if *pod* runs on Fargate, which starts a dedicated node for each pod."""
-    return state.templates[state.pod_template[pod]].scheduler_name == FARGATE_SCHEDULER
+def _explain_possible_node(prediction: NewNodePrediction) -> Reason | None:
+    if prediction.autoscaler == FARGATE:
+        return Reason(ReasonCode.FARGATE_STARTS_NODE)
+    return Reason(ReasonCode.AUTOSCALER_MAY_ADD_NODE, prediction.autoscaler) if prediction.is_possible else None
 
 
 def limiting_reason(groups: Iterable[tuple[Iterable[Violation], int]]) -> Reason | None:

@@ -199,23 +199,27 @@ def can_get_new_nodes(state: ClusterState, pods: Sequence[int], profile: Schedul
     trial = Trial(state, pools, pods, profile)
     pending = [trial.unbind(pod) for pod in pods]
     trial.expose(trial.offerings)
-    return all(any(_is_certain_to_grow(trial, fit, pool) for pool in pools) for fit in map(trial.check, pending))
-
-
-def _is_certain_to_grow(trial: Trial, fit: PodFit, pool: NodePool) -> bool:
-    """Return True if *pool* has a node for the pod. A group that spans zones must suit the pod in all of them."""
-    zones = trial.in_live_zones(trial.probes[pool.name])
-    return _judge(trial, fit, pool, None) is None and (
-        pool.scaler is Scaler.KARPENTER or bool(fit.matches[zones].all())
-    )
+    fits = map(trial.check, pending)
+    return all(any(_judge_alone(trial, fit, pool, None) is None for pool in pools) for fit in fits)
 
 
 def check_pools(state: ClusterState, pod: int, profile: SchedulerProfile = DEFAULT_PROFILE) -> list[PoolRefusal]:
-    """Return the refusal of each pool that could not add a node for *pod*, whether or not the pod needs one."""
+    """Return the refusal of each pool that is not certain to add a node for *pod*, whether or not the pod needs one."""
     pools = state.cluster.node_pools
     trial = Trial(state, pools, [pod], profile)
     pod = trial.unbind(pod)
-    return list(filter(None, (_refuse(trial, pod, pool, _find_blocker(state, pool)) for pool in pools)))
+    refusals = (_judge_alone(trial, _probe(trial, pod, pool), pool, _find_blocker(state, pool)) for pool in pools)
+    return list(filter(None, refusals))
+
+
+def _judge_alone(trial: Trial, fit: PodFit, pool: NodePool, blocker: RefusalCause | None) -> PoolRefusal | None:
+    """Judge a pod that no plan has placed. A group that spans zones must suit the pod in all of them."""
+    if refusal := _judge(trial, fit, pool, blocker):
+        return refusal
+    zones = trial.in_live_zones(trial.probes[pool.name])
+    if pool.scaler is Scaler.KARPENTER or fit.matches[zones].all():
+        return None
+    return PoolRefusal(pool.name, RefusalCause.UNKNOWN_ZONE)
 
 
 def _explain_refusals(
@@ -229,7 +233,7 @@ def _explain_refusals(
     """Return every pool's refusal of each of *pods*. If they *are_stuck*, the real autoscaler has not helped them."""
 
     def refuse(pod: int, pool: NodePool) -> PoolRefusal:
-        if refusal := _refuse(trial, pod, pool, blockers[pool.name]):
+        if refusal := _judge(trial, _probe(trial, pod, pool), pool, blockers[pool.name]):
             return refusal
         if are_stuck:
             return PoolRefusal(pool.name, RefusalCause.FAILING)
@@ -244,17 +248,20 @@ def _explain_refusals(
     return {pod: by_template[template] for pod, template in templates.items()}
 
 
-def _refuse(trial: Trial, pod: int, pool: NodePool, blocker: RefusalCause | None) -> PoolRefusal | None:
-    """Return why *pool* has no node for *pod*, or None. A mismatch comes first, as raising a limit would not help."""
+def _probe(trial: Trial, pod: int, pool: NodePool) -> PodFit:
+    """Run the scheduler's filters for *pod* while the probes of *pool* are exposed."""
     probes = trial.probes[pool.name]
     trial.expose(probes.tolist())
     fit = trial.check(pod)
     trial.hide(probes.tolist())
-    return _judge(trial, fit, pool, blocker)
+    return fit
 
 
 def _judge(trial: Trial, fit: PodFit, pool: NodePool, blocker: RefusalCause | None) -> PoolRefusal | None:
-    """Do the work of ``_refuse`` with a *fit* that was computed while the probes of *pool* were exposed."""
+    """Return why *pool* has no node for a pod, or None. Its *fit* must cover the probes of *pool*.
+
+    A mismatch comes first, as raising a limit would not help.
+    """
     pod, probes = fit.pod, trial.probes[pool.name]
     suitable = trial.suitable(fit, pool)
     suitable = suitable[fit.coexists[suitable]]

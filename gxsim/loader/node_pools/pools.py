@@ -37,13 +37,14 @@ def with_node_pools(cluster: Cluster, documents: Sequence[Document], model: Mode
             unmodelled=tuple(entry for entry in cluster.unmodelled if entry not in read),
             notes=(*(note for note in cluster.notes if note not in obsolete), *notes),
         )
-    return replace(cluster, unmodelled=(*unmodelled_autoscalers(cluster), *cluster.unmodelled))
+    unmodelled = (*unmodelled_autoscalers(cluster), *cluster.unmodelled)
+    return replace(cluster, has_fixed_size=not model.autoscaling, unmodelled=unmodelled)
 
 
 def without_node_pools(cluster: Cluster) -> Cluster:
     """Return *cluster* at a fixed size, with its autoscalers listed as not modelled."""
     notes = tuple(note for note in cluster.notes if note.about != ABOUT_NODE_POOLS)
-    fixed = replace(cluster, node_pools=(), notes=notes)
+    fixed = replace(cluster, node_pools=(), has_fixed_size=True, notes=notes)
     return replace(fixed, unmodelled=tuple(dict.fromkeys((*unmodelled_autoscalers(fixed), *cluster.unmodelled))))
 
 

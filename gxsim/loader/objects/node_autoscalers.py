@@ -1,7 +1,6 @@
 """Detect node autoscalers, such as Karpenter and cluster-autoscaler, and report those without a known pool."""
 
 from collections.abc import Iterator
-from itertools import chain
 
 from gxsim.model.k8s.cluster import Cluster, Unmodelled
 
@@ -19,17 +18,16 @@ AUTOPILOT_NODE = "gk3-"  # node name prefix in GKE Autopilot; other GKE clusters
 TAINTS = ("ToBeDeletedByClusterAutoscaler", "DeletionCandidateOfClusterAutoscaler")
 
 
-def detect_node_autoscaler(cluster: Cluster) -> str:
-    """Return the name of the cluster's node autoscaler, or "". Fargate does not count: it serves only some pods."""
-    names = chain((pool.scaler.value for pool in cluster.node_pools if pool.autoscaler), _autoscalers(cluster))
-    return next((name for name in names if name != FARGATE), "")
+def find_autoscalers_without_pool(cluster: Cluster) -> list[str]:
+    """Return the names of the node autoscalers of *cluster* that scale none of its pools."""
+    simulated = {pool.scaler for pool in cluster.node_pools}
+    return list(dict.fromkeys(name for name in _autoscalers(cluster) if name not in simulated))
 
 
 def unmodelled_autoscalers(cluster: Cluster) -> tuple[Unmodelled, ...]:
     """Return an Unmodelled entry for each node autoscaler of *cluster* that scales none of its pools."""
     reason = "adding nodes for Pending pods"
-    simulated = {pool.scaler for pool in cluster.node_pools}
-    names = dict.fromkeys(name for name in _autoscalers(cluster) if name not in simulated)
+    names = find_autoscalers_without_pool(cluster)
     return tuple(Unmodelled(kind=name, name="", source="", reason=reason) for name in names)
 
 

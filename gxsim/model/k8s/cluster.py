@@ -466,6 +466,8 @@ class Cluster:
 
     Attributes
     ----------
+    has_fixed_size
+        True if autoscaling is turned off, so that no autoscaler adds a node, with or without a pool.
     namespaces
         The labels of each namespace, by name.
     quotas, limit_ranges
@@ -520,6 +522,7 @@ class Cluster:
 
     nodes: tuple[Node, ...] = ()
     node_pools: tuple[NodePool, ...] = ()
+    has_fixed_size: bool = False
     namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     workloads: tuple[Workload, ...] = ()
     pods: tuple[Pod, ...] = ()

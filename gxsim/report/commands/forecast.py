@@ -9,7 +9,9 @@ import numpy as np
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.forecast.forecast import StorageForecast
 from gxsim.analysis.forecast.growth import AUTOSCALER_CAPS, MONTHS, N_MINUS_1, NOW, PodGrowthForecast
+from gxsim.analysis.placement.new_node import NewNodePrediction
 from gxsim.model.base.notes import ABOUT_ETCD
+from gxsim.model.k8s.node_pool import PoolRefusal, RefusalCause
 from gxsim.report.capacity.forecast import (
     SOON_DAYS,
     YEAR_DAYS,
@@ -22,11 +24,13 @@ from gxsim.report.capacity.forecast import (
 )
 from gxsim.report.capacity.forecast_document import forecast_document
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
+from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_limits
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.simulation.reasons.pools import refusal_reason
 from gxsim.simulation.storage.byte_format import format_decimal_bytes
 from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast, has_hard_limit
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
@@ -249,6 +253,9 @@ def _month_of_interest(growth: PodGrowthForecast) -> int:
 
 def _growth_verdict(growth: PodGrowthForecast) -> Verdict:
     month = _first_month(growth)
+    predictions = [shortage.new_node for shortage in growth.shortages.values() if shortage.month is not None]
+    if predictions and all(new_node and new_node.refusal and new_node.is_possible for new_node in predictions):
+        return Verdict.UNKNOWN  # the input lacks the limit or node shape of a pool
     return derive_verdict(
         is_degraded=growth.shortages[NOW].month == 0,
         is_at_risk=month is not None and month * MONTH_DAYS <= SOON_DAYS + 2,
@@ -270,7 +277,19 @@ def _growth_headline(growth: PodGrowthForecast, start: date | None) -> str:
     return f"{subject}, capacity {outcome}; N-1 capacity {earlier}."
 
 
+def _new_node_predictions(growth: PodGrowthForecast) -> list[NewNodePrediction]:
+    return [shortage.new_node for shortage in growth.shortages.values() if shortage.new_node]
+
+
+def _describe_refusal(refusal: PoolRefusal) -> str:
+    if refusal.cause is RefusalCause.MISMATCH:
+        return "No autoscaled pool has a node that fits these pods."
+    return as_sentence(str(refusal_reason(refusal)))
+
+
 def _growth_facts(growth: PodGrowthForecast, start: date | None) -> Iterator[str]:
+    refusals = (new_node.refusal for new_node in _new_node_predictions(growth) if not new_node.is_possible)
+    yield from dict.fromkeys(_describe_refusal(refusal) for refusal in refusals if refusal)
     if N_MINUS_1 not in growth.shortages:
         yield f"With one node down, {growth.losses.why if growth.losses else 'no node is left'}."
     if capped := list(growth.caps.columns["workload"]):
@@ -279,8 +298,11 @@ def _growth_facts(growth: PodGrowthForecast, start: date | None) -> Iterator[str
 
 
 def _growth_caveats(growth: PodGrowthForecast) -> Iterator[str]:
-    if growth.node_autoscaler:
-        yield f"{growth.node_autoscaler} may add nodes; that is not simulated."
+    if new_node := next((new_node for new_node in _new_node_predictions(growth) if new_node.is_possible), None):
+        why = refusal_reason(new_node.refusal) if new_node.refusal else "that is not simulated"
+        yield f"{new_node.autoscaler} may add nodes; {why}."
+    elif growth.has_autoscaled_pools:
+        yield "Node pools are assumed to grow up to their limits."
     if growth.waiting:
         yield f"Not counted: {counted(growth.waiting, 'pod')} already Pending or rejected for other reasons."
     if (failures := growth.losses) and failures.schedulable:

@@ -9,10 +9,11 @@ import numpy as np
 
 from gxsim.analysis.core.input_summary import find_split_groups
 from gxsim.analysis.core.reschedule import belongs_to_node, pending_reason
+from gxsim.analysis.core.source_locations import ObjectField
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.placement.restarts import workload_key
-from gxsim.analysis.placement.unschedulable import explain_denial, explain_node_autoscaling
-from gxsim.analysis.rbac.pod_groups import ObjectField
+from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check_rules.single_point_rules import describe_impact
@@ -220,6 +221,7 @@ class _PodDiagnoser:
         self._inspection, self._state = inspection, inspection.state
         self._reported = {pod.key: pod for pod in (*inspection.cluster.pods, *inspection.cluster.pods_of_absent_nodes)}
         self._pending: dict[int, _Problem] = {}  # by template
+        self._new_nodes = NewNodePredictor(inspection.state, inspection.case.profile)
 
     def diagnose(self, pod: int) -> _Problem | None:
         """Return the pod's problem, or None if the input cannot tell."""
@@ -258,7 +260,9 @@ class _PodDiagnoser:
         document = inspection.documents.get(workload_key(state, pod))
         is_guessed = bool(document and document.is_live and inspection.cluster.lacks("Pod", template.namespace))
         is_guessed = is_guessed or has_assumed_nodes(inspection.cluster)
-        may_resolve = is_guessed or bool(template.scheduling_gates or explain_node_autoscaling(state, pod))
+        replicas = (other for other in state.pending_pods() if state.pod_template[other] == state.pod_template[pod])
+        may_resolve = is_guessed or bool(template.scheduling_gates)
+        may_resolve = may_resolve or self._new_nodes.predict_worst({pod, *replicas}).is_possible
         severity = WARNING if may_resolve or template.priority < 0 else ERROR  # placeholder pods are meant to wait
         return _Problem(status="Pending", why=brief_text(reason), severity=severity, is_transient=may_resolve)
 

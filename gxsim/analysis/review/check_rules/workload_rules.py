@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.placement.unschedulable import explain_denial, explain_node_autoscaling
+from gxsim.analysis.placement.new_node import GetsNode, NewNodePredictor
+from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.review.base.edits import pod_spec_path
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.next_pod import (
@@ -15,7 +16,6 @@ from gxsim.analysis.review.base.next_pod import (
 )
 from gxsim.analysis.review.findings import ERROR, NOT_READY, WARNING, Finding
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.loader.objects.node_autoscalers import detect_node_autoscaler
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.never_ready import find_broken_liveness_probes
 
@@ -50,14 +50,16 @@ def _rejected_cron_jobs(inspection: Inspection) -> Iterator[Finding]:
 
 
 def _pinned_workloads(inspection: Inspection) -> Iterator[Finding]:
-    """Report CronJobs that fit on no node, and workloads that their template confines to one node."""
-    nodes = NodeFilter(inspection.side)
+    """Report CronJobs that fit on no existing or new node, and workloads that their template confines to one node."""
+    nodes, new_nodes = NodeFilter(inspection.side), NewNodePredictor(inspection.state, inspection.case.profile)
     for key, owner in inspection.active_workloads.items():
         masks = nodes.filter_template(owner.workload.template)
         eligible, why = combine_filters(masks), narrowest_filter(masks)
         if key[0] == "CronJob" and not eligible.any():
-            severity = WARNING if detect_node_autoscaler(inspection.cluster) else ERROR
-            yield Finding.on(key, PINNED, severity, "no node fits the next pod", why=why)
+            new_node = new_nodes.predict_for_template(owner.workload.template)
+            if new_node.gets_node is not GetsNode.YES:
+                severity = WARNING if new_node.is_possible else ERROR
+                yield Finding.on(key, PINNED, severity, "no node fits the next pod", why=why)
         elif key[0] in SCALABLE_KINDS and eligible.sum() == 1 < len(eligible) and not owner.workload.operator_owner:
             [name] = nodes.names("node", eligible)
             text = f"pinned to {name}"
@@ -67,12 +69,12 @@ def _pinned_workloads(inspection: Inspection) -> Iterator[Finding]:
 def _stuck_rollouts(inspection: Inspection) -> Iterator[Finding]:
     """Warn of Deployments whose next rollout needs a surge pod that fits on no node."""
     side, surges = inspection.side, SurgeCheck(inspection.side)
+    new_nodes = NewNodePredictor(side.state, inspection.case.profile)
     for key, owner in inspection.active_workloads.items():
         is_complete = len(side.pods[key]) == owner.replicas  # otherwise its Pending pods are the finding
         if is_complete and surges.needs_surge(key) and surges.may_be_stuck(key) and surges.is_stuck(key):
-            effect, detail = describe_stuck_rollout(
-                has_node_autoscaler=bool(explain_node_autoscaling(side.state, side.pods[key][-1]))
-            )
+            new_node = new_nodes.predict(side.pods[key][-1])
+            effect, detail = describe_stuck_rollout(has_node_autoscaler=new_node.is_possible)
             text = f"{effect} ({detail})"
             root_cause = None if surges.count_nodes_with_capacity(key) else STRATEGY  # full nodes are one cause
             yield Finding.on(

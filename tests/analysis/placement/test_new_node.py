@@ -1,0 +1,154 @@
+"""All commands agree on whether a pod gets a new node."""
+
+from dataclasses import replace
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.placement.new_node import GetsNode, NewNodePredictor
+from gxsim.model.k8s.node_pool import RefusalCause
+from gxsim.report.commands.forecast import forecast_answer
+from tests.support.builders import container, deployment, document, resource, running, snapshot, write_list, write_yaml
+from tests.support.node_pools import app, autoscaler_status, cloud_node, eks_node, karpenter_node, node_pool
+
+NODES = [karpenter_node("a"), karpenter_node("b")]
+APPS = [*app("api", "a"), *app("web", "b")]
+OPEN_POOL, FULL_POOL = node_pool(limits={"cpu": 12}), node_pool(limits={"cpu": 8})  # for one more node, and for none
+OLD_KARPENTER = {"karpenter.sh/provisioner-name": "default"}
+OLD_NODES = [cloud_node(name, OLD_KARPENTER) for name in "ab"]
+NO_AUTOSCALING = document("Model", autoscaling=False)
+
+
+@pytest.fixture
+def write(tmp_path):
+    def write(objects, *manifests):
+        paths = [write_list(tmp_path / "cluster.json", snapshot(*objects))]
+        return [*paths, write_yaml(tmp_path / "manifests.yaml", manifests)] if manifests else paths
+
+    return write
+
+
+def pending(replicas=1, cpu="3", **options):
+    """Build a Deployment with Pending pods, which fit on no node of NODES beside APPS."""
+    objects = running(deployment("shop/batch", cpu=cpu, **options), [None] * replicas)
+    for pod in objects[2:]:
+        pod["status"] = {"phase": "Pending"}
+    return objects
+
+
+def cron_job(cpu, **pod_spec):
+    template = {"spec": {"restartPolicy": "Never", "containers": [container(cpu=cpu)], **pod_spec}}
+    spec = {"schedule": "0 * * * *", "jobTemplate": {"spec": {"template": template}}}
+    return resource("CronJob", "shop/report", spec=spec)
+
+
+def predict_pending(paths, **options):
+    state = gxsim.place(gxsim.load(paths, **options)).state
+    return NewNodePredictor(state).predict_worst(state.pending_pods())
+
+
+def severities(paths, rule, name):
+    findings = gxsim.check(paths).tables["findings"].rows()
+    return [row["severity"] for row in findings if row["rule"] == rule and name in row["object"]]
+
+
+@pytest.mark.parametrize(
+    ("objects", "gets_node", "autoscaler", "cause"),
+    [
+        ([*NODES, OPEN_POOL, *pending()], GetsNode.YES, "karpenter", None),
+        ([*NODES, OPEN_POOL, *pending(2)], GetsNode.NO, "", RefusalCause.AT_LIMIT),
+        ([*NODES, FULL_POOL, *pending()], GetsNode.NO, "", RefusalCause.AT_LIMIT),
+        ([*NODES, OPEN_POOL, *pending(cpu="9")], GetsNode.NO, "", RefusalCause.MISMATCH),
+        ([*NODES, *pending()], GetsNode.UNKNOWN, "karpenter", RefusalCause.UNKNOWN_LIMIT),
+        ([*OLD_NODES, *pending()], GetsNode.UNKNOWN, "karpenter", None),
+        ([*OLD_NODES, *pending(pod_spec={"nodeSelector": {"kubernetes.io/hostname": "a"}})], GetsNode.NO, "", None),
+        ([eks_node("a"), eks_node("b"), *pending()], GetsNode.NO, "", None),
+    ],
+)
+def test_a_pending_pod_is_an_error_only_if_it_gets_no_node(write, objects, gets_node, autoscaler, cause):
+    paths = write([*objects, *APPS])
+    prediction = predict_pending(paths)
+    assert (prediction.gets_node, prediction.autoscaler) == (gets_node, autoscaler)
+    assert (prediction.refusal and prediction.refusal.cause) == cause
+    assert severities(paths, "not-ready", "batch") == ["error" if gets_node is GetsNode.NO else "warning"]
+
+
+def test_an_autoscaler_without_a_pool_may_take_what_the_pools_refuse(write):
+    nodes = [eks_node("a"), cloud_node("b", OLD_KARPENTER)]
+    prediction = predict_pending(write([*nodes, autoscaler_status(workers=(1, 1, 1)), *APPS, *pending()]))
+    assert prediction == (GetsNode.UNKNOWN, "karpenter", None)
+
+
+@pytest.mark.parametrize("objects", [[*NODES, OPEN_POOL], OLD_NODES])
+def test_no_node_is_added_without_autoscaling(write, objects):
+    objects = [*objects, *APPS, *pending()]
+    assert predict_pending(write(objects), autoscaling=False) == (GetsNode.NO, "", None)
+    assert predict_pending(write(objects, NO_AUTOSCALING)) == (GetsNode.NO, "", None)
+
+
+def test_a_group_that_spans_zones_may_miss_the_zone_of_the_pod(write):
+    nodes = [eks_node("a"), eks_node("b", zone="b"), autoscaler_status(workers=(1, 2, 5))]
+    zonal = app("api", "a", pod_spec={"nodeSelector": {"topology.kubernetes.io/zone": "a"}})
+    state = gxsim.place(write([*nodes, *zonal, *app("web", "b")])).state
+    api, web = map(NewNodePredictor(state).predict, range(2))
+    assert (api.gets_node, api.refusal.cause) == (GetsNode.UNKNOWN, RefusalCause.UNKNOWN_ZONE)
+    assert web.gets_node is GetsNode.YES
+
+
+@pytest.mark.parametrize(
+    ("objects", "expected"),
+    [
+        ([*NODES, node_pool(types=("m5.xlarge", "m5.4xlarge"))], []),
+        ([*NODES, node_pool(types=("m5.xlarge", "m5.4xlarge"), limits={"cpu": 12})], ["error"]),
+        ([*NODES, node_pool()], ["error"]),
+        (OLD_NODES, ["warning"]),
+    ],
+)
+def test_a_cron_job_may_rely_on_a_new_node(write, objects, expected):
+    assert severities(write([*objects, *APPS, cron_job("9")]), "pinned", "report") == expected
+
+
+@pytest.mark.parametrize(
+    ("pool", "manifests", "stops"), [(OPEN_POOL, [], False), (OPEN_POOL, [NO_AUTOSCALING], True), (FULL_POOL, [], True)]
+)
+def test_a_restart_waits_for_a_node_only_if_the_replacement_gets_one(write, pool, manifests, stops):
+    nodes = [karpenter_node("a", unschedulable=True), karpenter_node("b")]
+    rows = gxsim.check(write([*nodes, pool, *APPS], *manifests)).tables["not_restartable"].rows()
+    assert [(row["workload"], row["stops"]) for row in rows] == [("shop/api", stops)]
+
+
+def test_the_template_of_the_replacement_decides(write):
+    state = gxsim.place(write([*NODES, OPEN_POOL, *APPS])).state
+    predictor, template = NewNodePredictor(state), state.templates[state.pod_template[0]]
+    assert predictor.predict_for_template(template, replaces=0).gets_node is GetsNode.YES
+    moved = replace(template, node_selector={"team": "search"})
+    assert predictor.predict_for_template(moved, replaces=0).refusal.cause is RefusalCause.MISMATCH
+
+
+def forecast_growth(paths):
+    result = gxsim.forecast(paths, growth="100%/month", horizon_days=92)
+    return result.pod_growth, forecast_answer(result).verdict
+
+
+@pytest.mark.slow
+def test_a_forecast_ends_at_the_limit_of_the_pool(write):
+    growth, _ = forecast_growth(write([*NODES, node_pool(limits={"cpu": 16}), *APPS]))
+    assert [shortage.month for shortage in growth.shortages.values()] == [2, 1]  # 8 pods, and 4 pods at N-1
+    assert {shortage.new_node.refusal.cause for shortage in growth.shortages.values()} == {RefusalCause.AT_LIMIT}
+    assert growth.node_autoscaler == ""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("nodes", "manifests", "autoscaler", "verdict"),
+    [
+        (NODES, [], "karpenter", Verdict.UNKNOWN),
+        (NODES, [NO_AUTOSCALING], "", Verdict.AT_RISK),
+        (OLD_NODES, [], "karpenter", Verdict.AT_RISK),
+    ],
+)
+def test_a_forecast_names_an_autoscaler_that_it_cannot_simulate(write, nodes, manifests, autoscaler, verdict):
+    growth, actual = forecast_growth(write([*nodes, *APPS], *manifests))
+    assert [shortage.month for shortage in growth.shortages.values()] == [1, 0]
+    assert (growth.node_autoscaler, actual) == (autoscaler, verdict)
