@@ -73,7 +73,7 @@ def draw_picture(result: Result, paper: Paper, title: str = "", sides: tuple[Pla
     """
     from gxsim.analysis.drain.drain_plan import DrainPlan
     from gxsim.analysis.drain.upgrade_plan import UpgradePlan
-    from gxsim.analysis.headroom.headroom import Headroom
+    from gxsim.analysis.headroom.result import Headroom
     from gxsim.analysis.review.diff import DiffResult
     from gxsim.analysis.scenario.result import Result as RunResult
     from gxsim.analysis.size.result import Sizing

@@ -38,21 +38,11 @@ from gxsim.analysis.drain.drain_plan import (
     with_outages,
 )
 from gxsim.analysis.drain.drain_run import rerun_drains, simulate_drains, simulate_fixed_duration_s, simulate_uncordon
-from gxsim.analysis.drain.evictions import (
-    NOT_ON_UNCORDON,
-    build_eviction_table,
-    find_evicted_pods,
-)
+from gxsim.analysis.drain.evictions import NOT_ON_UNCORDON, build_eviction_table, find_evicted_pods
 from gxsim.analysis.drain.jobs import add_long_running_jobs
-from gxsim.analysis.drain.outages import (
-    find_affected_pods,
-    find_drain_outages,
-)
+from gxsim.analysis.drain.outages import find_affected_pods, find_drain_outages
 from gxsim.analysis.drain.pod_timings import find_extreme_timings
-from gxsim.analysis.drain.ranges import (
-    build_ranges_table,
-    collect_run_metrics,
-)
+from gxsim.analysis.drain.ranges import build_ranges_table, collect_run_metrics
 from gxsim.analysis.outage.quorum_loss import has_pending_voter
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes

@@ -14,18 +14,9 @@ from gxsim.analysis.core.races import PENDING_AT_END, RACES
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.runner import CompletedRun, SimulationStart
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.drain.blockers import (
-    BEGIN_S,
-    OBSTACLES,
-    Obstacle,
-)
+from gxsim.analysis.drain.blockers import BEGIN_S, OBSTACLES, Obstacle
 from gxsim.analysis.drain.drain_run import DrainSequence
-from gxsim.analysis.drain.evictions import (
-    EVICTIONS,
-    NEW_NODE,
-    UNCORDON,
-    find_service_recovery,
-)
+from gxsim.analysis.drain.evictions import EVICTIONS, NEW_NODE, UNCORDON, find_service_recovery
 from gxsim.analysis.drain.jobs import DRAIN_JOBS, find_failed_jobs
 from gxsim.analysis.drain.outages import (
     QUORUMS,
@@ -35,13 +26,7 @@ from gxsim.analysis.drain.outages import (
     build_service_rows,
     drain_verdict,
 )
-from gxsim.analysis.drain.ranges import (
-    as_range,
-    max_duration_s,
-    min_duration_s,
-    pair_rows,
-    widen_range,
-)
+from gxsim.analysis.drain.ranges import as_range, max_duration_s, min_duration_s, pair_rows, widen_range
 from gxsim.analysis.drain.runs import widen_shared_fields
 from gxsim.analysis.outage.roles import failover_remarks
 from gxsim.analysis.placement.unschedulable import explain_node_autoscaling

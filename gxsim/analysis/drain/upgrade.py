@@ -15,12 +15,8 @@ from gxsim.analysis.core.races import find_races, races_verdict
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.seeds import check_runs, start_extra_runs
 from gxsim.analysis.core.verdict import derive_verdict
-from gxsim.analysis.drain.blockers import (
-    OBSTACLES,
-)
-from gxsim.analysis.drain.evictions import (
-    find_evicted_pods,
-)
+from gxsim.analysis.drain.blockers import OBSTACLES
+from gxsim.analysis.drain.evictions import find_evicted_pods
 from gxsim.analysis.drain.jobs import add_long_running_jobs, find_failed_jobs
 from gxsim.analysis.drain.outages import (
     QUORUMS,

@@ -12,10 +12,7 @@ from gxsim.analysis.core.races import RACES
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.runner import CompletedRun
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.drain.blockers import (
-    BEGIN_S,
-    Obstacle,
-)
+from gxsim.analysis.drain.blockers import BEGIN_S, Obstacle
 from gxsim.analysis.drain.evictions import (
     EVICTIONS,
     NOT_ON_UNCORDON,
@@ -23,10 +20,7 @@ from gxsim.analysis.drain.evictions import (
     find_evicted_pods,
     index_pod_outcomes,
 )
-from gxsim.analysis.drain.outages import (
-    AffectedPods,
-    has_any_outage,
-)
+from gxsim.analysis.drain.outages import AffectedPods, has_any_outage
 from gxsim.analysis.drain.ranges import as_range, widen_range
 from gxsim.analysis.drain.runs import widen_shared_fields
 from gxsim.analysis.drain.upgrade_run import UpgradeOrder, UpgradeRun

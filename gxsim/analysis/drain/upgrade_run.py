@@ -28,10 +28,7 @@ from gxsim.analysis.drain.blockers import (
     find_unrecovered_pods,
     find_webhook_outages,
 )
-from gxsim.analysis.drain.evictions import (
-    NOT_ON_UNCORDON,
-    index_pod_outcomes,
-)
+from gxsim.analysis.drain.evictions import NOT_ON_UNCORDON, index_pod_outcomes
 from gxsim.analysis.remediation.drain_remedies import pdb_remedy
 from gxsim.kube.controllers.disruption.eviction import NodeDrain
 from gxsim.kube.node_pools.upgrades import DrainPolicy

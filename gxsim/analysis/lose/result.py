@@ -9,11 +9,7 @@ from typing import Any
 
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import InputSummary
-from gxsim.analysis.core.races import (
-    PENDING_AT_END,
-    RACES,
-    races_verdict,
-)
+from gxsim.analysis.core.races import PENDING_AT_END, RACES, races_verdict
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.kube.state import ClusterState
@@ -21,12 +17,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.simulation.dependencies.graph import (
-    CONTROL_PLANE,
-    GROUP,
-    NODE,
-    SERVICE,
-)
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage
 from gxsim.simulation.results.node_pools import uncertain_workloads

@@ -18,11 +18,7 @@ from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import InputSummary, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preempted
 from gxsim.analysis.core.races import pending_at_end_table
-from gxsim.analysis.lose.result import (
-    SERVICES_AFTER_LOSS,
-    WORKLOADS_WITHOUT_SERVICE,
-    LossAnswer,
-)
+from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, WORKLOADS_WITHOUT_SERVICE, LossAnswer
 from gxsim.analysis.outage.failed_jobs import (
     failed_jobs_table,
     failed_pods_table,

@@ -7,8 +7,7 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
-from gxsim.analysis.core.reschedule import pending_reason
-from gxsim.analysis.headroom.headroom import reschedule_stranded_pods
+from gxsim.analysis.core.reschedule import pending_reason, reschedule_stranded_pods
 from gxsim.analysis.headroom.peak import Peak, scale_to_peak
 from gxsim.analysis.placement.place import BATCH_KINDS, Placed
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError

@@ -10,8 +10,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.core.entry_nodes import find_entry_nodes
-from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes, recreate
-from gxsim.analysis.headroom.headroom import reschedule_stranded_pods
+from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes, recreate, reschedule_stranded_pods
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.size.feasibility import Shortage, find_shortage
 from gxsim.analysis.size.node_removal_search import can_be_emptied

@@ -15,8 +15,7 @@ from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_probl
 from gxsim.analysis.binpacking.kinds import MAX_GREEDY_PODS, FailureTolerance, MixChecker
 from gxsim.analysis.binpacking.mixes import COST_TOLERANCE, MixSolver
 from gxsim.analysis.binpacking.patterns import TOLERANCE, Floats, Ints
-from gxsim.analysis.core.reschedule import belongs_to_node
-from gxsim.analysis.headroom.headroom import reschedule_stranded_pods
+from gxsim.analysis.core.reschedule import belongs_to_node, reschedule_stranded_pods
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.size.feasibility import Shortage, find_shortage
 from gxsim.analysis.size.pools import NodePools

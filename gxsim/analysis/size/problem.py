@@ -10,15 +10,12 @@ from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_probl
 from gxsim.analysis.binpacking.kinds import FailureTolerance, is_pinned
 from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.core.input_summary import rejected_pods_table
-from gxsim.analysis.core.reschedule import belongs_to_node
+from gxsim.analysis.core.reschedule import belongs_to_node, reschedule_stranded_pods
 from gxsim.analysis.drain.node_removal import find_running_jobs
-from gxsim.analysis.headroom.headroom import reschedule_stranded_pods
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
 from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.size.feasibility import (
-    find_shortage,
-)
+from gxsim.analysis.size.feasibility import find_shortage
 from gxsim.analysis.size.limit import LOSS, LimitFinder
 from gxsim.analysis.size.mix_search import MixSearch
 from gxsim.analysis.size.node_removal_search import plan_node_removal

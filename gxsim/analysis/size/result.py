@@ -10,17 +10,12 @@ import numpy as np
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.pinned_pods import is_pinned_to_nodes
-from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes
+from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes, reschedule_stranded_pods
 from gxsim.analysis.core.result import CommandResult
-from gxsim.analysis.headroom.headroom import reschedule_stranded_pods
 from gxsim.analysis.placement.cost import COST
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import BATCH_KINDS, Placed, place_case
-from gxsim.analysis.size.feasibility import (
-    Shortage,
-    enumerate_failures,
-    find_unattached_pods,
-)
+from gxsim.analysis.size.feasibility import Shortage, enumerate_failures, find_unattached_pods
 from gxsim.analysis.size.limit import SizeLimit, surviving_nodes
 from gxsim.analysis.size.mix_search import Counts, MixSearchResult
 from gxsim.analysis.size.node_removal_search import RemovalPlan

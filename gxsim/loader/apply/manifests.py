@@ -10,12 +10,7 @@ from dataclasses import replace
 from itertools import filterfalse
 from typing import Any, cast
 
-from gxsim.kube.apiserver.admission_context import (
-    AdmissionContext,
-    Object,
-    build_admission_context,
-    object_name,
-)
+from gxsim.kube.apiserver.admission_context import AdmissionContext, Object, build_admission_context, object_name
 from gxsim.kube.apiserver.defaulting import default_and_mutate
 from gxsim.kube.apiserver.field_errors import FORBIDDEN, FieldError
 from gxsim.kube.apiserver.kinds import Identity
@@ -48,10 +43,7 @@ from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.files.size_limits import check_size
 from gxsim.loader.objects.hpa import parse_hpas
 from gxsim.loader.objects.network_policies import notes_on_missing_namespaces
-from gxsim.loader.objects.objects import (
-    WORKLOADS,
-    assemble_cluster,
-)
+from gxsim.loader.objects.objects import WORKLOADS, assemble_cluster
 from gxsim.loader.objects.precedence import in_apply_order, is_from_server, is_live
 from gxsim.loader.objects.priorities import (
     find_priority_or_overhead_denial,

@@ -9,9 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.admission_context import (
-    Object,
-)
+from gxsim.kube.apiserver.admission_context import Object
 from gxsim.kube.apiserver.kinds import KINDS, Identity, lookup_kind, suggest_kind
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.apply.hooks import HOOKS
@@ -21,9 +19,7 @@ from gxsim.loader.files.monitoring_files import is_rule_test
 from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.objects.hpa import KIND as HPA_KIND
 from gxsim.loader.objects.hpa import find_hpa_violation
-from gxsim.loader.objects.objects import (
-    READERS,
-)
+from gxsim.loader.objects.objects import READERS
 from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, Note, NoteCode
 

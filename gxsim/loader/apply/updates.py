@@ -4,10 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import (
-    AdmissionContext,
-    Object,
-)
+from gxsim.kube.apiserver.admission_context import AdmissionContext, Object
 from gxsim.kube.apiserver.apply import apply_manifest, validate_update
 from gxsim.kube.apiserver.decoding import drop_unknown_fields, find_decoding_errors
 from gxsim.kube.apiserver.defaulting import default_fields
@@ -20,12 +17,7 @@ from gxsim.loader.apply.object_index import Applied
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.files.problems import ProblemCollector
-from gxsim.loader.objects.objects import (
-    WORKLOADS,
-    parse_node,
-    parse_service,
-    parse_workload,
-)
+from gxsim.loader.objects.objects import WORKLOADS, parse_node, parse_service, parse_workload
 from gxsim.model.base.notes import ASSUMED, Note, NoteCode
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
 

@@ -11,10 +11,7 @@ import msgspec
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.kinds import Identity, identity
 from gxsim.kube.apiserver.versions import convert_to_current_version
-from gxsim.loader.files.files import (
-    FileRange,
-    InputText,
-)
+from gxsim.loader.files.files import FileRange, InputText
 from gxsim.loader.files.live_objects import is_live_object
 from gxsim.loader.files.live_pods import DecodedPod
 from gxsim.model.k8s.snapshot_header import SnapshotHeader

@@ -9,10 +9,7 @@ import msgspec
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.decoding import read_json
 from gxsim.loader.files.documents import Document, PodDocument, count_json_lines_before, split_path
-from gxsim.loader.files.files import (
-    FileRange,
-    InputText,
-)
+from gxsim.loader.files.files import FileRange, InputText
 from gxsim.loader.files.list_metadata import (
     PaginationTracker,
     implied_header,

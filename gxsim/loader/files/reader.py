@@ -11,12 +11,7 @@ from gxsim.kube.apiserver.field_errors import FieldError
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.default_namespace import current_default_namespace, in_namespace
 from gxsim.loader.files.documents import Document, PodDocument, describe_document, split_path
-from gxsim.loader.files.files import (
-    InputText,
-    note_skipped_file,
-    read_texts,
-    stat_large_file,
-)
+from gxsim.loader.files.files import InputText, note_skipped_file, read_texts, stat_large_file
 from gxsim.loader.files.json_documents import JsonError, looks_like_json, parse_json, scan_json_values, try_json_values
 from gxsim.loader.files.list_metadata import PaginationTracker, implied_header
 from gxsim.loader.files.live_objects import LiveObjects, is_live_object

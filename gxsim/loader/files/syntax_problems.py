@@ -5,9 +5,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.files import (
-    InputText,
-)
+from gxsim.loader.files.files import InputText
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.export_command import SNAPSHOT
 

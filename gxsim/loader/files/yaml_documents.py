@@ -6,11 +6,7 @@ from typing import Any
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
-from gxsim.loader.files.files import (
-    LARGE_BYTES,
-    FileRange,
-    InputText,
-)
+from gxsim.loader.files.files import LARGE_BYTES, FileRange, InputText
 from gxsim.loader.files.list_metadata import (
     PaginationTracker,
     implied_header,

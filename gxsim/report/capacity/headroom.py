@@ -6,9 +6,9 @@ from typing import Any
 
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.free_capacity import SEARCH_LIMIT
-from gxsim.analysis.headroom.headroom import DOMAINS, FREE_ON_NODES, Headroom
 from gxsim.analysis.headroom.peak import AUTOSCALERS
 from gxsim.analysis.headroom.request_advice import RAISE, REQUESTS_AND_USAGE, reference_usage
+from gxsim.analysis.headroom.result import DOMAINS, FREE_ON_NODES, Headroom
 from gxsim.analysis.headroom.shapes import SHAPES, SMALLEST
 from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_nodes

@@ -5,9 +5,9 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.percentile_requests import P95
-from gxsim.analysis.headroom.headroom import POOL_LIMITS, PREEMPTION, QUOTA, Headroom
 from gxsim.analysis.headroom.pool_limits import Bound
 from gxsim.analysis.headroom.request_advice import LOWER, RAISE
+from gxsim.analysis.headroom.result import POOL_LIMITS, PREEMPTION, QUOTA, Headroom
 from gxsim.analysis.headroom.shapes import MAX_EXTRA_NODES, SMALLEST
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
 from gxsim.loader.nodes.machine_types import machine_types

@@ -8,7 +8,7 @@ from typing import Any
 from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.edits.percentile_requests import P95
-from gxsim.analysis.headroom.headroom import Headroom
+from gxsim.analysis.headroom.result import Headroom
 from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, Damage, EvaluationMethod, sort_worst_first
 from gxsim.analysis.survive.survive import Survival
 from gxsim.model.base.notes import UNKNOWN

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.analysis.headroom.free_capacity import SearchOptions, count_capacity, is_plain
-from gxsim.analysis.headroom.headroom import Headroom, compute_headroom, headroom
+from gxsim.analysis.headroom.headroom import compute_headroom, headroom
 from gxsim.analysis.headroom.peak import scale_to_peak
 from gxsim.analysis.headroom.requested_increment import (
     build_pod_increment,
@@ -19,6 +19,7 @@ from gxsim.analysis.headroom.requested_increment import (
     build_tenant_increment,
     median_pod,
 )
+from gxsim.analysis.headroom.result import Headroom
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.place import place
 from gxsim.analysis.placement.resource_measures import (

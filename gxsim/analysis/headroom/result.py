@@ -1,0 +1,308 @@
+"""Define ``Headroom``, the result of ``headroom``, and build its tables."""
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from gxsim.analysis.core.arguments import unknown_label_error
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.edits.percentile_requests import P95
+from gxsim.analysis.headroom.failure_cases import FailureCases
+from gxsim.analysis.headroom.free_capacity import SEARCH_LIMIT, Capacity
+from gxsim.analysis.headroom.peak import AUTOSCALERS
+from gxsim.analysis.headroom.pool_limits import Bound, PoolHeadroom
+from gxsim.analysis.headroom.request_advice import REQUESTS_AND_USAGE
+from gxsim.analysis.headroom.situations import WorstCase
+from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES, ResourceMeasure, compute_free_resources
+from gxsim.analysis.placement.unschedulable import explain_denial
+from gxsim.errors import Argument
+from gxsim.kube.state import CPU, MEMORY, PENDING, PODS, STORAGE, ClusterState
+from gxsim.kube.state.usage import UsageCoverage, has_pod_usage
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.fit_error import Violation
+from gxsim.model.spec.model import Model
+from gxsim.simulation.reasons.pools import refusal_reason
+from gxsim.simulation.results.nodes import has_disk_size
+
+MEASURES, QUOTA = ("requests", "limits", USAGE, VOLUMES), "quota"
+PREEMPTION, POOL_LIMITS = "preemption", "pool-limits"
+GIVEN_BY = ("gxsim headroom",)
+FITS = TableSchema(
+    "headroom",
+    "Copies that fit by each measure in each situation, with the worst node failure and the limiting constraint",
+    (
+        Column(
+            "counting",
+            str,
+            "Measure: requests, limits, usage, volumes or quota; with --usage also p95; "
+            "preemption (now and n-1) is by requests if pods of lower priority are preempted",
+        ),
+        Column(
+            "situation",
+            str,
+            "now, peak, n-1 (one node down) or n-2 (two nodes down); with a node autoscaler also pool-limits",
+            "Situation",
+        ),
+        Column("fits", int, "Copies that fit; empty: usage, a disk size or a pool's limit is unknown"),
+        Column("limited", bool, "Whether the search stopped at its limit, so more may fit"),
+        Column("worst_loss", str, "Nodes whose failure leaves the fewest copies; any: all are equal", "Worst failure"),
+        Column("pending", int, "Pods without a node before any copy is added"),
+        Column("binds", str, "Constraint that rejects the next copy", "Limited by"),
+        Column("quota", str, "ResourceQuota that has too little left for the next copy; empty: none"),
+        Column("quota_resources", str, "Resources of which that quota has too little left"),
+        Column("losses_asked", int, "Node failures that were checked"),
+        Column("losses", int, "Possible node failures"),
+        Column("losses_of_control_plane", int, "Checked failures that take down the control plane"),
+        Column("other_fits", int, "Copies that fit after the worst other failure; empty: there is none, or unknown"),
+        Column("other_worst_loss", str, "Nodes of that failure; any: all are equal"),
+        Column("other_binds", str, "Constraint that rejects the next copy after that failure"),
+        Column("losses_of_webhooks", int, "Other checked failures after which a webhook rejects the copies"),
+    ),
+    GIVEN_BY,
+)
+FREE_ON_NODES = TableSchema(
+    "nodes",
+    "Free capacity of each node (negative if overcommitted), and the new pods that fit on it",
+    (
+        Column("node", str, "Name of the node", "Node"),
+        *(
+            Column(f"{name}_{amount}", int, f"Free {resource} by {name}; empty: unknown")
+            for name in ("requests", "limits", "usage")
+            for amount, resource in (("cpu_milli", "CPU"), ("memory_bytes", "memory"))
+        ),
+        Column("disk_bytes", int, "Free disk after volumes; empty: the disk size is unknown", "Disk"),
+        Column("pods", int, "Free pod slots", "Pods"),
+        Column("takes", int, "Pods of the copies that are placed on it", "New pods"),
+        Column("binds", str, "Why the next pod does not fit", "Limited by"),
+    ),
+    GIVEN_BY,
+)
+DOMAINS = TableSchema(
+    "domains",
+    "Free capacity and new pods, grouped by a node label",
+    (
+        Column("label", str, "Key of the label"),
+        Column("value", str, "Value of the label", "Value"),
+        Column("nodes", int, "Nodes with that value", "Nodes"),
+        Column("pods", int, "Pods of the copies that are placed there", "New pods"),
+        Column("requests_cpu_milli", int, "Unrequested CPU before the copies", "Free CPU"),
+        Column("requests_memory_bytes", int, "Unrequested memory before the copies", "Free memory"),
+    ),
+    GIVEN_BY,
+)
+DOMAIN_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
+
+
+class RequestedShare(NamedTuple):
+    """The most requested of CPU and memory on the nodes that a copy may use.
+
+    ``nodes`` is ``worker`` or ``schedulable``, or empty if the copy may use every node.
+    """
+
+    resource: str = "cpu"
+    share: float = 0.0
+    nodes: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Headroom(CommandResult):
+    """The result of ``headroom``.
+
+    Attributes
+    ----------
+    name : str
+        Description of one copy. ``nouns`` has its singular and plural for use in a sentence.
+    fits : Table
+        Copies that fit by each measure in each situation, with the worst node failure.
+    nodes, domains : Table
+        Free capacity and new pods, per node and per value of a node label.
+    shapes : Table
+        Additional copies that fit with one more node of each shape.
+    autoscalers : Table
+        Replicas of each HPA that fit at peak.
+    requests : Table
+        Requests and usage of each workload.
+    usage : UsageCoverage
+        Number of pods with known usage.
+    p95 : UsageCoverage or None
+        Number of pods with a known 95th percentile. None unless ``usage=True`` was passed.
+    at_pool_limits : PoolHeadroom or None
+        Copies that fit once the node pools have grown. None if the cluster has no node autoscaler.
+    """
+
+    name: str
+    fits: Table
+    nodes: Table
+    domains: Table
+    shapes: Table
+    autoscalers: Table = field(default_factory=lambda: AUTOSCALERS.table(()))
+    requests: Table = field(default_factory=lambda: REQUESTS_AND_USAGE.table(()))
+    beginning: InputSummary | None = None
+    usage: UsageCoverage = UsageCoverage()
+    nouns: tuple[str, str] = ("copy", "copies")
+    is_of_tenant: bool = False
+    p95: UsageCoverage | None = None
+    at_pool_limits: PoolHeadroom | None = None
+    is_default_pod: bool = False
+    pods_without_requests: int = 0
+    requested: RequestedShare = RequestedShare()
+    # by node: why it rejects the next copy
+    violations: Mapping[str, tuple[Violation, ...]] = field(default_factory=dict)
+    candidate_nodes: frozenset[str] = frozenset()  # not excluded by a taint, a cordon or node affinity
+    # by measure: the most Pending pods after one node failure that another node could take
+    movable_pending: Mapping[str, int] = field(default_factory=dict)
+
+
+def build_fits_table(
+    state: ClusterState,
+    worst: Mapping[tuple[str, str], WorstCase],
+    failures: Sequence[FailureCases],
+    at_pool_limits: PoolHeadroom | None,
+    *,
+    has_p95: bool,
+) -> Table:
+    """Build the ``headroom`` table from the *worst* result for each (measure, situation)."""
+    by_situation = {cases.name: cases for cases in failures}
+    rows: list[dict[str, Any]] = []
+    for situation in ("now", "peak", *by_situation):
+        measures = list(MEASURES)
+        if (QUOTA, situation) in worst:
+            measures.append(QUOTA)
+        if has_p95 and situation != "peak":
+            measures.append(P95)
+        if (PREEMPTION, situation) in worst:
+            measures.append(PREEMPTION)
+        for measure in measures:
+            row = _fits_row(state, worst.get((measure, situation)))
+            if situation in by_situation:
+                row |= _failure_cells(state, row, by_situation[situation])
+            if measure in (USAGE, P95) and (measure, "now") not in worst:
+                row |= {"fits": None, "worst_loss": "", "binds": "", "pending": rows[-1]["pending"]}
+            rows.append({"counting": measure, "situation": situation, **row})
+    if at_pool_limits:
+        rows.append({**rows[0], "situation": POOL_LIMITS, **_pool_limit_cells(at_pool_limits)})
+    return FITS.table(rows)
+
+
+def _pool_limit_cells(result: PoolHeadroom) -> dict[str, Any]:
+    """Return the cells of the ``FITS`` row at the pools' limits that differ from those of the current cluster."""
+    quota = result.denial.exceeded_quota if result.denial else ""
+    binds: object = {Bound.UNLIMITED: "no pool limit", Bound.SEARCH_LIMIT: SEARCH_LIMIT}.get(result.bound, "")
+    if result.denial:
+        binds = explain_denial(result.denial)
+    elif result.refusal:
+        binds = refusal_reason(result.refusal)
+    return {
+        "fits": None if result.bound is Bound.UNKNOWN else result.fits,
+        "limited": result.bound in (Bound.SEARCH_LIMIT, Bound.UNLIMITED),
+        "binds": binds,
+        "quota": quota,
+        "quota_resources": ", ".join(result.denial.resources) if result.denial and quota else "",
+    }
+
+
+def _fits_row(state: ClusterState, outcome: WorstCase | None) -> dict[str, Any]:
+    """Build the cells of a ``FITS`` row, assuming that scheduling works. *outcome* is None if nothing was computed."""
+    worst = outcome or WorstCase()
+    denial = worst.capacity.denial
+    quota = denial.exceeded_quota if denial else ""
+    are_all_equal = worst.checked > 1 and worst.capacity.fits == worst.max_fits
+    row = {
+        "fits": worst.capacity.fits if outcome else None,
+        "limited": worst.capacity.limited,
+        "worst_loss": "any" if are_all_equal else _join_node_names(state, worst.failed_nodes),
+        "pending": worst.pending,
+        "binds": worst.capacity.limited_by,
+        "quota": quota,
+        "quota_resources": ", ".join(denial.resources) if denial and quota else "",
+        "losses_asked": 1,
+        "losses": 1,
+        "losses_of_control_plane": 0,
+        "other_fits": None,
+        "other_worst_loss": "",
+        "other_binds": "",
+        "losses_of_webhooks": 0,
+    }
+    return row | {"fits": None, "worst_loss": "", "binds": ""} if worst.is_unknown else row
+
+
+def _failure_cells(state: ClusterState, row: Mapping[str, Any], failures: FailureCases) -> dict[str, Any]:
+    """Return the cells to add to the N-1 or N-2 *row* for its *failures*.
+
+    If one of them takes down the control plane or a webhook, no copy fits and the row's result moves to ``other_…``.
+    """
+    counts = {
+        "losses_asked": len(failures.schedulable) + len(failures.control_plane_down) + len(failures.webhook_down),
+        "losses": math.comb(int(np.count_nonzero(state.node_exists)), failures.size),
+        "losses_of_control_plane": len(failures.control_plane_down),
+        "losses_of_webhooks": len(failures.webhook_down),
+    }
+    if not failures.why:
+        return counts
+    return counts | {
+        "fits": 0,
+        "limited": False,
+        "worst_loss": _join_node_names(state, (failures.control_plane_down or failures.webhook_down)[0]),
+        "binds": failures.why,
+        "quota": "",
+        "quota_resources": "",
+        "other_fits": row["fits"],
+        "other_worst_loss": row["worst_loss"],
+        "other_binds": f"quota {row['quota']}: {row['quota_resources']}" if row["quota"] else row["binds"],
+    }
+
+
+def _join_node_names(state: ClusterState, nodes: tuple[int, ...]) -> str:
+    return ", ".join(state.nodes[node].name for node in nodes)
+
+
+def build_node_table(state: ClusterState, measures: Sequence[ResourceMeasure], now: Capacity, model: Model) -> Table:
+    """Build the table of free capacity per node by each measure, in millicores and bytes.
+
+    Capacity by usage is None for a node on which no pod has known usage. *now* is the current capacity by requests.
+    """
+    bound = state.pod_active & (state.pod_node != PENDING)
+    unknown = set(state.pod_node[bound].tolist()) - set(
+        state.pod_node[bound & has_pod_usage(state, model.usage)].tolist()
+    )
+    free_amounts = {measure.name: compute_free_resources(state, measure) for measure in measures}
+    has_size, rows = has_disk_size(state), []
+    for node in np.flatnonzero(state.node_exists).tolist():
+        row: dict[str, Any] = {"node": state.nodes[node].name}
+        for name in ("requests", "limits", "usage"):
+            is_known = name in free_amounts and not (name == USAGE and node in unknown)
+            row[f"{name}_cpu_milli"] = int(free_amounts[name][node, CPU]) if is_known else None
+            row[f"{name}_memory_bytes"] = int(free_amounts[name][node, MEMORY]) if is_known else None
+        row["disk_bytes"] = int(free_amounts[VOLUMES][node, STORAGE]) if has_size[node] else None
+        row["pods"] = int(free_amounts["requests"][node, PODS])
+        row["takes"] = int(now.by_node[node])
+        row["binds"] = "; ".join(map(str, now.violations_on(node)))
+        rows.append(row)
+    return FREE_ON_NODES.table(rows)
+
+
+def build_domain_table(state: ClusterState, now: Capacity, label: str) -> Table:
+    """Build the table of free capacity and new pods per value of the node *label* (by default the zone or region)."""
+    label = label or next((key for key in DOMAIN_LABELS if any(key in node.labels for node in state.nodes)), "")
+    if label and not any(label in node.labels for node in state.nodes):
+        raise unknown_label_error(Argument("by"), label, state.nodes)
+    free_amounts = state.allocatable - state.requested
+    rows = []
+    for value in sorted({node.labels[label] for node in state.nodes if label in node.labels}):
+        inside = np.array([node.labels.get(label) == value for node in state.nodes], bool) & state.node_exists
+        free_in_domain = free_amounts[inside].sum(axis=0)
+        rows.append(
+            {
+                "label": label,
+                "value": value,
+                "nodes": int(inside.sum()),
+                "pods": int(now.by_node[inside].sum()),
+                "requests_cpu_milli": int(free_in_domain[CPU]),
+                "requests_memory_bytes": int(free_in_domain[MEMORY]),
+            }
+        )
+    return DOMAINS.table(rows)
