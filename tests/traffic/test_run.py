@@ -365,13 +365,13 @@ def test_the_rate_follows_the_time_of_day() -> None:
     assert profile_factors(noun, hours * 3600).tolist() == [0.5, 0.5, 3.0, 3.0, 0.5, 0.5, 3.0]
 
 
-def test_the_interval_of_a_quantile_is_that_of_the_mean_of_its_batches(tmp_path: Path) -> None:
-    """Eight batches in time: 2.365 standard errors to each side."""
+def test_the_interval_of_a_quantile_covers_its_batches_and_its_bin(tmp_path: Path) -> None:
+    """Eight batches in time give 2.365 standard errors to each side, and half a bin is at most 1/128."""
     result, traffic = traffic_of(small_world(tmp_path))
     histogram = sum(one.reshape(2, -1, one.shape[-1]).sum(axis=0) for one in traffic.tally.histograms)
     medians = quantile(np.array([part.sum(axis=0) for part in np.array_split(histogram, 8)]), 0.5)
     answers = users(traffic_table(traffic, result.state, "paths"), "all", "before")
-    half_s = 2.365 * medians.std(ddof=1) / np.sqrt(8)
+    half_s = 2.365 * medians.std(ddof=1) / np.sqrt(8) + answers["p50_s"] / 128
     assert answers["p50_high_s"] - answers["p50_s"] == pytest.approx(half_s)
     assert answers["p50_s"] - answers["p50_low_s"] == pytest.approx(half_s)
 

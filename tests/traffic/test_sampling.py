@@ -8,7 +8,6 @@ from gxsim.traffic import sampling
 from gxsim.traffic.results.tables import path_table, station_table
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.vectorized.tally import ANSWERED
-from gxsim.util.kernels.histogram import MANTISSA_BITS
 from gxsim.util.rng import Streams
 from tests.support.small_world import EAST, WEST, path, small_world
 
@@ -16,7 +15,6 @@ pytestmark = pytest.mark.slow
 
 STEPS = ["proxy", "default/front", "default/back"]
 FAILURE = ("one", "500s", "30s")
-BIN_RATIO = 1 + 2**-MANTISSA_BITS  # quantiles are rounded to the bins of a histogram
 
 
 @pytest.fixture(autouse=True)
@@ -79,8 +77,7 @@ def test_a_sample_agrees_with_the_full_simulation(tmp_path, name):
         assert row["mean_s"] == pytest.approx(expected["mean_s"], rel=0.02)
         covered.append(row["answered_low_percent"] <= expected["answered_percent"] <= row["answered_high_percent"])
         for quantile in ("p50", "p99"):
-            low_s, high_s = row[f"{quantile}_low_s"] / BIN_RATIO, row[f"{quantile}_high_s"] * BIN_RATIO
-            covered.append(low_s <= expected[f"{quantile}_s"] <= high_s)
+            covered.append(row[f"{quantile}_low_s"] <= expected[f"{quantile}_s"] <= row[f"{quantile}_high_s"])
     assert np.mean(covered) >= 0.95
 
     for row, expected in zip(station_table(sampled).rows(), station_table(full).rows(), strict=True):

@@ -26,7 +26,7 @@ from gxsim.traffic.results.replica_sums import replica_sums, work_done_s
 from gxsim.traffic.results.saturation import saturation_table
 from gxsim.traffic.topology.phases import DISPLAY_ORDER, PHASES, USER_PHASES, user_phases
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, VISITS, WAIT
-from gxsim.util.kernels.histogram import quantile
+from gxsim.util.kernels.histogram import QUANTILE_RELATIVE_ERROR, quantile
 from gxsim.util.kernels.waiting import mean_wait
 
 if TYPE_CHECKING:
@@ -386,7 +386,8 @@ def _quantile_interval(
     batches = np.array([part.sum(axis=0) for part in np.array_split(histogram, splits)])
     if (observed_share * batches.sum(axis=1) * (1 - probability)).min() < MIN_TAIL_OBSERVATIONS / (2 * BATCHES):
         return [value, None, None]
-    half_width = T_975 * quantile(batches, probability).std(ddof=1) / math.sqrt(BATCHES)
+    sampling_error = T_975 * quantile(batches, probability).std(ddof=1) / math.sqrt(BATCHES)
+    half_width = sampling_error + QUANTILE_RELATIVE_ERROR * value  # large batches all fall into one bin
     return [value, max(0.0, value - half_width), value + half_width]
 
 

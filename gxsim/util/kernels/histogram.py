@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 MIN_EXPONENT, MAX_EXPONENT = -17, 17  # 8 µs to 36 h; values outside go to the nearest bin
 MANTISSA_BITS = 6
 BINS = (MAX_EXPONENT - MIN_EXPONENT) << MANTISSA_BITS
+QUANTILE_RELATIVE_ERROR = 2.0 ** -(MANTISSA_BITS + 1)  # half of the widest bin
 _SHIFT = 52 - MANTISSA_BITS
 _FIRST = int(np.float64(2.0**MIN_EXPONENT).view(np.int64)) >> _SHIFT
 
