@@ -21,6 +21,7 @@ from gxsim.kube.scheduler.pinned import PinnedPods
 from gxsim.kube.scheduler.plugin import Demand, FilterContext
 from gxsim.kube.scheduler.plugins.scheduling_gates import gated_rejection
 from gxsim.kube.scheduler.preemption import DefaultPreemption
+from gxsim.kube.scheduler.redundancy import RedundancyTieBreaker
 from gxsim.kube.scheduler.status import ALL, Rejection
 from gxsim.kube.scheduler.trial import FitTrial
 from gxsim.kube.scheduler.volumes import PodVolumes, bind_volumes
@@ -57,6 +58,8 @@ class Framework:
         self.assumed = promises.assumed  # pod -> node reserved while its volumes are provisioned
         self._observed_rejections = state.records.get_or_create(ObservedRejections)
         self._ties = ties
+        groups = profile.redundancy_groups
+        self._redundancy = None if groups is None else RedundancyTieBreaker(state, groups)
         self._get_pdbs = self._get_current_pdbs = budgets or (lambda: state.cluster.disruption_budgets)
         self._rebuild()
         self._node_revision, self._cluster = state.node_revision, state.cluster
@@ -255,7 +258,7 @@ class Framework:
     def _schedule_batch(self, pods: list[int]) -> list[int]:
         """Return the nodes for a leading batch of the identical *pods*, or an empty list if they cannot be batched."""
         template = self.state.templates[self.state.pod_template[pods[0]]]
-        if template.claims or template.scheduling_gates or self._has_exceptions:
+        if template.claims or template.scheduling_gates or self._has_exceptions or self._redundancy:
             return []
         demand, cached = self._look_up(pods[0])
         feasible = self._feasible(pods[0], demand, cached)
@@ -362,15 +365,17 @@ class Framework:
         return self.state.templates[self.state.pod_template.item(pod)].priority
 
     def _choose(self, pod: int, ranked: NDArray[np.int64], nodes: NDArray[np.intp] | None = None) -> int:
-        """Return the index of a top-scoring node in *ranked*, breaking ties by name or by a random draw.
+        """Return the index of a top-scoring node in *ranked*, breaking ties by name, redundancy or a random draw.
 
         If *ranked* covers only some nodes, *nodes* holds their rows.
         """
         best = int(ranked.argmax())
-        if self._ties is None:
+        if self._ties is None and self._redundancy is None:
             return best
         equal = np.flatnonzero(ranked >= ranked[best] - ranked[best] % self._nodes.count)
-        if len(equal) == 1:
+        if self._redundancy:  # Such pods are never batched, so *ranked* covers all nodes.
+            return self._redundancy.choose(pod, equal, self._nodes, self.assumed)
+        if len(equal) == 1 or self._ties is None:
             return best
         keys = self.state.node_draw_key[equal if nodes is None else nodes[equal]] ^ self.state.pod_draw_key[pod]
         return int(equal[self._ties.draw("scheduler/ties", keys).argmin()])

@@ -49,11 +49,11 @@ def build_assumed_nodes(clusters: Sequence[Cluster]) -> tuple[Node, ...]:
     zones = [*named_zones, *(zone for zone in ZONES if zone not in named_zones)][: max(len(ZONES), len(named_zones))]
     pools = _merge_into_pools([LINUX, *selections])
     per_zone = max((_nodes_per_zone(group, side) for side in groups for group in side), default=MIN_NODES_PER_ZONE)
-    # The scheduler breaks ties by name, so consecutive names are in different zones.
+    # Ties go to the first node. Zones and nodes that selectors name come last, which leaves them to the pinned pods.
     places: dict[str, tuple[str, Mapping[str, str]]] = {}
     for index, pool in enumerate(pools):
         prefix = f"assumed-pool{index + 1}" if index else "assumed"
-        places |= {f"{prefix}-{number + 1}-{zone}": (zone, pool) for number in range(per_zone) for zone in zones}
+        places |= {f"{prefix}-{number + 1}-{zone}": (zone, pool) for number in range(per_zone) for zone in zones[::-1]}
     for name, fallback in zip(sorted(_named_values(chain(*selections), NAME_KEYS)), cycle(zones)):
         naming = [selection for selection in selections if name in _named_values(selection, NAME_KEYS)]
         zone = min(_named_values(chain(*naming), ZONE_LABELS), default=fallback)

@@ -14,6 +14,7 @@ SYSTEM_SPREAD = (
 )
 CPU_AND_MEMORY = {"cpu": 1, "memory": 1}
 StrategyType = Literal["LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"]
+WorkloadKey = tuple[str, str, str]  # kind, namespace and name of a top-level workload or bare pod
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,6 +34,9 @@ class SchedulerProfile:
     ``scheduler.registry``, with its order and weights. ``added_affinity`` applies to every pod, and
     ``ignored_resources`` are excluded from the fit check. The last two fields depend on the version and are copied from
     ControlPlane.
+
+    ``redundancy_groups`` is gxsim's own. Unless it is None, ties between nodes are broken so as to separate the
+    replicas of each workload, and the pods of the workloads in each group.
     """
 
     scheduler_name: str = "default-scheduler"
@@ -51,6 +55,7 @@ class SchedulerProfile:
     system_spread: bool = True
     hard_pod_affinity_weight: int = 1
     ignore_preferred_terms_of_existing_pods: bool = False
+    redundancy_groups: tuple[tuple[WorkloadKey, ...], ...] | None = None
     storage_capacity_scoring: bool = False
     scores_change_of_balance: bool = False
 

@@ -155,3 +155,87 @@ def test_versions_of_a_service_share_a_node_only_if_a_rule_says_so(selector, is_
     ]
     checked = gxsim.check(write_yaml("apps.yaml", [*versions, service("shop/web")]))
     assert (("single-point", "warning") in rules(checked)) == is_reported
+
+
+def version(name, cpu="100m", **pod_spec):
+    return deployment(f"shop/web-{name}", 1, cpu=cpu, labels={"app": "web", "version": name}, pod_spec=pod_spec)
+
+
+def with_volume(name):
+    return stateful_set(f"shop/web-{name}", 1, storage=pvc_spec(), labels={"app": "web", "version": name})
+
+
+def unrelated(name):
+    return deployment(f"other/{name}", 1, cpu="500m")
+
+
+@pytest.mark.parametrize(
+    ("others_before", "others_after"),
+    [
+        ([], []),
+        ([unrelated("a")], [unrelated("z")]),
+        pytest.param([], [unrelated("a")], marks=pytest.mark.slow),
+        pytest.param([unrelated("a")], [], marks=pytest.mark.slow),
+    ],
+    ids=["alone", "renamed", "added", "removed"],
+)
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ([version("v1"), version("v2")], [version("v1")], {("node-loss", "error")}),
+        ([version("v1"), version("v2")], [version("v1"), version("v2", cpu="110m")], set()),
+        ([version("v1"), version("v2")], [version("v1"), version("v2", nodeSelector={ZONE: "eu-1a"})], set()),
+        ([web(2)], [version("v1"), version("v2")], set()),
+    ],
+    ids=["loses-a-version", "resized", "one-is-pinned", "split"],
+)
+def test_failures_do_not_depend_on_unrelated_workloads(old, new, expected, others_before, others_after):
+    findings = review([*others_before, *old], [*others_after, *new]).all_findings
+    outages = (finding for finding in findings if finding.object == "shop/web" and finding.downtime)
+    assert {(finding.rule, finding.severity) for finding in outages} == expected
+
+
+def model(**spec):
+    return builders.document("Model", "shop", **spec)
+
+
+QUORUM = {"name": "kv", "namespace": "shop", "podSelector": {"app": "web"}, "source": "chosen"}
+
+
+@pytest.mark.parametrize(
+    "objects",
+    [
+        [*map(with_volume, "abc"), service("shop/web")],
+        [*map(version, "abc"), service("shop/web")],
+        [*(builders.pod(f"shop/web-{name}", labels={"app": "web"}, phase=None) for name in "abc"), service("shop/web")],
+        [
+            *map(version, "abc"),
+            deployment("shop/client", 1),
+            model(consensusGroups=[QUORUM], needs=[{"from": "Deployment/client", "to": "ConsensusGroup/kv"}]),
+        ],
+        [
+            *map(version, "abc"),
+            deployment("shop/client", 1),
+            *(service(f"shop/web-{name}", selector={"version": name}) for name in "abc"),
+            model(needs=[{"from": "Deployment/client", "to": f"Service/web-{name}", "group": "any"} for name in "abc"]),
+        ],
+    ],
+    ids=["volumes", "service", "bare-pods", "quorum", "alternatives"],
+)
+def test_workloads_that_back_each_other_up_run_in_different_zones(objects):
+    [case] = on_assumed_nodes(gxsim.load(write_yaml("apps.yaml", objects)))
+    zones = {node.name: node.labels[ZONE] for node in case.cluster.nodes}
+    pods = [row for row in place_case(case).pods().rows() if row["pod"].startswith("shop/web")]
+    assert sorted(zones[row["node"]] for row in pods) == ["zone-a", "zone-b", "zone-c"]
+
+
+def test_a_change_may_add_the_service_that_the_model_names():
+    needs = model(needs=[{"from": "Deployment/web", "to": "Service/db"}])
+    assert not review([web(), needs], [web(), needs, deployment("shop/db", 2), service("shop/db")]).fails
+
+
+def test_a_preference_for_one_node_outweighs_redundancy():
+    term = {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": HOSTNAME}
+    preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "podAffinityTerm": term}]}
+    versions = [version(name, affinity={"podAffinity": preferred}) for name in ("v1", "v2")]
+    assert ("single-point", "warning") in rules(gxsim.check(write_yaml("apps.yaml", [*versions, service("shop/web")])))

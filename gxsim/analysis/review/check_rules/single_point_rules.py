@@ -5,7 +5,6 @@ The effects come from the ready pods and the dependency graph. ``gxsim lose`` an
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
@@ -13,9 +12,8 @@ from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.selection import ONLY_WITH_SERVICE
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.k8s.node import HOSTNAME, ZONE_LABELS
-from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.denied_dependencies import find_denied_declared
 from gxsim.simulation.dependencies.graph import (
     CHANNEL,
@@ -88,7 +86,7 @@ def single_points_table(inspection: Inspection) -> Table:
 def _reportable_points(points: SinglePoints) -> Iterator[SinglePoint]:
     """Yield the single points worth a finding. Nodes and zones are skipped if the input lacks some nodes."""
     unknown = (NODE, ZONE) if points.state.cluster.pods_of_absent_nodes else ()
-    judged = (point for point in points.points if point.lost.kind not in unknown and not _is_coincidence(points, point))
+    judged = (point for point in points.points if point.lost.kind not in unknown)
     return (point for point in judged if not _is_isolated_pod(points, point) and _affected(points, point))
 
 
@@ -305,20 +303,6 @@ def _finding_object(points: SinglePoints, point: SinglePoint) -> str:
 
 def _is_assumed_domain(points: SinglePoints, point: SinglePoint) -> bool:
     return point.lost.kind in (NODE, ZONE) and has_assumed_nodes(points.state.cluster)
-
-
-def _is_coincidence(points: SinglePoints, point: SinglePoint) -> bool:
-    """Return True if the pods of *point* share a made-up node or zone only because all such nodes score alike."""
-    templates = (template_of(points.state, pod) for pod in point.pods)
-    return _is_assumed_domain(points, point) and not any(map(_has_placement_rules, templates))
-
-
-def _has_placement_rules(template: PodTemplate) -> bool:
-    """Return True if anything in *template* may draw its pods to one node or zone."""
-    names_location = template.node_name or not template.node_selector.keys().isdisjoint((HOSTNAME, *ZONE_LABELS))
-    has_node_rules = names_location or template.node_affinity or template.preferred_node_terms
-    has_pod_rules = template.pod_affinity.required or template.pod_affinity.preferred
-    return bool(has_node_rules or has_pod_rules or template.topology_spread_constraints or template.claims)
 
 
 def _concentrated_workload(points: SinglePoints, point: SinglePoint) -> Vertex | None:
