@@ -138,8 +138,8 @@ class Builder:
 
     @property
     def is_skipped(self) -> bool:
-        """True if the caller wants no output, because the other side of a diff could not render this release."""
-        return not self.gaps and self.release.key in current_render_options().skip
+        """True if output is left out, because the other side of a diff could not render all of this release."""
+        return any(entry.key == self.release.key for entry in current_render_options().skip)
 
     @property
     def may_hide_releases(self) -> bool:

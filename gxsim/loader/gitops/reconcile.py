@@ -19,7 +19,7 @@ from gxsim.loader.render.checkout import UnsafeInput
 from gxsim.loader.render.options import current_render_options
 from gxsim.loader.render.provenance import RenderedDocument, anchor
 from gxsim.loader.render.tools import digest_of
-from gxsim.loader.render.unrendered import CannotRender, Gap, Unrendered, UnrenderedCause
+from gxsim.loader.render.unrendered import CannotRender, Gap, Unrendered, UnrenderedCause, identify_object, may_hide
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
 
@@ -155,8 +155,8 @@ def _render(builder: Builder) -> None:
         where, problem = str(error.args[0]), str(error.args[1])  # the rest advises options that do not apply here
         is_located = where.rpartition(":")[2].isdecimal() or not os.path.isdir(where)
         builder.gaps.append(Gap(UnrenderedCause.RENDER_FAILED, f"{where}: {problem}" if is_located else problem))
-    if builder.is_skipped:
-        builder.documents = []
+    skip, key = current_render_options().skip, builder.release.key
+    builder.documents = [document for document in builder.documents if not may_hide(skip, key, document.value)]
 
 
 def _check_nesting(child: Release, builder: Builder) -> None:
@@ -220,6 +220,7 @@ def describe_gaps(builder: Builder) -> list[Unrendered]:
             remote=gap.remote,
             target_namespace=builder.namespace,
             digest=digest_of(release.spec, builder.inputs, gap.remote),
+            rendered=frozenset(identify_object(document.value) for document in builder.documents),
         )
         for gap in dict.fromkeys(builder.gaps)
     ]

@@ -44,7 +44,7 @@ from gxsim.loader.render.rendering import (
 )
 from gxsim.loader.render.subcharts import CHART
 from gxsim.loader.render.tools import digest_file, digest_files, digest_of, kustomize_command
-from gxsim.loader.render.unrendered import Unrendered
+from gxsim.loader.render.unrendered import Unrendered, identify_object, may_hide
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.util.units import listed
 
@@ -181,6 +181,7 @@ class RenderedInput:
                 remote=gap.remote,
                 target_namespace=rendering.namespace,
                 digest=rendering.tree.settings_digest if rendering.tree and rendering.objects else rendering.digest,
+                rendered=frozenset(identify_object(rendered.value) for rendered in rendering.objects),
             )
             for gap in dict.fromkeys(rendering.gaps)
         ]
@@ -222,13 +223,18 @@ class RenderedInput:
         """Drop the output of the caller's renderings that the other side of a diff could not render."""
         skip = current_render_options().skip
         renderings = override.renderings if isinstance(override, RenderedFolders) else ()
-        names = {
-            rendering.display_name(rendered.source)
-            for rendering in renderings
-            if _key_of(rendering) in skip and not rendering.gaps
+        hidden = {
+            (rendering.display_name(rendered.source), identify_object(rendered.value))
+            for rendering in (renderings if skip else ())
             for rendered in rendering.objects
+            if may_hide(skip, _key_of(rendering), rendered.value)
         }
-        return [document for document in documents if document.file not in names]
+        files = {file for file, _ in hidden}
+        return [
+            document
+            for document in documents
+            if document.file not in files or (document.file, identify_object(document.value)) not in hidden
+        ]
 
     def _follow_releases(self, documents: Sequence[Document]) -> list[Document]:
         declared = [at_own_line(document) for document in documents if release_kind(document)]

@@ -6,20 +6,22 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from gxsim.loader.render.unrendered import Unrendered
+
 
 class RenderOptions(NamedTuple):
     """Options for rendering the input.
 
     ``values`` and ``releases`` (``[CHART=]NAMESPACE[/NAME]``) apply to the charts among the inputs. ``fetch_charts``
     allows downloads into the chart cache. ``destination`` selects one of the clusters to which Argo CD deploys.
-    ``skip`` are the keys of releases to leave unrendered.
+    ``skip`` are gaps on the other side of a diff. The objects that they may hide are left out.
     """
 
     values: tuple[Path, ...] = ()
     releases: tuple[str, ...] = ()
     fetch_charts: bool = False
     destination: str = ""
-    skip: frozenset[tuple[str, str, str]] = frozenset()
+    skip: tuple[Unrendered, ...] = ()
 
     @property
     def arguments(self) -> dict[str, Any]:
@@ -46,7 +48,7 @@ def use_render_options(
     releases: Sequence[str] = (),
     fetch_charts: bool = False,
     destination: str = "",
-    skip: frozenset[tuple[str, str, str]] = frozenset(),
+    skip: Sequence[Unrendered] = (),
 ) -> Iterator[None]:
     """Set rendering options within this context. Those that are not given keep their current value."""
     outer = current_render_options()
@@ -56,7 +58,7 @@ def use_render_options(
             tuple(releases) or outer.releases,
             fetch_charts or outer.fetch_charts,
             destination or outer.destination,
-            skip | outer.skip,
+            (*skip, *outer.skip),
         )
     )
     try:

@@ -1,13 +1,16 @@
 """Describe what may create pods but could not be rendered, and how to fix that."""
 
+import re
 from collections import Counter
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from enum import Enum
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import UNKNOWN, Note, NoteCode
+
+_CONTENT_HASH = re.compile(r"-[2456789bcdfghkmt]{10}$")  # encode in kustomize api/hasher/hasher.go
 
 
 class UnrenderedCause(Enum):
@@ -57,6 +60,8 @@ class Unrendered:
         The namespace of its pods, or "" if unknown.
     digest
         A hash of all known inputs. It does not depend on where the repository is checked out.
+    rendered
+        The objects of the part that was rendered, as `identify_object` gives them.
     """
 
     kind: str
@@ -69,6 +74,7 @@ class Unrendered:
     remote: RemoteSource | None = None
     target_namespace: str = ""
     digest: str = ""
+    rendered: frozenset[tuple[str, str]] = field(default=frozenset(), repr=False)
 
     @property
     def key(self) -> tuple[str, str, str]:
@@ -99,6 +105,18 @@ class CannotRender(Exception):
     def __init__(self, cause: UnrenderedCause, detail: str = "", remote: RemoteSource | None = None):
         super().__init__(cause, detail, remote)
         self.gap = Gap(cause, detail, remote)
+
+
+def identify_object(value: Mapping[str, Any]) -> tuple[str, str]:
+    """Return the kind and name of an object, without the hash that changes with the content of a generated one."""
+    metadata = value.get("metadata")
+    name = metadata.get("name") if isinstance(metadata, Mapping) else ""
+    return str(value.get("kind")), _CONTENT_HASH.sub("", str(name))
+
+
+def may_hide(entries: Iterable[Unrendered], release: tuple[str, str, str], value: Mapping[str, Any]) -> bool:
+    """Return True if *entries* have a gap in *release* that may hold the object *value*."""
+    return any(entry.key == release and identify_object(value) not in entry.rendered for entry in entries)
 
 
 def notes_on_unrendered(unrendered: Sequence[Unrendered]) -> list[Note]:

@@ -22,6 +22,7 @@ from tests.support.builders import (
     write_files,
     write_yaml,
 )
+from tests.support.gitops import flux_kustomization
 
 WEB = deployment("shop/web", 3)
 CHARTS = resource(
@@ -182,6 +183,50 @@ def test_the_objects_of_a_release_that_no_longer_renders_are_not_called_removed(
     remote = {"repoURL": "https://charts.example.com", "chart": "web", "targetRevision": "2.0.0"}
     result = review_application(template, template, remote)
     assert (result.verdict, result.findings.columns["rule"], len(result.moves)) == (Verdict.UNKNOWN, ["unrendered"], 0)
+
+
+REMOTE = "https://git.example.com/team/bases//queue?ref=v1"
+
+
+def changes(result):
+    return {(change.key[2], str(change.action)) for change in result.object_changes if change.key[1] == "shop"}
+
+
+@pytest.mark.parametrize("folder", ["app", "clusters"], ids=["kustomization", "flux"])
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        (["web.yaml", "queue.yaml"], ["web.yaml", REMOTE], set()),
+        (["web.yaml", REMOTE], ["web.yaml", "queue.yaml"], set()),
+        (["web.yaml"], ["web.yaml", "queue.yaml", REMOTE], {("queue", "add")}),
+        (["web.yaml", "queue.yaml", REMOTE], ["web.yaml"], {("queue", "remove")}),
+        (["web.yaml", REMOTE], ["small.yaml"], {("web", "update")}),
+        (["web.yaml", "queue.yaml", REMOTE], ["web.yaml", REMOTE, f"{REMOTE}.1"], set()),
+        (["web.yaml", "queue.yaml", REMOTE], ["web.yaml", f"{REMOTE}.1"], {("queue", "remove")}),
+    ],
+    ids=["to-remote", "from-remote", "added", "removed", "edited", "second-remote", "same-remote"],
+)
+def test_only_what_a_gap_may_hide_is_left_out_of_the_other_side(kubectl, folder, old, new, expected):
+    objects = {"web": WEB, "small": deployment("shop/web", 1), "queue": deployment("shop/queue", 2)}
+    for side, resources in (("old", old), ("new", new)):
+        files = {f"app/{name}.yaml": dump_yaml([value]) for name, value in objects.items()}
+        files["app/kustomization.yaml"] = json.dumps({"resources": resources})
+        files["clusters/app.yaml"] = flux_kustomization("app", "./app")
+        write_files(files, side)
+    result = gxsim.diff(f"old/{folder}", f"new/{folder}")
+    assert (changes(result), len(result.changed_unrendered) > 0) == (expected, True)
+
+
+def test_a_generated_config_map_stays_beside_a_gap(kubectl):
+    container = {"name": "web", "image": "web", "envFrom": [{"configMapRef": {"name": "settings"}}]}
+    for side, more in (("old", [REMOTE]), ("new", [])):
+        generator = {"name": "settings", "namespace": "shop", "literals": [f"side={side}"]}
+        kustomization = {"resources": ["web.yaml", *more], "configMapGenerator": [generator]}
+        web = dump_yaml([deployment("shop/web", 3, containers=[container])])
+        write_files({"app/kustomization.yaml": json.dumps(kustomization), "app/web.yaml": web}, side)
+    result = gxsim.diff("old/app", "new/app")
+    assert (result.findings.columns["rule"], result.lacking) == (["unrendered"], ())
+    assert sorted(action for _, action in changes(result)) == ["add", "remove", "update"]
 
 
 def test_the_repair_of_a_broken_release_passes(helm):

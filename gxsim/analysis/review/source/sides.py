@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from gxsim.analysis.core.case import Input
-from gxsim.analysis.review.findings import FieldPath, Key
+from gxsim.analysis.review.findings import FieldPath
 from gxsim.analysis.review.source.chart_dependencies import resolve_dependencies
 from gxsim.analysis.review.source.drift import Drift, align_redactions, reconcile_with_snapshot
 from gxsim.analysis.review.source.repository import BaseTree, checkout_base, share_ignored, with_inputs
@@ -306,10 +306,10 @@ def _load_both(
     """Load both sides, and return them with notes on how they were read.
 
     Unset variables that an object needs get placeholder values. Manifests without a namespace get the one that a
-    snapshot shows, or else *asked*. A release that one side cannot render is left unrendered on the other too, so that
-    its objects do not appear to be removed.
+    snapshot shows, or else *asked*. What one side cannot render of a release is left out of the other too, so that its
+    objects do not appear to be added or removed.
     """
-    old_skipped = new_skipped = frozenset[Key]()
+    old_skipped, new_skipped = list[Unrendered](), list[Unrendered]()
 
     def old_case(given: Variables) -> Case:
         with naming_old(), override_folders(folder_override(sources.old)), use_render_options(skip=old_skipped):
@@ -338,22 +338,30 @@ def _load_both(
     before, after = both(variables)
     old_gaps, notes_on_broken = _without_repaired(before.unrendered, after.unrendered)
     new_gaps = after.unrendered
-    counts = [Counter(entry.key for entry in gaps) for gaps in (old_gaps, new_gaps)]
-    new_skipped = frozenset(counts[0] - counts[1])
-    old_skipped = new_skipped.union(counts[1] - counts[0])
+    old_skipped, new_skipped = _gaps_only_in(new_gaps, old_gaps), _gaps_only_in(old_gaps, new_gaps)
     missing, applied = dict[str, str](), None
     if not isinstance(old, Case) and not isinstance(new, Case):
         missing = missing_variables(before.objects, before.notes, after.objects)
         missing |= missing_variables(after.objects, after.notes, before.objects)
         applied = infer_namespace([*before.objects, *after.objects], asked)
     namespace, *notes = applied or ("",)
-    if missing or namespace or old_skipped:
+    if missing or namespace or old_skipped or new_skipped:
         with use_default_namespace(namespace):
             before, after = both({**missing, **(variables or {})})
     notes += [note for rendering in (*sources.new, *sources.old) for note in rendering.notes]
     notes += [placeholder_note(f"${{{name}}}", text, "--set-var") for name, text in missing.items()]
     notes += [*notes_on_namespaces(after.objects), *notes_on_broken]
     return replace(before, unrendered=old_gaps), replace(after, unrendered=new_gaps), tuple(dict.fromkeys(notes))
+
+
+def _gaps_only_in(gaps: Sequence[Unrendered], others: Sequence[Unrendered]) -> list[Unrendered]:
+    """Return the *gaps* that have no counterpart in *others*. Another version of the same chart is one."""
+
+    def part(entry: Unrendered) -> tuple[object, ...]:
+        return entry.key, entry.remote.chart if entry.remote else entry.cause
+
+    surplus = Counter(map(part, gaps)) - Counter(map(part, others))
+    return [entry for entry in gaps if part(entry) in surplus]
 
 
 def _without_repaired(
