@@ -35,7 +35,7 @@ from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.study import Study
 from gxsim.report.files.json_schema import SPECS, describe_field, schema_text
 from gxsim.report.files.scaffold_files import schema_name
-from gxsim.simulation.faults.kinds import FAULTS
+from gxsim.simulation.faults.kinds import list_fault_kinds
 from gxsim.util.units import duration_argument, listed
 
 DOCS = Path(__file__).parent
@@ -236,7 +236,7 @@ def faults() -> str:
         "pods if its selector names pods, workloads or namespaces. Aliases are the names in Litmus and krkn.\n",
     ]
     rows += ["| Kind | Action | Acts on | Aliases |", "|---|---|---|---|"]
-    for kind in FAULTS.values():
+    for kind in list_fault_kinds():
         aliases = ", ".join(f"`{alias}`" for alias in kind.aliases)
         rows.append(f"| {kind.kind} | `{kind.action}` | {kind.targets} | {aliases} |")
     rows += [
@@ -246,7 +246,7 @@ def faults() -> str:
         "| Action | Parameter | Type | Default | Meaning |",
         "|---|---|---|---|---|",
     ]
-    rows += [f"| `{kind.action}` {row}" for kind in FAULTS.values() for row in table_rows(kind.parameters)]
+    rows += [f"| `{kind.action}` {row}" for kind in list_fault_kinds() for row in table_rows(kind.parameters)]
     return "\n".join(rows) + "\n"
 
 

@@ -16,7 +16,7 @@ from gxsim.kube.node_pools.upgrades import DrainPolicy
 from gxsim.kube.state import READY
 from gxsim.kube.state.timeline import FaultEvent
 from gxsim.model.spec.fault import Fault
-from gxsim.simulation.faults.kinds import FAULTS
+from gxsim.simulation.faults.kinds import find_fault_kind
 from gxsim.simulation.simulator import Simulation
 
 POLL_INTERVAL_S = 1.0  # the polling interval of waitForDelete in kubectl pkg/drain/drain.go
@@ -208,10 +208,11 @@ class RollingUpgrade:
 
     def _apply_node_fault(self, action: str, nodes: Sequence[int], *, begins: bool = True) -> None:
         """Start the NodeChaos *action* on *nodes*, or end it if *begins* is False, and record that in the Timeline."""
-        run, kind = self.run, FAULTS["NodeChaos", action]
+        run = self.run
         for node in nodes:
             name = run.state.nodes[node].name
-            fault = Fault(name=f"{action}/{name}", kind=kind.kind, action=action)
+            fault = Fault(name=f"{action}/{name}", kind="NodeChaos", action=action)
+            kind = find_fault_kind(fault, "upgrade")
             (run.begin if begins else run.end)(fault, node)
             event = FaultEvent(
                 time_s=self._now,

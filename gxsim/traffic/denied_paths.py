@@ -17,7 +17,7 @@ from gxsim.traffic.capacity import CallTree, call_tree_factory
 from gxsim.traffic.topology.denials import CallDenial, is_denial_certain
 from gxsim.traffic.topology.link_faults import ProcessLocations, outside_rows
 from gxsim.traffic.topology.routes import TrafficPlan, plan_traffic
-from gxsim.util.kernels.upstream import TIMEOUT
+from gxsim.util.kernels.choices import TIMEOUT
 from gxsim.util.kernels.uptime import within
 
 # Outcomes of a request. From FIRST_DENIAL on, each step has three more: a denied call, DNS lookup or dependency.

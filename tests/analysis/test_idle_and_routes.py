@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.ingress_paths import find_routes_behind
+from gxsim.simulation.dependencies.entry_points import find_routes_behind
 from tests.support import builders as b
 from tests.support.cases.operator_clusters import load, operator
 

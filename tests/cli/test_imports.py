@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from importlib.util import find_spec
 
 import pytest
 
@@ -18,6 +19,27 @@ except SystemExit as end:
     print(end.code, *sys.modules, file=sys.stderr)
 """
 HEAVY_PACKAGES = {"jinja2", "joblib", "matplotlib", "networkx", "numba", "pandas", "rich", "scipy", "yaml"}
+# Packages and modules of gxsim for features that the failure of a node in a plain snapshot does not involve.
+UNUSED_BY_LOSE = (
+    "analysis.connectivity",
+    "analysis.rbac",
+    "analysis.review",
+    "analysis.scenario",
+    "fabric",
+    "kube.apiserver.validate",
+    "kube.apiserver.validation.pods",
+    "kube.controllers.operators",
+    "loader.gitops.repository",
+    "monitoring",
+    "notebook",
+    "report.page",
+    "simulation.faults.degradations",
+    "simulation.faults.operations",
+    "simulation.faults.pods",
+    "traffic",
+    "util.kernels.disruption",
+    "util.kernels.upstream",
+)
 
 
 def imported_modules(*arguments):
@@ -34,8 +56,13 @@ def test_lose_on_a_plain_snapshot_imports_no_heavy_package_and_no_other_command(
     modules = imported_modules("lose", "node-1", "-f", file, "--no-advise")
     assert "gxsim.simulation.simulator" in modules
     assert not modules & HEAVY_PACKAGES
-    assert not modules & {"gxsim.traffic", "gxsim.fabric", "gxsim.monitoring", "gxsim.notebook"}
+    assert not modules & {f"gxsim.{name}" for name in UNUSED_BY_LOSE}
     assert {name for name in modules if name.startswith("gxsim.cli.commands.")} == {"gxsim.cli.commands.lose"}
+
+
+@pytest.mark.parametrize("name", UNUSED_BY_LOSE)
+def test_the_modules_that_lose_must_not_import_exist(name):
+    assert find_spec(f"gxsim.{name}")
 
 
 def test_place_does_not_import_the_simulator(tmp_path):

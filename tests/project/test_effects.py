@@ -30,7 +30,7 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.faults.degradations import INDEPENDENT
-from gxsim.simulation.faults.kinds import FAULTS
+from gxsim.simulation.faults.kinds import list_fault_kinds
 from tests.support.small_world import small_world
 
 SOURCE = Path(gxsim.__file__).parent
@@ -39,7 +39,7 @@ OF_NODES = {"kubelet_version", "addresses"}  # the loader reads them, and finds 
 # The latter in simulation/bootstrap; ``source`` tells readers of a file where a value comes from.
 BY_VARIABLE = PROBES | {"init_s", "pull_s", "source"}
 
-DOCUMENTS = [Scenario, Model, Placement, Cluster, *dict.fromkeys(kind.parameters for kind in FAULTS.values())]
+DOCUMENTS = [Scenario, Model, Placement, Cluster, *dict.fromkeys(kind.parameters for kind in list_fault_kinds())]
 BUCKET = {"rate": "1mbit", "limit": 20971520, "buffer": 10000}
 
 

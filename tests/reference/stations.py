@@ -6,7 +6,8 @@ from typing import Any
 import numpy as np
 import simpy
 
-from gxsim.util.kernels.disruption import FINISHED, LOST, RESUMED, StationDisruption
+from gxsim.util.kernels.choices import FINISHED, LOST, RESUMED
+from gxsim.util.kernels.disruption import StationDisruption
 
 BREAKDOWN, STOPPED, ORDINARY = -1, 0, 1  # priorities: a breakdown comes first, then those it stopped
 

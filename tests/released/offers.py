@@ -27,7 +27,7 @@ from gxsim.cli import app
 from gxsim.loader.scenario.kinds import KINDS, scenario_names
 from gxsim.model.base.fields import yaml_name
 from gxsim.model.spec.expectation import MEASURES
-from gxsim.simulation.faults.kinds import ALIASES, FAULTS
+from gxsim.simulation.faults.kinds import list_fault_kinds
 from tests.support.small_world import network, small_world
 
 Names = Mapping[str, Any]
@@ -61,13 +61,9 @@ def offers() -> dict[str, Names]:
         "action": yaml.safe_load((ROOT / "action.yml").read_text())["inputs"].keys(),
         "scenarios": dict.fromkeys(scenario_names()),
         "fields": {kind.__name__: fields(kind) for kind in (*KINDS.values(), BenchSuite)},
-        "faults": {kind: {} for kind in map(_text, (*FAULTS, *ALIASES))},
+        "faults": {name: {} for kind in list_fault_kinds() for name in (f"{kind.kind}/{kind.action}", *kind.aliases)},
         "measures": dict.fromkeys(MEASURES),
     }
-
-
-def _text(name: Any) -> str:
-    return name if isinstance(name, str) else "/".join(map(str, name))
 
 
 def parameters(function: Any) -> Names:

@@ -15,7 +15,6 @@ from gxsim.analysis.connectivity.connection import (
     ALLOWED,
     ConnectionResult,
     Ruling,
-    SourceLocations,
     evaluate_connection,
     lacks_policies,
     parse_ports,
@@ -43,6 +42,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.netpol.connections import OpenPorts, PortSet
 from gxsim.kube.netpol.ranges import ALL_PORTS
 from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Note, missing_kind_note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS

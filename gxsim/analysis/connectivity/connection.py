@@ -5,7 +5,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_network
 from itertools import product
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator, ExposedPort, is_proxied, resolve_target_port
@@ -17,9 +16,7 @@ from gxsim.kube.netpol.peers import NetworkPeer
 from gxsim.kube.netpol.ranges import ALL_PORTS, NO_PORTS
 from gxsim.kube.netpol.tiers import ConnectionSide
 from gxsim.kube.netpol.verdicts import ITSELF, OWN_NODE
-from gxsim.loader.case import Case
-from gxsim.loader.files.documents import Document, split_path
-from gxsim.loader.files.file_names import portable_source
+from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.cluster import Cluster, ServicePort
 from gxsim.model.k8s.network_policy import (
@@ -71,39 +68,6 @@ def lacks_policies(cluster: Cluster, parties: Iterable[ConnectionPeer]) -> bool:
     """Return True if the snapshot lacks the NetworkPolicies of any namespace in which the peers *parties* have pods."""
     namespaces = {end.namespace for party in parties for end in party.ends if end.is_on_pod_network}
     return any(cluster.lacks("NetworkPolicy", namespace) for namespace in namespaces)
-
-
-class SourceLocations:
-    """Finds the documents and source lines of the objects in a *case*."""
-
-    def __init__(self, case: Case):
-        self._documents = {document.identity[1:]: document for document in case.objects if document.identity}
-        self._file_names = case.file_names
-
-    def document(self, kind: str, namespace: str, name: str) -> Document | None:
-        """Return the document of an object, or None. A manifest may omit its namespace."""
-        return self._documents.get((kind, namespace, name)) or self._documents.get((kind, "", name))
-
-    def policy_location(self, policy: NetworkPolicy, rule: PolicyRule | None = None) -> str:
-        """Return ``file:line`` of *policy*, or of its *rule*."""
-        document = self.document(policy.kind, policy.namespace, policy.name)
-        place = document.at(("spec", *split_path(rule.path))) if document and rule else policy.source
-        return portable_source(place, self._file_names) if Path(place).is_absolute() else place
-
-    def field_location(self, key: tuple[str, str, str], path: tuple[str | int, ...]) -> str:
-        """Return ``file:line`` of a field of the object *key*; empty if the input lacks the object."""
-        document = self.document(*key)
-        return portable_source(document.at(path), self._file_names) if document else ""
-
-    def node_ports(self, namespace: str, name: str) -> dict[tuple[int, str], int]:
-        """Return the explicit nodePorts of a Service, by (port, protocol)."""
-        document = self.document("Service", namespace, name)
-        ports = ((document.value.get("spec") or {}).get("ports") or ()) if document else ()
-        return {
-            (port["port"], port.get("protocol") or DEFAULT_PROTOCOL): port["nodePort"]
-            for port in ports
-            if port.get("nodePort")
-        }
 
 
 class Ruling(NamedTuple):

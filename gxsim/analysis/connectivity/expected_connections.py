@@ -12,7 +12,6 @@ from gxsim.analysis.connectivity.connection import (
     ALLOWED,
     DENIED,
     NOT_IN_SNAPSHOT,
-    SourceLocations,
     evaluate_connection,
     lacks_policies,
     parse_ports,
@@ -24,6 +23,7 @@ from gxsim.analysis.connectivity.peers import ConnectionPeer, ConnectionPeers
 from gxsim.errors import ScenarioError
 from gxsim.kube.netpol.connections import PortSet
 from gxsim.loader.files.files import read_text_file
+from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.util.units import listed

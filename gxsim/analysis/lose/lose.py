@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from gxsim.analysis.core.arguments import check_namespace, parse_seconds, select_nodes
 from gxsim.analysis.core.case import resolve_case
@@ -28,7 +29,6 @@ from gxsim.analysis.outage.simulated_failure import SimulatedFailure, build_targ
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
-from gxsim.analysis.scenario.result import Result
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
@@ -41,6 +41,9 @@ from gxsim.model.base.notes import (
 from gxsim.model.k8s.export_command import SNAPSHOT
 from gxsim.simulation.results.ranges import RunMetrics, range_table
 from gxsim.util.units import listed, parse_time_of_day_s
+
+if TYPE_CHECKING:
+    from gxsim.analysis.scenario.result import Result
 
 DAY_S = 86_400.0
 DOMAIN_KINDS = ("Zone", "Region")

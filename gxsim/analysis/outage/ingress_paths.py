@@ -1,17 +1,18 @@
 """Find the Services that users cannot reach even without a failure, because of a route or a NetworkPolicy."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from gxsim.analysis.connectivity.connection import DENIED, SourceLocations, evaluate_connection
+from gxsim.analysis.connectivity.connection import DENIED, evaluate_connection
 from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator
 from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
 from gxsim.kube.netpol.connections import NetworkPolicies, PortSet
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.objects.ingresses import ACTION_PORT, RouteBackend, find_backends
+from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.k8s.network_policy import INGRESS, NAMESPACED
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.entry_points import EXPOSED, EntryPoint, EntryPointFinder
@@ -29,13 +30,6 @@ class BlockedIngress(NamedTuple):
     @property
     def text(self) -> str:
         return f"users {'cannot' if self.is_certain else 'may not'} reach {self.service}, because {self.why}"
-
-
-def find_routes_behind(case: Case, state: ClusterState, services: Collection[str]) -> list[EntryPoint]:
-    """Return one entry point for each Ingress and HTTPRoute whose proxy is one of the *services*."""
-    backends = find_backends(case.objects) if services else []
-    entries = EntryPointFinder(state, get_graph(state, case.model), backends).routed_entries() if backends else []
-    return list({entry.why: entry for entry in entries if entry.proxy in services}.values())
 
 
 def describe_blocked_ingress(blocked: Sequence[BlockedIngress]) -> str:

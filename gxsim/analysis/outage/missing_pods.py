@@ -5,7 +5,6 @@ from collections.abc import Collection, Mapping
 from functools import cached_property
 from typing import Any
 
-from gxsim.analysis.connectivity.connection import SourceLocations
 from gxsim.analysis.outage.simulated_failure import RECOVERY_S, SimulatedFailure
 from gxsim.analysis.placement.admission_denials import describe_denial, find_permanent_denial, locate_denial
 from gxsim.analysis.placement.replacement_fit import KUBELET
@@ -16,6 +15,7 @@ from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.state import NO_OWNER, pod_workload_key
 from gxsim.kube.state.operators import template_of
+from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.denial import QUOTA_EXCEEDED, WEBHOOK
 from gxsim.model.k8s.names import is_in_namespace, split_key

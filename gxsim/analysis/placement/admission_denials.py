@@ -1,14 +1,12 @@
 """Find why admission rejects a workload's new pods, and which field of the input is responsible."""
 
-from gxsim.analysis.connectivity.connection import SourceLocations
 from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.rbac.host_access import FieldPath
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.kube.apiserver.pod_security_enforcement import NO_OBSERVATIONS, enforced_standard, remaining_violations
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations, find_observed_denial
 from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.pod_security import template_path
+from gxsim.loader.source_locations import FieldPath, ObjectField, SourceLocations
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.denial import (
     INVALID,

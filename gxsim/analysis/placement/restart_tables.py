@@ -1,11 +1,10 @@
 """Report the pods that could not be recreated, as tables and as text."""
 
-from gxsim.analysis.connectivity.connection import SourceLocations
 from gxsim.analysis.placement.admission_denials import describe_denial, format_field_path, with_source_location
 from gxsim.analysis.placement.restarts import RestartChecks, RestartObstacle, workload_key
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.loader.case import Case
+from gxsim.loader.source_locations import ObjectField, SourceLocations
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.names import is_in_namespace

@@ -10,7 +10,6 @@ import numpy as np
 from msgspec import Struct
 from numpy.typing import NDArray
 
-from gxsim.analysis.core.source_locations import ObjectField
 from gxsim.analysis.placement.admission_denials import find_recorded_denial, locate_denial, locate_in_pod_spec
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.placement.replacement_fit import KUBELET, ReplacementFit, SchedulingFailure
@@ -25,6 +24,7 @@ from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.selection import one_off_pods, service_pod_mask
 from gxsim.loader.apply.required_objects import reference_path
 from gxsim.loader.case import Case
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import Pod, PodTemplate

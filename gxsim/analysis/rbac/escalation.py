@@ -21,7 +21,7 @@ from gxsim.analysis.rbac.accounts import known_accounts
 from gxsim.analysis.rbac.authorizer import Grant, Permissions
 from gxsim.analysis.rbac.host_access import HostAccess
 from gxsim.analysis.rbac.named_objects import REVISION, WorkloadObjectIndex
-from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE, ObjectField, WorkloadPods
+from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE, WorkloadPods
 from gxsim.analysis.rbac.privileges import (
     CombinedGrants,
     GrantIndex,
@@ -34,6 +34,7 @@ from gxsim.analysis.rbac.privileges import (
 )
 from gxsim.analysis.rbac.self_grants import SelfGrantClosure
 from gxsim.kube.apiserver.pod_security import standard_from_labels
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.rbac import ACCOUNT, GROUP, MASTERS, USER, Key, RbacSubject, parse_user_name
 from gxsim.util.units import listed

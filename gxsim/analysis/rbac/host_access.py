@@ -10,8 +10,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, product
 from typing import Any, NamedTuple
 
+from gxsim.loader.source_locations import FieldPath
+
 Object = Mapping[str, Any]
-FieldPath = tuple[str | int, ...]
 
 # These allow mounting, loading kernel modules, or opening any host file by its handle.
 CAPABILITIES = ("ALL", "SYS_ADMIN", "SYS_MODULE", "DAC_READ_SEARCH")

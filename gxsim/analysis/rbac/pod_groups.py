@@ -3,25 +3,19 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 
 from gxsim.analysis.rbac.authorizer import service_account_for
-from gxsim.analysis.rbac.host_access import (
-    FieldPath,
-    HostAccess,
-    NodeFolder,
-    find_host_access,
-    is_sensitive,
-    running_containers,
-)
+from gxsim.analysis.rbac.host_access import HostAccess, NodeFolder, find_host_access, is_sensitive, running_containers
 from gxsim.kube.decode.pods import MIRROR
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
 from gxsim.kube.state.columns import ORIGIN_SNAPSHOT
 from gxsim.kube.state.storage import Storage
 from gxsim.loader.apply.pod_security import template_path
 from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import Claim, Volume
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import ACCOUNT, Key, RbacSubject
@@ -45,13 +39,6 @@ STATIC_PREFIXES = (
     *("etcd-", "kube-apiserver-", "kube-controller-manager-", "kube-scheduler-", "kube-proxy-"),
     "cloud-controller-manager-",
 )
-
-
-class ObjectField(NamedTuple):
-    """A field, identified by the *key* of its object and its *path* in it."""
-
-    key: Key
-    path: FieldPath = ()
 
 
 @dataclass(kw_only=True, eq=False)

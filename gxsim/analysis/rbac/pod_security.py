@@ -3,11 +3,12 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from gxsim.analysis.rbac.pod_groups import ObjectField, WorkloadPods
+from gxsim.analysis.rbac.pod_groups import WorkloadPods
 from gxsim.kube.apiserver.pod_security import PodSecurityStandard, PodViolation
 from gxsim.kube.apiserver.pod_security_checks import BASELINE, RESTRICTED
 from gxsim.kube.apiserver.pod_security_enforcement import NO_OBSERVATIONS, enforced_standard, remaining_violations
 from gxsim.loader.apply.pod_security import template_path
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.rbac import Key
 

@@ -11,8 +11,9 @@ from itertools import product
 from typing import NamedTuple
 
 from gxsim.analysis.rbac.authorizer import Grant
-from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE, ObjectField
+from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE
 from gxsim.loader.objects.rbac import bootstrap_policy
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.rbac import (
     ACCOUNT,
     ACCOUNT_PREFIX,

@@ -9,7 +9,7 @@ from gxsim.loader.objects.ingresses import F5_CONTROLLER
 from gxsim.model.base.notes import ABOUT_PATHS, ASSUMED, NO_EFFECT, NOT_MODELLED, Note
 from gxsim.model.spec.request_paths import CallRetries, Path, PodRateLimit, Station, Upstream
 from gxsim.simulation.dependencies.entry_points import EntryPoint
-from gxsim.util.kernels.upstream import ERROR, HTTP_500, HTTP_503, NON_IDEMPOTENT, TIMEOUT
+from gxsim.util.kernels.choices import ERROR, HTTP_500, HTTP_503, NON_IDEMPOTENT, TIMEOUT
 from gxsim.util.units import listed
 
 # NewDefault in ingress-nginx internal/ingress/controller/config/config.go, and defBurst in

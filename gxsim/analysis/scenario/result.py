@@ -22,8 +22,6 @@ if TYPE_CHECKING:
     from gxsim.simulation.results.quorum import QuorumSeries
     from gxsim.traffic.run import Traffic
 
-SCHEMA_VERSION = 1
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Result(CommandResult):

@@ -51,6 +51,13 @@ def managed_pods(state: ClusterState) -> ManagedPods:
     return index
 
 
+def has_operators(state: ClusterState) -> bool:
+    """Return True if a profile describes any pod that the run starts with or may create."""
+    if managed_pods(state).is_used or any(owner.template.managed for owner in state.owners):
+        return True
+    return any(is_marked(template) for later in state.cluster.later_manifests.values() for template in later.templates)
+
+
 def is_marked(template: PodTemplate) -> bool:
     """Return True if a profile describes the pods of *template*, as managed pods or as the operator."""
     return template.managed is not None or template.operator_of is not None

@@ -17,8 +17,6 @@ from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields
 from gxsim.kube.apiserver.field_errors import FORBIDDEN, UNDECODABLE, FieldError
 from gxsim.kube.apiserver.kinds import Identity, lookup_kind
 from gxsim.kube.apiserver.pod_security import validate_pod_security_labels
-from gxsim.kube.apiserver.validate import validate_object
-from gxsim.kube.apiserver.validation.services import taken_node_port_violations
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.kube.decode.pods import WRITTEN
 from gxsim.loader.apply.existing import existing_objects
@@ -150,9 +148,15 @@ def _default_and_validate(obj: Object, context: AdmissionContext) -> tuple[Objec
     """Return a decodable *obj* with the server's defaults, and its validation violations."""
     try:
         completed = default_and_mutate(obj, context)
-        return completed, validate_object(completed)
+        return completed, _validate(completed)
     except READ_ERRORS as error:
         return obj, explain_read_error(obj, error)
+
+
+def _validate(obj: Object) -> Sequence[FieldError]:
+    from gxsim.kube.apiserver.validate import validate_object  # deferred: the objects of a snapshot are valid
+
+    return validate_object(obj)
 
 
 def _conflicts(obj: Object, context: AdmissionContext) -> Sequence[FieldError]:
@@ -161,6 +165,8 @@ def _conflicts(obj: Object, context: AdmissionContext) -> Sequence[FieldError]:
     Pods of controllers are not checked here, because their controller keeps retrying.
     """
     if obj["kind"] == "Service":
+        from gxsim.kube.apiserver.validation.services import taken_node_port_violations  # deferred as in _validate
+
         return list(taken_node_port_violations(obj, context.taken_node_ports))
     name = (obj["spec"].get("priorityClassName") or "") if obj["kind"] == "Pod" else ""
     missing = missing_priority_class(name, [object_name(priority_class) for priority_class in context.priority_classes])
@@ -190,7 +196,7 @@ def explain_read_error(obj: Object, error: Exception) -> Sequence[FieldError]:
     if isinstance(error, ScenarioError):
         return [FieldError(str(error.path), error.problem, UNDECODABLE)]
     try:
-        problems = find_decoding_errors(obj) or validate_object(default_fields(obj))
+        problems = find_decoding_errors(obj) or _validate(default_fields(obj))
     except READ_ERRORS:
         problems = []
     missing = f"missing field {error}" if isinstance(error, KeyError) else str(error)

@@ -6,9 +6,8 @@ from typing import NamedTuple
 
 from gxsim.model.base.fields import INFORMATIONAL, MAX_SERVERS, spec
 from gxsim.model.base.input_limits import LIMIT_FACTOR, RAISE_LIMIT_HINT
-from gxsim.util.kernels.disruption import FINISHED, LOST, RESTARTED, RESUMED
+from gxsim.util.kernels.choices import FINISHED, LOST, NEXT, POLICIES, RESTARTED, RESUMED
 from gxsim.util.kernels.service_times import DISTRIBUTIONS
-from gxsim.util.kernels.upstream import NEXT, POLICIES
 
 DAY_S = 86_400.0
 USER = -1  # the caller of a path's first step

@@ -7,7 +7,6 @@ from itertools import islice, pairwise
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact
 from gxsim.analysis.lose.result import LossAnswer
-from gxsim.analysis.outage.ingress_paths import find_routes_behind
 from gxsim.analysis.remediation.advice_tables import advised_patches
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, ObjectTarget
@@ -29,6 +28,7 @@ from gxsim.report.failures.races import race_caveats, race_clause, race_facts, r
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.simulation.dependencies.entry_points import find_routes_behind
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons import Cause, Reason, brief_text

@@ -12,12 +12,12 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from gxsim.analysis.scenario.result import SCHEMA_VERSION
 from gxsim.model.base.table import Table
 from gxsim.report.text.printable import CONTROL_CHARACTERS, printable
 from gxsim.version import VERSION
 
 API_VERSION = "gxsim/v1alpha1"
+SCHEMA_VERSION = 1
 # Text that a spreadsheet would run as a formula: https://owasp.org/www-community/attacks/CSV_Injection
 FORMULA = re.compile(r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20]")
 JSON_SCALAR_TYPES = frozenset({str, int, bool, type(None)})

@@ -25,7 +25,7 @@ from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.study import KIND as STUDY
 from gxsim.model.spec.study import Study
 from gxsim.simulation.faults.fault_kind import EXTRA_PARAMETERS
-from gxsim.simulation.faults.kinds import ALIASES, FAULTS, WORKFLOW, WORKFLOW_ACTIONS
+from gxsim.simulation.faults.kinds import WORKFLOW, WORKFLOW_ACTIONS, list_fault_kinds
 from gxsim.util.units import DURATION_UNITS
 
 Schema = dict[str, Any]
@@ -125,7 +125,7 @@ def _fields(cls: type, definitions: dict[str, Schema], *, in_fault: bool = False
     schema |= {"required": required} if required else {}
     schema |= {"additionalProperties": others}
     if cls is Fault:
-        properties["kind"]["enum"] = sorted({WORKFLOW, *(kind for kind, _ in FAULTS)})
+        properties["kind"]["enum"] = sorted({WORKFLOW, *(kind.kind for kind in list_fault_kinds())})
         schema["allOf"] = [*_rules_in_faults(definitions)]
     return schema
 
@@ -214,8 +214,8 @@ def _expectation() -> Schema:
 def _rules_in_faults(definitions: dict[str, Schema]) -> Iterator[Schema]:
     """Yield rules for the actions of each kind of fault, and for the parameters of each action."""
     actions = {WORKFLOW: list(WORKFLOW_ACTIONS)}
-    for kind in FAULTS.values():
-        names = [name for name in dict.fromkeys((kind.action, *ALIASES)) if ALIASES.get(name, name) == kind.action]
+    for kind in list_fault_kinds():
+        names = [kind.action, *kind.aliases]
         actions.setdefault(kind.kind, []).extend(names)
         title = re.sub(r"\W", "", f"{kind.parameters.__name__}Of{kind.kind}{kind.action.title()}")
         title = title if dataclasses.fields(kind.parameters) else kind.parameters.__name__

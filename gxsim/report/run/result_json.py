@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from gxsim.analysis.scenario.expectations import ExpectationResult
-from gxsim.analysis.scenario.result import SCHEMA_VERSION, Result
+from gxsim.analysis.scenario.result import Result
 from gxsim.loader.case import Case
 from gxsim.loader.files.file_names import portable_source
-from gxsim.report.common.document import API_VERSION, table_document, to_json_types
+from gxsim.report.common.document import API_VERSION, SCHEMA_VERSION, table_document, to_json_types
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.common.recorded import recorded_lines
 

@@ -26,7 +26,6 @@ from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.node.node_lifecycle import NodeLifecycle
 from gxsim.kube.controllers.node.pod_gc import PodGC
 from gxsim.kube.controllers.node.taint_eviction import TaintEviction
-from gxsim.kube.controllers.operators.controller import Operators, has_operators
 from gxsim.kube.controllers.volume.attach_detach import AttachDetach, AttachedVolumes
 from gxsim.kube.controllers.volume.ephemeral_claims import AwaitedClaims
 from gxsim.kube.controllers.volume.volume_binder import VolumeBinder
@@ -55,6 +54,7 @@ from gxsim.kube.state.control_plane import (
 )
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.kube.state.node_resources import PressureState
+from gxsim.kube.state.operators import has_operators
 from gxsim.kube.state.records import CONTROLLERS, SCHEDULER
 from gxsim.kube.state.timeline import LevelKey
 from gxsim.simulation.dependencies.probe_controller import ProbeController
@@ -189,7 +189,7 @@ class Components:
             looks=take(MemoryChecks, lambda: MemoryChecks(np.full(len(state.nodes), np.inf))),
         )
         self.watches_memory = kubelet.memory_available_bytes > 0
-        self.operators = [Operators(state, self.admission, self.attachments)] if has_operators(state) else []
+        self.operators = [self._create_operators()] if has_operators(state) else []
         self.began_unix_s, self.pdbs = setup.began_unix_s, take(PDBStatuses)
         self.evictions = Eviction(control_plane, self.informer, self.pdbs, take(Drains))
         self.node_pools = NodePoolController(
@@ -557,6 +557,11 @@ class Components:
         self.status.running.add(name)
         self._live.clear()
         self.processes[name] = self._create_process(name, now, restarted=True)
+
+    def _create_operators(self) -> Controller:
+        from gxsim.kube.controllers.operators.controller import Operators  # deferred for a faster start-up
+
+        return Operators(self.state, self.admission, self.attachments)
 
     def _create_process(self, name: str, now: float, *, restarted: bool) -> list[Controller]:
         """Create the controllers of the process *name*. Unless *restarted*, they resume from the state."""

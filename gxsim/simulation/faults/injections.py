@@ -23,7 +23,6 @@ from gxsim.simulation.faults.common_causes import (
 )
 from gxsim.simulation.faults.fault_kind import FaultKind
 from gxsim.simulation.faults.kinds import WORKFLOW, WORKFLOW_ACTIONS, find_fault_kind
-from gxsim.simulation.faults.operations import Scale
 from gxsim.simulation.faults.parameters import read_parameters
 from gxsim.simulation.faults.schedule import check_times, merge_overlaps, split_overlaps
 from gxsim.simulation.faults.targets import (
@@ -114,7 +113,7 @@ def _check_replicas(injection: Injection, replicas: dict[int, int], path: str) -
     """
     for i, step in enumerate(injection.steps):
         _check_replicas(step, replicas, f"{path}.steps[{i}]")
-    if isinstance(injection.parameters, Scale):
+    if injection.kind is not None and injection.kind.action == "scale":
         replicas |= {row: max(replicas[row], injection.parameters.replicas) for row in injection.rows}
         pods = sum(replicas.values())
         if pods > MAX_PODS:

@@ -54,6 +54,7 @@ from gxsim.traffic.vectorized.tally import (
     TIMED_OUT,
     RequestCounts,
 )
+from gxsim.util.kernels import choices
 from gxsim.util.kernels import upstream as nginx
 from gxsim.util.kernels.keyed import MAX_PHASES, draw_salt
 from gxsim.util.kernels.service_times import (
@@ -73,10 +74,10 @@ ALWAYS = TimeWindows(edges_s=NO_FLOATS)
 NOT_PINNED = PinnedConnections(times_s=NO_FLOATS, target=np.empty((0, 0, 0), np.int64))
 # The causes that each proxy_next_upstream condition covers. limit_req and a full pod respond with 503.
 NEXT_UPSTREAM_CAUSES = {
-    nginx.ERROR: (DEAD_POD, LOST),
-    nginx.TIMEOUT: (DEAD_NODE, DENIED, HANGING_POD, TIMED_OUT),
-    nginx.HTTP_500: (READ_ONLY, NEEDS_UNMET),
-    nginx.HTTP_503: (FULL, RATE_LIMITED),
+    choices.ERROR: (DEAD_POD, LOST),
+    choices.TIMEOUT: (DEAD_NODE, DENIED, HANGING_POD, TIMED_OUT),
+    choices.HTTP_500: (READ_ONLY, NEEDS_UNMET),
+    choices.HTTP_503: (FULL, RATE_LIMITED),
 }
 
 
@@ -240,8 +241,8 @@ def _build_retry_policy(station: Station) -> RetryPolicy | None:
             repeated=_cause_mask(
                 [cause for word in upstream.next_upstream for cause in NEXT_UPSTREAM_CAUSES.get(word, ())]
             ),
-            after_errors=nginx.HTTP_500 in upstream.next_upstream,
-            repeats_writes=nginx.NON_IDEMPOTENT in upstream.next_upstream,
+            after_errors=choices.HTTP_500 in upstream.next_upstream,
+            repeats_writes=choices.NON_IDEMPOTENT in upstream.next_upstream,
         )
     if retries := station.retries:
         return RetryPolicy(

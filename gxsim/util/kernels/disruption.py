@@ -16,9 +16,8 @@ from typing import Literal
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.util.kernels.choices import FINISHED, LOST, RESUMED
 from gxsim.util.kernels.queueing import fifo, idle_servers, state_after
-
-FINISHED, RESUMED, RESTARTED, LOST = "finished", "resumed", "restarted", "lost"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -11,13 +11,10 @@ from dataclasses import dataclass
 import numpy as np
 
 from gxsim.util.kernels.arrays import Flags, Ints, count_up_to
+from gxsim.util.kernels.choices import POLICIES
 from gxsim.util.kernels.keyed import uniform
 
-POLICIES = ("roundRobin", "leastConn", "ipHash", "random", "randomTwo")
-ROUND_ROBIN, LEAST_CONN, IP_HASH, RANDOM, RANDOM_TWO = range(5)
-ERROR, TIMEOUT, HTTP_500, HTTP_503 = "error", "timeout", "http500", "http503"
-NON_IDEMPOTENT = "nonIdempotent"  # not a failure type: it allows retrying writes that were already sent
-NEXT = (ERROR, TIMEOUT, HTTP_500, HTTP_503, NON_IDEMPOTENT)
+ROUND_ROBIN, LEAST_CONN, IP_HASH, RANDOM, RANDOM_TWO = range(5)  # the indices of POLICIES
 NO_PEER = -1
 MAX_DRAWS = 20  # after this many attempts, hash and random fall back to round robin
 HASH_START, HASH_FACTOR, HASH_MODULUS = 89, 113, 6271

@@ -11,8 +11,8 @@ from gxsim.traffic.run import run_traffic
 from gxsim.traffic.topology import endpoints
 from gxsim.traffic.vectorized import tally
 from gxsim.traffic.vectorized.arrivals import RequestSource
+from gxsim.util.kernels.choices import POLICIES
 from gxsim.util.kernels.keyed import draw_salt, uniform
-from gxsim.util.kernels.upstream import POLICIES
 from gxsim.util.rng import Streams
 from tests.reference import dispatch
 from tests.reference.upstream import Balancer

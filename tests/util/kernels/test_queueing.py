@@ -6,7 +6,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.traffic.vectorized.compiled_queue import compiled_loop
-from gxsim.util.kernels.disruption import FINISHED, LOST, RESTARTED, RESUMED, StationDisruption, fifo_disrupted
+from gxsim.util.kernels.choices import FINISHED, LOST, RESTARTED, RESUMED
+from gxsim.util.kernels.disruption import StationDisruption, fifo_disrupted
 from gxsim.util.kernels.queueing import (
     bounded_any_order,
     fifo,

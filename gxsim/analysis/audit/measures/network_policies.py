@@ -10,14 +10,7 @@ import numpy as np
 from gxsim.analysis.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.analysis.audit.quantities import NAMES, TRUTH
 from gxsim.analysis.audit.subject import AuditSubject
-from gxsim.analysis.connectivity.connection import (
-    ALLOWED,
-    DENIED,
-    SourceLocations,
-    evaluate_connection,
-    lacks_policies,
-    parse_ports,
-)
+from gxsim.analysis.connectivity.connection import ALLOWED, DENIED, evaluate_connection, lacks_policies, parse_ports
 from gxsim.analysis.connectivity.expected_connections import match_peers, pairs_by_verdict
 from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator, combine_pods
 from gxsim.analysis.connectivity.peers import ConnectionPeer, ConnectionPeers
@@ -25,6 +18,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.netpol.connections import PortSet
 from gxsim.kube.netpol.peers import NetworkPeer
 from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 from gxsim.simulation.dependencies.graph import Vertex

@@ -8,7 +8,7 @@ from gxsim.analysis.audit.measures.latency import baseline_health, format_ms, lo
 from gxsim.analysis.audit.quantities import NUMBER, RATE, TEXT
 from gxsim.analysis.audit.source_lines import entry_lines, object_lines
 from gxsim.analysis.audit.subject import AuditSubject
-from gxsim.analysis.connectivity.connection import SourceLocations
+from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.spec.model import Network
 from gxsim.simulation.dependencies.entry_failover import has_dns_failover
 from gxsim.simulation.dependencies.entry_points import EXPOSED

@@ -20,7 +20,8 @@ from gxsim.analysis.conformance.base.record import (
     has_keys,
     value_at,
 )
-from gxsim.util.kernels.disruption import RESUMED, StationDisruption, fifo_disrupted
+from gxsim.util.kernels.choices import RESUMED
+from gxsim.util.kernels.disruption import StationDisruption, fifo_disrupted
 from gxsim.util.kernels.service_times import service_times
 from gxsim.util.rng import Streams
 

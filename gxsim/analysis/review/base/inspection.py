@@ -15,7 +15,7 @@ from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
 from gxsim.analysis.rbac.authorizer import Grant, load_permissions
 from gxsim.analysis.rbac.escalation import EscalationGraph
-from gxsim.analysis.rbac.pod_groups import SYSTEM_LABELS, SYSTEM_NAMESPACE, ObjectField, WorkloadPods, group_pods
+from gxsim.analysis.rbac.pod_groups import SYSTEM_LABELS, SYSTEM_NAMESPACE, WorkloadPods, group_pods
 from gxsim.analysis.rbac.pod_security import FailedCheck, failures_by_workload
 from gxsim.analysis.rbac.privileges import is_shipped, makes_account_admin
 from gxsim.analysis.review.base.change import ClusterView
@@ -26,6 +26,7 @@ from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import READY, Owner
 from gxsim.loader.control_plane.releases import detect_release
 from gxsim.loader.files.documents import Document
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.rbac import ACCOUNT, RbacSubject

@@ -6,13 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.connectivity.connection import (
-    ALLOWED,
-    DENIED,
-    ConnectionResult,
-    SourceLocations,
-    evaluate_connection,
-)
+from gxsim.analysis.connectivity.connection import ALLOWED, DENIED, ConnectionResult, evaluate_connection
 from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator
 from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
 from gxsim.analysis.outage.ingress_paths import is_namespace_isolated, routed_ports
@@ -22,6 +16,7 @@ from gxsim.kube.netpol.connections import PortSet
 from gxsim.kube.state import pod_workload_key
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.ingresses import find_backends
+from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.k8s.network_policy import NetworkPolicy
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.entry_points import EXPOSED, EntryPointFinder

@@ -7,7 +7,7 @@ from itertools import groupby
 from gxsim.analysis.rbac.add_ons import AddOn, classify_add_on
 from gxsim.analysis.rbac.authorizer import Grant
 from gxsim.analysis.rbac.escalation import EscalationPath, EscalationStep
-from gxsim.analysis.rbac.pod_groups import ObjectField, WorkloadPods
+from gxsim.analysis.rbac.pod_groups import WorkloadPods
 from gxsim.analysis.rbac.privileges import (
     BIND,
     EVERYTHING,
@@ -25,6 +25,7 @@ from gxsim.analysis.review.base.edits import at_path
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.unrendered import may_create_in
 from gxsim.analysis.review.findings import ERROR, INFO, WARNING, Finding
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.rbac import ACCOUNT, ACCOUNTS, BUILT_IN, Binding, RbacSubject

@@ -4,10 +4,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, parse_key
+from gxsim.loader.source_locations import ObjectField
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, find_separate_databases

@@ -6,7 +6,6 @@ import numpy as np
 
 from gxsim.analysis.core.pdb_eviction import eviction_blocker
 from gxsim.analysis.outage.roles import role_keys
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.pdb_status import (
@@ -21,6 +20,7 @@ from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualifi
 from gxsim.kube.controllers.disruption.eviction import can_ignore_pdb
 from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_pod, uses_controller_scale
 from gxsim.kube.state import NO_OWNER, PENDING
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.simulation.reasons import ReasonCode
 from gxsim.util.units import counted, listed

@@ -9,7 +9,6 @@ import numpy as np
 
 from gxsim.analysis.core.input_summary import find_split_groups
 from gxsim.analysis.core.reschedule import belongs_to_node, pending_reason
-from gxsim.analysis.core.source_locations import ObjectField
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.placement.restarts import workload_key
@@ -24,6 +23,7 @@ from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, READY, ClusterState, top_owner
 from gxsim.kube.state.columns import NOT_CREATED
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.denial import POD_SECURITY, QUOTA_UNSPECIFIED
 from gxsim.model.k8s.pod import BACK_OFF, Pod, PodTemplate

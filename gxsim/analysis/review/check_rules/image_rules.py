@@ -8,12 +8,12 @@ import numpy as np
 
 from gxsim.analysis.placement.admission_denials import locate_in_pod_spec
 from gxsim.analysis.placement.restarts import workload_key
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check_rules.restart_rules import RULE
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import PENDING, pod_workload_kind
+from gxsim.loader.source_locations import ObjectField
 from gxsim.util.units import counted, listed
 
 

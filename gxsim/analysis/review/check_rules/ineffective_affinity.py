@@ -5,7 +5,6 @@ from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.label_index import LabelledObject, Namespaces, NearMiss, TypoIndex
 from gxsim.analysis.review.base.selectable_pods import SelectablePods
 from gxsim.analysis.review.check_rules.selector_checker import (
@@ -18,6 +17,7 @@ from gxsim.analysis.review.check_rules.selector_checker import (
 )
 from gxsim.analysis.review.findings import TOPOLOGY, FieldPath, Finding, Key, qualified_name
 from gxsim.loader.apply.pod_security import template_path
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.notes import UNKNOWN, Note
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate

@@ -10,7 +10,6 @@ from functools import cached_property
 from itertools import takewhile
 from typing import NamedTuple
 
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.label_index import LabelledObject, SelectorIndex, TypoIndex
 from gxsim.analysis.review.check_rules.selector_checker import (
     HARMLESS,
@@ -23,6 +22,7 @@ from gxsim.analysis.review.check_rules.selector_checker import (
 )
 from gxsim.analysis.review.findings import ALERT, Finding
 from gxsim.errors import ScenarioError
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.notes import UNKNOWN, Note
 from gxsim.model.prometheus.labels import Matcher
 from gxsim.model.prometheus.prometheus import IdleObject, MonitorSelection, Prometheus, PrometheusRule

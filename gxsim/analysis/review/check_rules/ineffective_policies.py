@@ -4,7 +4,6 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, partial
 
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.edits import at_path
 from gxsim.analysis.review.base.label_index import LabelledObject, Namespaces, format_selector
 from gxsim.analysis.review.check_rules.selector_checker import (
@@ -19,6 +18,7 @@ from gxsim.analysis.review.check_rules.selector_checker import (
 )
 from gxsim.analysis.review.findings import FieldPath, Finding, Key, qualified_name
 from gxsim.loader.objects.network_policies import PEERS
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.network_policy import (
     ACCEPT,
     CNI_TIER,

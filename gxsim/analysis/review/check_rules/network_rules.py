@@ -7,11 +7,11 @@ from gxsim.analysis.connectivity.connection import DENIED
 from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer
 from gxsim.analysis.core.input_summary import find_split_groups
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.network import DNS_PORTS, ClusterNetwork, policy_key
 from gxsim.analysis.review.check_rules.single_point_rules import describe_impact
 from gxsim.analysis.review.findings import CONNECTION, ERROR, WARNING, Finding
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 from gxsim.model.spec.dependencies import TELEMETRY
 from gxsim.simulation.dependencies.denied_dependencies import find_denied_declared

@@ -6,7 +6,6 @@ import numpy as np
 
 from gxsim.analysis.core.reschedule import choose_node_sets, pending_despite_pools
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check_rules.single_point_rules import describe_impact, reported_nodes
 from gxsim.analysis.review.findings import CLUSTER, WARNING, Finding
@@ -15,6 +14,7 @@ from gxsim.kube.scheduler import Decision
 from gxsim.kube.state import READY, ClusterState, pod_workload_key
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.kube.state.operators import template_of
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, Constraint
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, PROVIDER_NAMES, SERVICE, Vertex
 from gxsim.util.units import counted, listed

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 
 from gxsim.analysis.rbac.add_ons import classify_add_on
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.rbac.pod_security import FailedCheck
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.findings import ERROR, INFO, WARNING, Finding, Key, qualified_name
 from gxsim.kube.apiserver.pod_security import PodViolation
 from gxsim.kube.apiserver.pod_security_checks import BASELINE
 from gxsim.kube.apiserver.pod_security_enforcement import enforced_standard
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.snapshot_header import WITH_SECURITY_CONTEXTS
 from gxsim.util.units import listed

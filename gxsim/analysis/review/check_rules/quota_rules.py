@@ -10,7 +10,6 @@ from math import inf
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.increments import find_pod_creators
 from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.next_pod import EFFECTS, FINE, NO_SURGE, STUCK, rollout_bounds, rollout_effect
 from gxsim.analysis.review.base.object_counts import CREATED_PER_ROLLOUT, PODS, ObjectCounts
@@ -20,6 +19,7 @@ from gxsim.kube.controllers.volume.ephemeral_claims import claim_from_template, 
 from gxsim.kube.controllers.workloads.missing_pods import missing_pods, next_pod
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
 from gxsim.kube.state.ownership import pods_by_top_owner
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Claim
 from gxsim.model.k8s.denial import QUOTA_UNSPECIFIED, Denial
 from gxsim.util.units import counted, listed

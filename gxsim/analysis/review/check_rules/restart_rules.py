@@ -9,11 +9,11 @@ import numpy as np
 from gxsim.analysis.placement.replacement_fit import KUBELET
 from gxsim.analysis.placement.restart_tables import format_object_field
 from gxsim.analysis.placement.restarts import ADMISSION, CONTROLLER, SCHEDULER, VOLUME, RestartObstacle, workload_key
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.state import ORIGIN_PLACEMENT, pod_top_owners
 from gxsim.kube.state.selection import all_member_pods, service_member_periods
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.denial import POD_SECURITY
 from gxsim.model.k8s.fit_error import Constraint

@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from gxsim.analysis.rbac.authorizer import service_account_for
-from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE, ObjectField
+from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.label_index import (
     LabelledObject,
@@ -35,6 +35,7 @@ from gxsim.analysis.review.findings import (
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.monitoring_files import OPERATOR_KINDS, is_operator_object
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.notes import UNKNOWN, Note
 from gxsim.model.k8s.rbac import AccessRequest
 from gxsim.model.k8s.selectors import LabelSelector

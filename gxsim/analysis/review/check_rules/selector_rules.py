@@ -8,7 +8,6 @@ from dataclasses import replace
 from functools import cache
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.label_index import NAME_LABELS, LabelledObject, format_selector
 from gxsim.analysis.review.check_rules.ineffective_affinity import check_placement_rules
@@ -23,6 +22,7 @@ from gxsim.analysis.review.check_rules.selector_checker import (
 )
 from gxsim.analysis.review.findings import ALERT, SELECTOR, TOPOLOGY, Finding, qualified_name
 from gxsim.loader.files.monitoring_files import is_operator_object
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS, PodDisruptionBudget, Service
 from gxsim.model.k8s.pod import PodTemplate

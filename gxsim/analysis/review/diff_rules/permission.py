@@ -7,7 +7,6 @@ from dataclasses import replace
 from gxsim.analysis.rbac.authorizer import Grant
 from gxsim.analysis.rbac.escalation import EscalationPath
 from gxsim.analysis.rbac.named_objects import WorkloadObjectIndex
-from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.rbac.privilege_diff import expand_requests, find_new_privileges
 from gxsim.analysis.rbac.privileges import GrantIndex, HeldPrivilege, describe_privilege, grant_fields
 from gxsim.analysis.review.base.change import Change
@@ -24,6 +23,7 @@ from gxsim.analysis.review.check_rules.access_rules import (
 )
 from gxsim.analysis.review.diff_rules.access_edits import PATH_KINDS
 from gxsim.analysis.review.findings import WARNING, Finding, Key
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.rbac import RBAC_KINDS
 from gxsim.util.units import listed
 

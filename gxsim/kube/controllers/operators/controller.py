@@ -8,15 +8,8 @@ from gxsim.kube.controllers.operators.pdb_release import PDBRelease
 from gxsim.kube.controllers.operators.replacement import PodReplacement
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.operators import is_marked, managed_groups, managed_pods, template_of
+from gxsim.kube.state.operators import is_marked, managed_groups, template_of
 from gxsim.kube.state.records import TOLERANCE_S, LogCursor
-
-
-def has_operators(state: ClusterState) -> bool:
-    """Return True if a profile describes any pod that the run starts with or may create."""
-    if managed_pods(state).is_used or any(owner.template.managed for owner in state.owners):
-        return True
-    return any(is_marked(template) for later in state.cluster.later_manifests.values() for template in later.templates)
 
 
 class Operators:
