@@ -11,30 +11,16 @@ from numbers import Real
 from typing import ParamSpec, TypeVar
 
 from gxsim.errors import Argument, ScenarioError
+from gxsim.kube.decode.selectors import parse_label_query
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.size_limits import check_horizon
 from gxsim.model.k8s.node import Node
-from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.util.units import AmbiguousValueError, duration_s
 
 DAYS_PER_YEAR = 365.25
 MAX_DAYS = 36_525
 _CALENDAR = re.compile(r"\s*(\d+\.?\d*|\.\d+)\s*(?:(?P<years>y|years?)|mo|months?)\s*", re.ASCII | re.IGNORECASE)
-# https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#label-selectors
-_SELECTOR_TERM = re.compile(
-    r"\s*(?:(?P<negation>!)\s*(?P<absent>[\w./-]+)|(?P<key>[\w./-]+)"
-    r"(?:\s*(?P<sign>==?|!=)\s*(?P<value>[\w.-]*)|\s+(?P<word>in|notin)\s*\((?P<values>[^()]*)\))?)\s*(?:,|$)"
-)
-_SELECTOR_OPERATORS = {
-    "=": "In",
-    "==": "In",
-    "in": "In",
-    "!=": "NotIn",
-    "notin": "NotIn",
-    "": "Exists",
-    "!": "DoesNotExist",
-}
 P = ParamSpec("P")
 R = TypeVar("R")
 
@@ -100,23 +86,16 @@ def check_namespace(case: Case, namespace: str) -> None:
 def select_nodes(nodes: Sequence[Node], selector: str) -> list[str]:
     """Return the names of the *nodes* that match a label *selector* as kubectl takes it. Raises ScenarioError."""
     argument = Argument("selector")
-    terms = list(_SELECTOR_TERM.finditer(selector))
-    if not terms or "".join(term[0] for term in terms) != selector:
-        raise ScenarioError(argument, f"expected a label selector such as pool=web or zone in (a,b), got {selector!r}")
-    parsed = LabelSelector(tuple(map(_parse_requirement, terms)))
+    try:
+        parsed = parse_label_query(selector)
+    except ValueError as error:
+        raise ScenarioError(argument, str(error)) from None
     if names := [node.name for node in nodes if parsed.matches(node.labels)]:
         return names
     for requirement in parsed.requirements:
         if not any(requirement.key in node.labels or requirement.matches(node.labels) for node in nodes):
             raise unknown_label_error(argument, requirement.key, nodes)
     raise ScenarioError(argument, f"no node matches {selector!r}")
-
-
-def _parse_requirement(term: re.Match[str]) -> Requirement:
-    """Convert one matched term of a label selector, such as ``zone in (a,b)``, to a Requirement."""
-    operator = _SELECTOR_OPERATORS[term["sign"] or term["word"] or term["negation"] or ""]
-    values = (term["value"] or term["values"] or "").split(",")
-    return Requirement(term["absent"] or term["key"], operator, tuple(value.strip() for value in values))
 
 
 def unknown_label_error(argument: Argument, label: str, nodes: Sequence[Node]) -> ScenarioError:

@@ -1,16 +1,19 @@
 """Parse relabeling rules, and build those that gxsim adds to jobs.
 
-The ``selectors`` of a Kubernetes discovery are also expressed as relabelings. Their syntax is described in
-kubernetes.io/docs/concepts/overview/working-with-objects/labels/ and field-selectors/.
+The ``selectors`` of a Kubernetes discovery are also expressed as relabelings.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from typing import TypeVar
 
-from gxsim.model.k8s.selectors import LabelSelector, Requirement
+from gxsim.kube.decode.selectors import parse_field_query, parse_label_query
+from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.model.prometheus.labels import pattern_of
 from gxsim.model.prometheus.prometheus import Relabeling
 from gxsim.monitoring.config.config_node import ConfigNode
+
+Parsed = TypeVar("Parsed")
 
 META = "__meta_kubernetes_"
 # Config and its Validate in prometheus model/relabel/relabel.go.
@@ -96,8 +99,6 @@ def keep_selected(role: str, selector: LabelSelector) -> list[Relabeling]:
     return relabelings
 
 
-_TERM = re.compile(r"\s*(!?)\s*([\w./-]+)(?:\s*(==?|!=)\s*([\w.:/-]*)|\s+(in|notin)\s*\(([^()]*)\))?\s*(?:,|$)")
-_OPERATORS = {"=": "In", "==": "In", "in": "In", "!=": "NotIn", "notin": "NotIn", "": "Exists", "!": "DoesNotExist"}
 _POD_FIELD_LABELS = {"spec.nodeName": "pod_node_name", "status.phase": "pod_phase", "status.podIP": "pod_ip"}
 
 
@@ -106,8 +107,8 @@ def selector_relabelings(discovery: ConfigNode) -> tuple[Relabeling, ...]:
     role = discovery["role"].text().lower()
     relabelings = list[Relabeling]()
     for entry in (entry for entry in discovery["selectors"].entries() if is_supported_selector(entry, role)):
-        relabelings += keep_selected(role, LabelSelector(_parse_requirements(entry["label"])))
-        for field in _parse_requirements(entry["field"]):
+        relabelings += keep_selected(role, _parse_selector(entry["label"], parse_label_query))
+        for field in _parse_selector(entry["field"], parse_field_query):
             action, source = "keep" if field.operator == "In" else "drop", f"{META}{_field_labels(role)[field.key]}"
             regex = "|".join(map(re.escape, field.values))
             relabelings.append(Relabeling(action=action, source_labels=(source,), regex=regex))
@@ -118,7 +119,7 @@ def is_supported_selector(selector: ConfigNode, role: str) -> bool:
     """Return True if *selector* applies to the objects of *role* itself and uses only fields that targets expose."""
     is_same_role = selector["role"].text().lower() == role.lower()
     return is_same_role and all(
-        field.key in _field_labels(role.lower()) for field in _parse_requirements(selector["field"])
+        field.key in _field_labels(role.lower()) for field in _parse_selector(selector["field"], parse_field_query)
     )
 
 
@@ -128,13 +129,9 @@ def _field_labels(role: str) -> dict[str, str]:
     return fields | _POD_FIELD_LABELS if role == "pod" else fields
 
 
-def _parse_requirements(part: ConfigNode) -> tuple[Requirement, ...]:
-    """Parse a selector such as ``app=web,tier in (a,b)``. Raise ScenarioError if it is invalid."""
-    text = part.text().strip()
-    terms = list(_TERM.finditer(text))
-    if "".join(term[0] for term in terms) != text:
-        raise part.error(f"expected a selector such as app=web or tier in (a,b), got {text!r}")
-    return tuple(
-        Requirement(key, _OPERATORS[sign or word or negation], tuple(map(str.strip, (value or values).split(","))))
-        for negation, key, sign, value, word, values in (term.groups("") for term in terms)
-    )
+def _parse_selector(part: ConfigNode, parse: Callable[[str], Parsed]) -> Parsed:
+    """Apply *parse* to the selector in *part*. Raise ScenarioError with its location if it is invalid."""
+    try:
+        return parse(part.text().strip())
+    except ValueError as error:
+        raise part.error(str(error)) from None

@@ -5,6 +5,7 @@ import json
 import pytest
 
 import gxsim
+from gxsim.model.base.notes import LEFT_OUT
 from gxsim.model.k8s.cluster import KIND_NOT_MODELLED
 from tests.support.cases.monitoring import NOT_READY, PAGER, cluster, fail, only, plain, rule, scale, stop, workload
 
@@ -128,6 +129,14 @@ def test_the_selectors_of_a_discovery_choose_its_targets(answer, selector, pods)
         cluster([rule("up == 0", labels={"job_name": "{{ $labels.app }}"})], PAGER), "prometheus", scrape_configs=[job]
     )
     assert [row["subject"] for row in answer(objects, stop("c")).alerts.rows()] == pods
+
+
+def test_an_invalid_selector_of_a_discovery_is_reported(answer):
+    discovery = {"role": "pod", "selectors": [{"role": "pod", "label": "!app=cart"}]}
+    job = {"job_name": "pods", "kubernetes_sd_configs": [discovery]}
+    objects = configured(cluster([rule("up == 0")], PAGER), "prometheus", scrape_configs=[job])
+    notes = [note for note in answer(objects, stop("c")).notes if "'!app=cart'" in note.reason]
+    assert [note.category for note in notes] == [LEFT_OUT]
 
 
 @pytest.mark.parametrize(("limit", "verdict"), [(5, "without need"), (50_000, "never")])
