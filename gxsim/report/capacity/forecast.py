@@ -11,7 +11,7 @@ from gxsim.analysis.forecast.forecast import EXPOSURES, MOVES, SECOND_LOSSES, ST
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
-from gxsim.simulation.storage.byte_format import format_byte_range, format_decimal_bytes
+from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_decimal_bytes, format_size
 from gxsim.simulation.storage.forecast import (
     ALERT_SHARE,
     COPY_RATE_BYTES,
@@ -118,20 +118,17 @@ def _levels_grid(levels: Forecast, groups: Sequence[list[int]], start: date | No
     growth_bytes, rows = levels.first_month_bytes(), []
     for group in groups:
         index = group[0]
-        disk, used_bytes, monthly_bytes = (
-            levels.rows[index],
-            levels.levels_bytes[index],
-            np.fmax(growth_bytes[index], 0),
-        )
-        is_unknown = disk.is_growth_unknown
+        disk, used_bytes = levels.rows[index], levels.levels_bytes[index]
+        monthly_bytes = np.fmax(growth_bytes[index], 0)
+        size, is_unknown = disk.size_bytes, disk.is_growth_unknown
         rows.append(
             row(
                 group_name(disk.name, group),
-                "–" if np.isinf(disk.size_bytes) else format_decimal_bytes(disk.size_bytes),
-                format_decimal_bytes(disk.promised_bytes) if disk.promised_bytes and name == "disks" else "–",
-                format_decimal_bytes(used_bytes[0, 1]),
-                UNKNOWN if is_unknown else format_byte_range(monthly_bytes.min(), monthly_bytes.max()),
-                format_byte_range(used_bytes[-1, 0], used_bytes[-1, 2]),
+                "–" if np.isinf(size) else format_size(size),
+                format_bytes_like(disk.promised_bytes, size) if disk.promised_bytes and name == "disks" else "–",
+                format_bytes_like(used_bytes[0, 1], size),
+                UNKNOWN if is_unknown else format_byte_range(monthly_bytes.min(), monthly_bytes.max(), like=size),
+                format_byte_range(used_bytes[-1, 0], used_bytes[-1, 2], like=size),
                 _dates_cell(levels.dates[0, index], start),
                 _dates_cell(levels.dates[1, index], start),
                 UNKNOWN if is_unknown else listed(disk.holds, most=5),
@@ -165,8 +162,8 @@ def _resize_grid(purchases: Sequence[Purchase], start: date | None) -> Grid:
         row(
             group_name(purchase.row.name, group),
             Cell(format_day(purchase.by_days, start), urgency_tone(np.array([purchase.by_days]))),
-            format_decimal_bytes(purchase.row.size_bytes),
-            format_decimal_bytes(purchase.needed_bytes),
+            format_size(purchase.row.size_bytes),
+            format_bytes_like(purchase.needed_bytes, purchase.row.size_bytes),
             "yes" if has_hard_limit(purchase.row) else Cell("no", "quiet"),
             "–" if purchase.move is None else _time_range(purchase.move.downtime_s),
         )

@@ -12,7 +12,7 @@ from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.picture_file import matplotlib_style, write_picture
 from gxsim.report.charts.sheet import MARGIN, MAX_TITLE_LINES, SMALL, TITLE, Paper, fit_labels, text_width, wrap_text
 from gxsim.report.charts.short_labels import shorten_labels
-from gxsim.simulation.storage.byte_format import format_decimal_bytes
+from gxsim.simulation.storage.byte_format import format_size, is_binary_size
 from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast
 from gxsim.util.units import counted
 
@@ -41,7 +41,7 @@ def figure(forecast: Forecast, start: date | None = None) -> "Figure":
     lines = -(-len(panels) // COLUMNS)
     drawn = Figure(figsize=(4.6 * COLUMNS, 2.5 * lines + 0.5), layout="constrained", facecolor=LIGHT["paper"])
     axes = drawn.subplots(lines, COLUMNS, squeeze=False)
-    titles = [f"{name} ({format_decimal_bytes(forecast.rows[row].size_bytes)})" for row, name in panels]
+    titles = [f"{name} ({format_size(forecast.rows[row].size_bytes)})" for row, name in panels]
     for panel, (row, _), title in zip(axes.flat, panels, shorten_labels(titles, TITLE_LETTERS), strict=False):
         _fan(panel, forecast, row, title, start)
     for empty in axes.flat[len(panels) :]:
@@ -80,7 +80,7 @@ def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | No
     heading = wrap_text(title, width, TITLE, MAX_TITLE_LINES)
     above = MARGIN + 1.4 * (TITLE * len(heading) + SMALL * len(notes))
     height = paper.height if paper.is_fixed else above + 190 * lines
-    sizes = [f" ({format_decimal_bytes(forecast.rows[row].size_bytes)})" for row, _ in shown]
+    sizes = [f" ({format_size(forecast.rows[row].size_bytes)})" for row, _ in shown]
     ticks = 3 if start and forecast.shown_days[-1] < MIN_DAYS_FOR_MONTHS else 4  # days are wide
     with matplotlib_style():
         drawn = empty_figure(paper, height)
@@ -132,7 +132,8 @@ def _fan(
     days, levels = forecast.shown_days, forecast.levels_bytes[row]
     size = forecast.rows[row].size_bytes
     filled = float(np.max(np.nan_to_num(levels[:, 2])))
-    unit, scale = ("TB", 1e12) if np.fmax(size, filled) >= 1e12 else ("GB", 1e9)
+    small, large = (("Gi", 2.0**30), ("Ti", 2.0**40)) if is_binary_size(size) else (("GB", 1e9), ("TB", 1e12))
+    unit, scale = large if np.fmax(size, filled) >= large[1] else small
     axes.fill_between(days, levels[:, 0] / scale, levels[:, 2] / scale, color=LIGHT["arrived"], alpha=0.5, linewidth=0)
     axes.plot(days, levels[:, 1] / scale, color=LIGHT["answering"], linewidth=1.6)
     axes.axhline(size / scale, color=LIGHT["bad"], linewidth=1.3)

@@ -31,7 +31,7 @@ from gxsim.report.common.scheduler_reasons import short_limits
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.simulation.reasons.pools import refusal_reason
-from gxsim.simulation.storage.byte_format import format_decimal_bytes
+from gxsim.simulation.storage.byte_format import format_bytes_like, format_decimal_bytes, format_size
 from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast, has_hard_limit
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
 from gxsim.simulation.storage.plan import StorageRow as Disk
@@ -157,7 +157,7 @@ def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
         tone = urgency_tone(days) if has_hard_limit(disk) else "quiet"
         name = group_name(f"{NOUNS[disk.kind]} {join_names([disk.name], 36)}", group)
         dates = (Cell(format_day(days[quantile], start), tone) for quantile in (P50, P10))
-        rows.append(row(name, format_decimal_bytes(disk.size_bytes), *dates, _impact(result, group[0])))
+        rows.append(row(name, format_size(disk.size_bytes), *dates, _impact(result, group[0])))
     amounts = map(Heading, ("Size", "Full (p50)", "Full (p10)"))
     return Grid(
         name="disks", title="Storage", columns=(Heading("Storage"), *amounts, Heading("Then")), rows=tuple(rows)
@@ -207,7 +207,7 @@ def _resize_fixes(result: StorageForecast, start: date | None) -> Iterator[Fix]:
         disk, deadline = purchase.row, _when(purchase.by_days, start, is_deadline=True)
         if disk.unused_images and disk.unused_images.limit == ALERT_SHARE:
             deadline = "before it is full"
-        size = f"{format_decimal_bytes(purchase.needed_bytes)} {deadline}"
+        size = f"{format_bytes_like(purchase.needed_bytes, disk.size_bytes)} {deadline}"
         if disk.kind == "etcd":
             yield Fix(f"Compact and defragment etcd, or raise --quota-backend-bytes to {size}.")
         else:

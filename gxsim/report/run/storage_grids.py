@@ -11,7 +11,7 @@ from gxsim.report.run.table_grid import Columns, Row, table_grid, table_rows
 from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Cell, Grid
 from gxsim.simulation.results.degradations import empty_disk_caveat
-from gxsim.simulation.storage.byte_format import format_decimal_bytes
+from gxsim.simulation.storage.byte_format import format_size
 
 MAX_NAMES = 3
 FULL_DISK_BEHAVIOURS = {"ends": "crashes", "refuses": "rejects writes", "drops": "drops data"}
@@ -34,7 +34,7 @@ def _disks(result: Result) -> Grid:
     rows = (disk for disk in table_rows(result, "disks") if disk["alert_s"] is not None or disk["pressure_s"])
     columns: Columns = {
         "Node": "node",
-        "Size": lambda disk: format_decimal_bytes(disk["size_bytes"]),
+        "Size": lambda disk: format_size(disk["size_bytes"]),
         "Used (start→peak→end)": usage,
         "85% at": "@alert_s",
         "DiskPressure at": "@pressure_from_s",

@@ -1,6 +1,8 @@
-"""Format byte counts and ranges in the decimal units in which disks are sold."""
+"""Format byte counts and ranges: in the decimal units in which disks are sold, or in a PVC's own binary units."""
 
 import math
+
+from gxsim.util.units import human_bytes
 
 _UNITS = (("PB", 1e15), ("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3), ("B", 1.0))
 
@@ -14,13 +16,34 @@ def format_decimal_bytes(amount: float) -> str:
     return f"{_digits(amount / size)} {unit}"
 
 
-def format_byte_range(low: float, high: float) -> str:
-    """Format a range of bytes with one unit, such as ``63.7–109 GB``, or as one amount if both ends are equal."""
+def is_binary_size(size_bytes: float) -> bool:
+    """Return True if a size was written in binary units, such as ``50Gi`` or ``104845292Ki``, and not as ``1T``."""
+    return math.isfinite(size_bytes) and size_bytes % 1024 == 0 and size_bytes % 1e6 != 0
+
+
+def format_size(size_bytes: float) -> str:
+    """Format the size of a disk or PVC in the units that it was written in, such as ``50Gi`` or ``1 TB``."""
+    return format_bytes_like(size_bytes, size_bytes)
+
+
+def format_bytes_like(amount: float, size_bytes: float) -> str:
+    """Format *amount* in binary or decimal units, whichever *size_bytes* was written in. NaN gives ``unknown``."""
+    is_binary = is_binary_size(size_bytes) and not math.isnan(amount)
+    return human_bytes(round(amount)) if is_binary else format_decimal_bytes(amount)
+
+
+def format_byte_range(low: float, high: float, *, like: float = 0.0) -> str:
+    """Format a range of bytes, such as ``63.7–109 GB``, or as one amount if both ends are equal.
+
+    The units are binary if the size *like* was written in them, as in ``60Gi–102Gi``.
+    """
     if math.isnan(low + high):
         return "unknown"
     low, high = round(low), round(high)
     if low == high:
-        return format_decimal_bytes(low)
+        return format_bytes_like(low, like)
+    if is_binary_size(like):
+        return f"{human_bytes(low)}–{human_bytes(high)}"
     unit, size = _unit(max(abs(low), abs(high)))
     return f"{_digits(low / size)}–{_digits(high / size)} {unit}"
 

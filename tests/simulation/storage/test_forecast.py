@@ -19,7 +19,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import Container
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, Series, StorageStatement
-from gxsim.simulation.storage.byte_format import format_byte_range, format_decimal_bytes
+from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_decimal_bytes, format_size
 from gxsim.simulation.storage.forecast import (
     Forecast,
     estimate_moves,
@@ -480,3 +480,17 @@ def test_the_plan_of_one_node_has_the_rows_that_the_whole_has_for_it(case: Case,
     assert {one.node for one in part.rows} == {DISK, ""}
     assert found[0].rows == found[1].rows
     assert np.array_equal(found[0].dates, found[1].dates, equal_nan=True)
+
+
+@pytest.mark.parametrize(
+    ("size_bytes", "expected"),
+    [(50 * 2**30, "50Gi"), (104_845_292 * 2**10, "100Gi"), (1e12, "1 TB"), (2048e9, "2.05 TB"), (np.nan, "unknown")],
+)
+def test_a_size_keeps_the_units_that_it_was_written_in(size_bytes, expected):
+    assert format_size(size_bytes) == expected
+
+
+def test_usage_has_the_units_of_the_size_that_it_is_compared_with():
+    assert [format_bytes_like(12e9, size) for size in (50 * 2**30, 50e9, np.inf)] == ["11.2Gi", "12 GB", "12 GB"]
+    assert format_byte_range(2**29, 3 * 2**30, like=50 * 2**30) == "512Mi–3Gi"
+    assert format_bytes_like(np.nan, 50 * 2**30) == "unknown"
