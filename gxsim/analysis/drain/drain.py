@@ -134,9 +134,8 @@ def drain(
         _simulate_plan, apply_fixes(case, fixes), nodes=nodes, timeout_s=max_drain_s, with_range=with_range
     )
     with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
-        plan = simulate_run(
-            None, build_advice=partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace)
-        )
+        build_advice = partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, is_drain=True)
+        plan = simulate_run(None, build_advice=build_advice)
         by_seed = {plan.seed: _collect_metrics(plan)}
         for other_seed, other in others:
             by_seed[other_seed] = _collect_metrics(other)

@@ -11,7 +11,7 @@ from typing import Any
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
-from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject, RunOutages
+from gxsim.analysis.outage.outages import API, QUORUM, WORKLOAD, OutageSubject, RunOutages
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, failure_horizon_s
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout
 from gxsim.analysis.remediation.describe import advice_patches, advice_row
@@ -76,6 +76,8 @@ class AdviceTables(Mapping[str, Table]):
         Only outages from this time on, in this namespace and not named in ``left_out`` get advice.
     advise
         True tries every fix, False none, and None as many as take a few seconds.
+    is_drain, is_upgrade
+        The run drains some nodes, or all nodes in turn. Neither reports a workload without a Service that recovers.
     """
 
     case: Case
@@ -87,6 +89,7 @@ class AdviceTables(Mapping[str, Table]):
     namespace: str = ""
     left_out: Collection[str] = ()
     is_zonal: bool = False
+    is_drain: bool = False
     is_upgrade: bool = False
     replay: Callable[[SimulationStart], CompletedRun] | None = (
         None  # for faults whose timing depends on the cluster, as in a drain
@@ -119,7 +122,7 @@ class AdviceTables(Mapping[str, Table]):
         if self.advise is False:
             return []
         outages = self._outages
-        return [
+        subjects = [
             subject
             for subject in outages.downtime_s
             if subject.name not in self.left_out
@@ -127,6 +130,7 @@ class AdviceTables(Mapping[str, Table]):
             and outages.is_desired(subject)
             and not outages.is_implied(subject)
         ]
+        return _reported_by_drain(outages, subjects) if self.is_drain or self.is_upgrade else subjects
 
     @property
     def _max_trials(self) -> float:
@@ -229,6 +233,16 @@ class AdviceTables(Mapping[str, Table]):
 def advised_patches(advice: Mapping[str, Table]) -> list[Patch]:
     """Return the patches behind the ``advice`` attribute of a result."""
     return [patch for _, patches in advice.results for patch in patches] if isinstance(advice, AdviceTables) else []
+
+
+def _reported_by_drain(outages: RunOutages, subjects: Sequence[OutageSubject]) -> list[OutageSubject]:
+    """Drop the workloads without a Service from *subjects*, unless they stay down or take down a Service or quorum."""
+    causes = {cause for subject, cause in outages.find_root_causes(subjects).items() if subject.kind != WORKLOAD}
+    return [
+        subject
+        for subject in subjects
+        if subject.kind != WORKLOAD or outages.downtime_s[subject] == inf or subject in causes
+    ]
 
 
 def _rerun(spec: RunSpec, start: SimulationStart) -> Health:

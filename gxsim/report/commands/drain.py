@@ -1,9 +1,7 @@
 """Report a drain of some nodes, or an upgrade of all."""
 
-import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.core.races import races_in_namespace, races_verdict
@@ -31,7 +29,7 @@ from gxsim.report.failures.drain_outages import (
 )
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
-from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
+from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.wrapping import find_commands
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
@@ -126,7 +124,7 @@ def _answer(
         table=impacts_grid(shown),
         fixes=[
             *pool_fixes(refusals),
-            *_fixes(plan, impacts, advice_fixes(advice, command)),
+            *_fixes(plan, impacts, advice_fixes(advice, command, outage_end(plan))),
             *race_fixes(_races(plan, namespace)),
         ],
         caveats=[*race_caveats(_races(plan, namespace)), *_caveats(plan), *advice_caveats(advice)],
@@ -164,8 +162,6 @@ def _fixes(plan: Plan, impacts: Sequence[DrainImpact], simulated: Sequence[Fix])
 
     Fixes for data loss lead. The best fix for a permanent outage precedes those that let a blocked drain go ahead.
     """
-    until_repair = approximate_duration(math.inf)
-    simulated = [replace(fix, text=fix.text.replace(until_repair, outage_end(plan))) for fix in simulated]
     safeguards = int(any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts))
     return [
         *_remedies(impact for impact in impacts if impact.verdict is Verdict.DATA_LOSS),

@@ -19,7 +19,7 @@ from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.answer import Fix
-from gxsim.report.text.formatting import approximate_duration, approximate_range, plural
+from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, approximate_range, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted, listed
@@ -67,7 +67,7 @@ class _Rank(IntEnum):
     NOT_ENOUGH_ALONE = auto()
 
 
-def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = ()) -> list[Fix]:
+def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = (), endless: str = UNTIL_REPAIR) -> list[Fix]:
     """Return the fixes for the outages of a result, most useful first.
 
     Parameters
@@ -76,18 +76,20 @@ def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = ()) -> li
         The ``advice`` or ``tables`` attribute of the result. Reading it simulates the candidate fixes.
     command
         The words of the gxsim command that gave the result. With it, each change has a command that simulates it.
+    endless
+        The phrase for a downtime that outlasts the run, such as "until uncordon".
     """
     if ADVICE.name not in tables:
         return []
     ranked = []
     tried = (advice for advice in tables[ADVICE.name].typed_rows() if advice["is_tried"])
     for group in _group((advice for advice in tried if advice["change"] or advice["caveat"]), _change_key):
-        fix = _change_fix(group, command) if group[0]["change"] else _manual_fix(group)
+        fix = _change_fix(group, command, endless) if group[0]["change"] else _manual_fix(group)
         ranked.append((min(map(_change_rank, group)), fix))
     actions = (action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["is_best"])
     safest_first = sorted(actions, key=lambda action: list(RISKS).index(action["action"]))
     for group in _group(safest_first, lambda action: (action["is_under_way"], action["action"])):
-        ranked.append((min(map(_recovery_rank, group)), _recovery_fix(group)))
+        ranked.append((min(map(_recovery_rank, group)), _recovery_fix(group, endless)))
     return [fix for _, fix in sorted(ranked, key=lambda item: item[0])]
 
 
@@ -220,14 +222,15 @@ def _shortest_names(group: Sequence[Row]) -> list[str]:
     return [min((name_in(advice["object"]) for advice in rows), key=len) for rows in by_workload]
 
 
-def _change_fix(group: Sequence[Row], command: Sequence[str]) -> Fix:
+def _change_fix(group: Sequence[Row], command: Sequence[str], endless: str) -> Fix:
     """Word a *group* of equivalent configuration changes as one fix, with the downtime before and after.
 
     If *command* is given, the fix includes commands that simulate the changes.
     """
     change = group[0]["change"]
     workloads = list(dict.fromkeys(name_in(advice["workload"] or advice["object"]) for advice in group))
-    effect = _effect([(_seconds(advice["none_s"]), _seconds(advice["none_with_change_s"])) for advice in group])
+    downtimes_s = [(_seconds(advice["none_s"]), _seconds(advice["none_with_change_s"])) for advice in group]
+    effect = _effect(downtimes_s, endless)
     names_workloads = any(fix.kind in INSTRUCTIONS for fix in change.fixes)
 
     def describe(names: str) -> str:
@@ -253,7 +256,7 @@ def _lose_command(nodes: Sequence[str], command: Sequence[str]) -> list[str]:
     return words + [word for pair in pairwise(command) if pair[0] in INPUT_OPTIONS for word in pair]
 
 
-def _recovery_fix(group: Sequence[Row]) -> Fix:
+def _recovery_fix(group: Sequence[Row], endless: str) -> Fix:
     """Word a *group* of identical recovery actions as one destructive fix, with its commands and risks."""
     action = group[0]["action"]
     nodes = list(dict.fromkeys(node for item in group for node in item["nodes"].items))
@@ -261,7 +264,7 @@ def _recovery_fix(group: Sequence[Row]) -> Fix:
     if not group[0]["is_under_way"]:
         step = f"if it happens, {step}"
     worst = [item for item in group if item["left_s"] is None] or group
-    effect = _effect([_recovery_downtimes_s(item) for item in worst])
+    effect = _effect([_recovery_downtimes_s(item) for item in worst], endless)
     subjects = list(dict.fromkeys(name_in(item["object"]) for item in worst))
     text = _fit(lambda names: as_sentence(f"{step} ({names}: {effect})"), subjects)
     if len(text) > MAX_FIX_LENGTH and len(subjects) > 1:
@@ -282,9 +285,9 @@ def _fit(describe: Callable[[str], str], names: Sequence[str]) -> str:
     return next((text for text in texts if len(text) <= MAX_FIX_LENGTH), min(texts, key=len))
 
 
-def _effect(downtimes_s: Sequence[tuple[float, float]]) -> str:
+def _effect(downtimes_s: Sequence[tuple[float, float]], endless: str) -> str:
     """Summarise pairs of downtimes before and after a fix."""
-    before, after = (approximate_range(values) for values in zip(*downtimes_s, strict=True))
+    before, after = (approximate_range(values, endless) for values in zip(*downtimes_s, strict=True))
     return f"still {before}" if before == after else f"{before} → {after}"
 
 

@@ -9,6 +9,7 @@ from gxsim.util.units import human_duration, human_time
 from gxsim.util.units import listed as listed
 
 DAY_S = 86_400
+UNTIL_REPAIR = "until repair"
 
 
 def time_of_day(time_s: float | None, start_s: float) -> str:
@@ -27,10 +28,10 @@ def duration(seconds: float | None) -> str:
     return "–" if seconds is None else human_duration(seconds)
 
 
-def approximate_duration(seconds: float) -> str:
-    """Round a simulated duration to the precision that it has: ``~45s``, ``~6m``, ``~1.5h``, ``~3d``."""
+def approximate_duration(seconds: float, endless: str = UNTIL_REPAIR) -> str:
+    """Round a simulated duration to the precision that it has: ``~45s``, ``~6m``, ``~3d``, or *endless* for inf."""
     if seconds == math.inf:
-        return "until repair"
+        return endless
     if seconds <= 0:
         return "none"
     if seconds < 1:
@@ -44,9 +45,9 @@ def approximate_duration(seconds: float) -> str:
     return f"~{seconds / DAY_S:.0f}d"
 
 
-def approximate_range(durations_s: Collection[float]) -> str:
-    """Summarise several durations as ``~6m`` or ``6-8m``."""
-    shortest, longest = approximate_duration(min(durations_s)), approximate_duration(max(durations_s))
+def approximate_range(durations_s: Collection[float], endless: str = UNTIL_REPAIR) -> str:
+    """Summarise several durations as ``~6m`` or ``6-8m``. *endless* is the phrase for inf."""
+    shortest, longest = (approximate_duration(seconds, endless) for seconds in (min(durations_s), max(durations_s)))
     if shortest == longest:
         return longest
     if not longest.startswith("~"):

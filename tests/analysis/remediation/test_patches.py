@@ -102,7 +102,8 @@ def test_lower_requests_are_patched():
 
 
 def test_new_pdb_is_a_whole_manifest():
-    k8s.write_yaml("cluster.yaml", k8s.snapshot(*NODES, *k8s.running(k8s.deployment("shop/web"), "aa")))
+    web = k8s.running(k8s.deployment("shop/web"), "aa")
+    k8s.write_yaml("cluster.yaml", k8s.snapshot(*NODES, *web, k8s.service("shop/web")))
     (file,) = write_patches("drain --all")
     assert yaml.safe_load(file.read_text()) == k8s.pdb("shop/web", maxUnavailable=1)
 
