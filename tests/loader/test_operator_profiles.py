@@ -7,8 +7,8 @@ import pytest
 from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.catalog import find_datastores
 from gxsim.loader.operators.documents import BUILT_IN_HINTS, built_in_profile
+from gxsim.loader.operators.storage_systems import find_storage_system
 from gxsim.model.base.notes import ASSUMED, NOT_MODELLED
-from gxsim.model.k8s.volume_drivers import SYSTEMS
 from tests.support import builders as b
 from tests.support.cases import operator_clusters as ops
 
@@ -64,10 +64,20 @@ def test_a_profile_that_does_not_fit_the_pods_is_named(tmp_path, old, new, categ
     assert [note.category for note in notes if "OperatorProfile queue" in note.subject] == [category]
 
 
-def test_the_driver_table_agrees_with_the_longhorn_profile():
-    system = SYSTEMS[ops.LONGHORN]
-    volumes = next(c.volumes for c in built_in_profile("longhorn").components if c.volumes and c.volumes.replicas)
-    assert (system.copies, dict([system.local])) == ((volumes.copies_attribute,), volumes.local_attributes)
+@pytest.mark.parametrize(
+    ("driver", "facts"),
+    [
+        (ops.LONGHORN, ("Longhorn", ("numberOfReplicas",), (("dataLocality", "strict-local"),), False)),
+        ("storage.rbd.csi.ceph.com", ("Ceph", (), (), True)),
+        ("cephfs.csi.ceph.com", ("Ceph", (), (), True)),
+        ("pxd.portworx.com", ("Portworx", ("repl",), (), False)),
+        ("nfs.csi.ceph.com", None),
+    ],
+)
+def test_a_storage_system_is_known_without_its_pods(tmp_path, driver, facts):
+    [volume] = ops.load(tmp_path, *ops.csi_volume("shop/files", driver)).cluster.volumes
+    system = find_storage_system(volume)
+    assert (system and (system.name, system.copies, system.local, system.elsewhere)) == facts
 
 
 def test_a_profile_replaces_the_built_in_one_of_its_name(tmp_path):

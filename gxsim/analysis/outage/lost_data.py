@@ -16,9 +16,10 @@ from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.columns import ORIGIN_SNAPSHOT
 from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes
+from gxsim.loader.operators.storage_systems import find_storage_system
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster, Volume
-from gxsim.model.k8s.volume_drivers import find_storage_system, is_attachment_assumed
+from gxsim.model.k8s.volume_drivers import is_attachment_assumed
 from gxsim.util.units import listed
 
 GIVEN_BY = ("gxsim lose",)

@@ -11,9 +11,9 @@ import numpy as np
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.operators import managed_groups
 from gxsim.kube.state.provided_volumes import find_volume_providers, volume_attributes
+from gxsim.loader.operators.storage_systems import StorageSystem, find_storage_system
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.operator_profile import STRIPES
-from gxsim.model.k8s.volume_drivers import StorageSystem, find_storage_system
 
 
 def find_sole_replica_nodes(
@@ -69,10 +69,10 @@ def _sole_replica_nodes(
     if failed_hosts == hosts:
         return sorted(failed_hosts)
     parameters = volume_attributes(state, volume)
-    if system.local and system.local in parameters.items():
+    if system.local and set(system.local) <= parameters.items():
         users = set(_consumer_nodes(state, volume))
         return sorted(users & failed_hosts) if users else None
-    if system.colocated and system.colocated in parameters.items():
+    if system.colocated and set(system.colocated) <= parameters.items():
         return None
     replicas = next((int(parameters[key]) for key in system.copies if parameters.get(key, "").isdecimal()), 0)
     return [] if min(replicas, len(hosts)) > len(failed_hosts) else None

@@ -13,14 +13,15 @@ from typing import Any
 from msgspec.json import decode, encode
 
 from gxsim.analysis.rbac.resources import URL_VERBS, VERBS, list_resources, list_subresources
-from gxsim.analysis.snapshot.custom_resources import built_in_resources
+from gxsim.analysis.snapshot.custom_resources import GATEWAY_FIELDS, ProfileWords
 from gxsim.analysis.snapshot.kept_fields import KINDS, structs
 from gxsim.analysis.snapshot.node_pools import anonymise_status, with_saved_settings
 from gxsim.analysis.snapshot.replacement import NameMarker, assign_pseudonyms, substitute_pseudonyms
 from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
-from gxsim.analysis.snapshot.values import ACTIONS, NUMBER_OPERATORS, Action, Context, kind, name
+from gxsim.analysis.snapshot.values import ACTIONS, NUMBER_OPERATORS, Action, Context, group_name, kind, name
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.loader.files.documents import Document
 from gxsim.loader.node_pools.karpenter import KINDS as KARPENTER_KINDS
 from gxsim.loader.node_pools.karpenter import is_karpenter_object
 from gxsim.loader.node_pools.node_groups import is_status
@@ -28,7 +29,7 @@ from gxsim.loader.objects.cni_policies import minimal_spec
 from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
 from gxsim.loader.objects.objects import PASSIVE_KINDS, POLICIES, READ_ERRORS
 from gxsim.loader.objects.rbac import bootstrap_policy
-from gxsim.loader.operators.documents import resource_name
+from gxsim.loader.operators.documents import is_operator_profile, read_profiles, resource_name
 from gxsim.model.k8s.rbac import ACCOUNT_PREFIX, ACCOUNTS, ANONYMOUS, ANY, NODE_PREFIX, NODES, Binding, RbacRule, Role
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
 
@@ -105,16 +106,20 @@ def anonymise_snapshot(
 ) -> AnonymisedSnapshot:
     """Keep only the fields of *objects* that gxsim reads, and replace all names, addresses and images.
 
-    Words that are *known* from an earlier snapshot keep their pseudonyms. Raise ScenarioError for a malformed object.
+    Words that are *known* from an earlier snapshot keep their pseudonyms. An OperatorProfile among *objects* is not
+    saved, but the words and fields that it reads are kept. Raise ScenarioError for a malformed object.
     """
-    objects = annotate_dependencies([dict(obj) for obj in objects], complete=True)
+    documents = [Document(dict(obj), "") for obj in objects]
+    profiles = ProfileWords.for_profiles(read_profiles(documents))
+    objects = [document.value for document in documents if not is_operator_profile(document)]
+    objects = annotate_dependencies(objects, complete=True)
     objects = [
         obj
         for obj in objects
         if is_supported_kind(obj) or is_network_policy(obj) or obj["kind"] not in (*PASSIVE_KINDS, *POLICIES)
     ]
     try:
-        context, revisions = _build_context(objects), RevisionMarker()
+        context, revisions = _build_context(objects, profiles), RevisionMarker()
         statuses = anonymise_status(objects, context)
         objects = [with_saved_settings(dict(obj)) for obj in objects if not is_status(obj)]
     except READ_ERRORS as error:
@@ -135,7 +140,7 @@ def anonymise_snapshot(
 # ---- Facts about the whole cluster ----
 
 
-def _build_context(objects: Sequence[Object]) -> Context:
+def _build_context(objects: Sequence[Object], profiles: ProfileWords) -> Context:
     """Collect the facts about all *objects* that anonymising any one of them needs, such as Service names and ports."""
     services = {(object_namespace(obj), obj["metadata"]["name"]) for obj in objects if obj["kind"] == "Service"}
     stateful_sets = {obj["metadata"]["name"] for obj in objects if obj["kind"] == "StatefulSet"}
@@ -152,7 +157,7 @@ def _build_context(objects: Sequence[Object]) -> Context:
     rules = (rule for policy in policies for rule in (*(policy.ingress or ()), *(policy.egress or ())))
     blocks = (block for rule in rules if rule.peers for block in rule.peers.blocks)
     has_blocks = any(block.excepted or not block.cidr.endswith("/0") for block in blocks)
-    return Context(NameMarker(stateful_sets, members), compared, services, ports, has_blocks=has_blocks)
+    return Context(NameMarker(stateful_sets, members), profiles, compared, services, ports, has_blocks=has_blocks)
 
 
 def _pod_spec(obj: Object) -> Object:
@@ -186,7 +191,7 @@ def _anonymise_object(obj: Object, context: Context, revisions: "RevisionMarker"
         kept = _apply_action(obj, "NodeClass" if obj["kind"].endswith("NodeClass") else obj["kind"], context)
         return {"apiVersion": f"{KARPENTER_KINDS[obj['kind']]}/v1", "kind": obj["kind"], **kept}
     known = is_supported_kind(obj)
-    if not known and built_in_resources().is_read(obj):
+    if not known and context.profiles.resources.is_read(obj):
         return _anonymise_operator_resource(obj, context)
     if not known and is_network_policy(obj):
         kept = _apply_action({"metadata": obj["metadata"], "spec": minimal_spec(obj)}, "PluginPolicy", context)
@@ -204,12 +209,14 @@ def _anonymise_object(obj: Object, context: Context, revisions: "RevisionMarker"
 
 
 def _anonymise_operator_resource(obj: Object, context: Context) -> dict[str, Any]:
-    """Anonymise a custom resource that a built-in profile reads. It keeps its name if the profile asks for it."""
-    fields = built_in_resources().reduce(obj)
+    """Anonymise a custom resource that a profile reads. It keeps its name if the profile asks for it."""
+    fields = context.profiles.resources.reduce(obj)
     header = {field: fields.pop(field) for field in ("apiVersion", "kind")}
     metadata = _apply_action(fields.pop("metadata"), "ObjectMeta", context)
-    if resource_name(obj) in built_in_resources().names:
+    if resource_name(obj) in context.profiles.resources.names:
         metadata["name"] = obj["metadata"]["name"]
+    elif resource_name(obj) not in GATEWAY_FIELDS:
+        metadata["name"] = group_name(obj["metadata"]["name"], context)
     return {**header, "metadata": metadata, **_apply_action(fields, "operator_setting", context)}
 
 

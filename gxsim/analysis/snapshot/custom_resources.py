@@ -12,7 +12,7 @@ from typing import Any
 
 from gxsim.loader.objects.ingresses import GATEWAY, GATEWAY_CLASS, GATEWAY_GROUP, HTTP_ROUTE
 from gxsim.loader.operators.documents import env_overrides, read_profiles, resource_name, value_at
-from gxsim.model.k8s.operator_profile import STRIPES, Component, OperatorProfile, Override
+from gxsim.model.k8s.operator_profile import STRIPES, Component, OperatorProfile, Override, PodMatch
 
 Object = Mapping[str, Any]
 Fields = dict[str, Any]  # a tree of field names; None keeps a whole value, and a mapping applies to each list element
@@ -105,83 +105,105 @@ def _resource_overrides(profiles: Iterable[OperatorProfile]) -> Iterator[Overrid
     return (override for component in _components(profiles) for override in component.overrides if override.resource)
 
 
-# ---- anonymised snapshots: only the built-in profiles count, because a user's profile may contain private words
+# ---- anonymised snapshots
 
 
 @dataclass(frozen=True, slots=True)
 class ProfileWords:
-    """The public words by which the built-in profiles recognise pods, PDBs and volumes.
+    """The words by which profiles recognise pods, PDBs, volumes and settings. Anonymising keeps them.
 
-    ``labels`` are (key, value) pairs whose values may contain wildcards. ``named_attributes`` are the volume attributes
-    that hold the name of another object, and ``handle_drivers`` the CSI drivers whose volume handles do.
+    Attributes
+    ----------
+    labels
+        The patterns for the values of each label key.
+    images, pdb_names, drivers, values
+        Patterns for image names, PDB names, CSI drivers and the values of settings.
+    group_names
+        Patterns for the values of group labels. A custom resource applies to the group of the same name.
+    attributes, named_attributes
+        The volume attributes that hold a setting, and those that hold the name of another object.
+    handle_drivers
+        Patterns for the CSI drivers whose volume handles are the names of other objects.
+    variables
+        The dotted paths that are read from each environment variable. Without paths, it is read as a whole.
     """
 
-    labels: frozenset[tuple[str, str]]
-    images: frozenset[str]
+    resources: SavedResources
+    labels: Mapping[str, Sequence[str]]
+    images: Sequence[str]
     kinds: frozenset[str]
-    pdb_names: tuple[str, ...]
+    pdb_names: Sequence[str]
+    group_names: Sequence[str]
+    drivers: Sequence[str]
+    attributes: frozenset[str]
     named_attributes: frozenset[str]
-    handle_drivers: frozenset[str]
-    values: frozenset[str]
+    handle_drivers: Sequence[str]
+    values: Sequence[str]
+    variables: Mapping[str, Sequence[str]]
+
+    @classmethod
+    def for_profiles(cls, profiles: Sequence[OperatorProfile]) -> "ProfileWords":
+        components, resources = list(_components(profiles)), SavedResources.for_profiles(profiles)
+        matches = [match for profile in profiles for match in profile.operator]
+        matches += [component.match for component in components]
+        labels = _label_patterns(matches, components)
+        volumes = [component.volumes for component in components if component.volumes]
+        by_handle = (entry for entry in volumes if entry.layout != STRIPES and not entry.name_attribute)
+        overrides = (override for component in components for override in component.overrides)
+        variables = dict[str, list[str]]()
+        for override in env_overrides(profiles):
+            variables.setdefault(override.env, []).extend(filter(None, [override.field]))
+        resource_kinds = (resource.partition(".")[0] for resource in resources.paths)
+        return cls(
+            resources=resources,
+            labels=labels,
+            images=_longest_first(image for match in matches for image in match.images),
+            kinds=frozenset((*resource_kinds, *(kind for match in matches for kind in match.owners))),
+            pdb_names=[name for component in components if component.pdbs for name in component.pdbs.names],
+            group_names=_longest_first(name for entry in components for name in labels.get(entry.group_label, ())),
+            drivers=_longest_first(driver for entry in volumes for driver in entry.drivers),
+            attributes=frozenset(key for entry in volumes for key in (entry.copies_attribute, *entry.local_attributes)),
+            named_attributes=frozenset(
+                key for entry in volumes for key in (entry.namespace_attribute, entry.name_attribute)
+            ),
+            handle_drivers=[driver for entry in by_handle for driver in entry.drivers],
+            values=_longest_first(value for override in overrides for value in override.values),
+            variables=variables,
+        )
+
+    def is_public_setting(self, value: Any) -> bool:
+        """Return True for a number, boolean or duration, and for a value that a profile lists."""
+        if isinstance(value, str):
+            return value in self.values or AMOUNT.fullmatch(value) is not None
+        return isinstance(value, int | float)
+
+    def reduce_variable(self, name: str, text: str) -> str:
+        """Return what the profiles read of an environment variable, or "" if that is nothing."""
+        paths = self.variables.get(name)
+        if paths is None or not text:
+            return ""
+        if not paths:
+            return text if self.is_public_setting(text) else "set"
+        try:
+            document = json.loads(text)
+        except ValueError:
+            return ""
+        public = [path for path in paths if self.is_public_setting(value_at(document, path))]
+        return json.dumps(select_fields(document, _as_tree(public))) if public else ""
 
 
-@cache
-def profile_words() -> ProfileWords:
-    profiles = read_profiles(())
-    components = list(_components(profiles))
-    matches = [*(match for profile in profiles for match in profile.operator), *(entry.match for entry in components)]
-    labels = {pair for match in matches for pair in (*match.labels.items(), *match.without_labels.items())}
+def _label_patterns(matches: Iterable[PodMatch], components: Iterable[Component]) -> dict[str, list[str]]:
+    """Return the patterns for the values of each label key that *matches* and *components* read."""
+    pairs = {pair for match in matches for pair in (*match.labels.items(), *match.without_labels.items())}
     for component in components:
         keys = [component.group_label, component.failure_domain_label]
         keys += [key for entry in component.overrides if entry.set.endswith("Label") for key in entry.values.values()]
-        labels |= {(key, "*") for key in keys if key}
+        pairs |= {(key, "*") for key in keys if key}
         if role := component.role:
-            labels |= {(key, value) for key in role.labels for value in (*role.leader, role.standby)}
-    volumes = [component.volumes for component in components if component.volumes]
-    resources = (resource.partition(".")[0] for resource in built_in_resources().paths)
-    return ProfileWords(
-        labels=frozenset(labels),
-        images=frozenset(image for match in matches for image in match.images),
-        kinds=frozenset((*resources, *(kind for match in matches for kind in match.owners))),
-        pdb_names=tuple(name for component in components if component.pdbs for name in component.pdbs.names),
-        named_attributes=frozenset(
-            filter(None, (name for entry in volumes for name in (entry.namespace_attribute, entry.name_attribute)))
-        ),
-        handle_drivers=frozenset(
-            driver
-            for entry in volumes
-            if entry.layout != STRIPES and not entry.name_attribute
-            for driver in entry.drivers
-        ),
-        values=frozenset(value for override in _resource_overrides(profiles) for value in override.values),
-    )
+            pairs |= {(key, value) for key in role.labels for value in (*role.leader, role.standby)}
+    return {key: _longest_first(value for other, value in pairs if other == key) for key, _ in pairs}
 
 
-def is_public_setting(value: Any) -> bool:
-    """Return True for a number, boolean or duration, and for a value that a built-in profile lists."""
-    if isinstance(value, str):
-        return value in profile_words().values or AMOUNT.fullmatch(value) is not None
-    return isinstance(value, int | float)
-
-
-@cache
-def _variable_paths() -> dict[str, list[str]]:
-    paths = dict[str, list[str]]()
-    for override in env_overrides(read_profiles(())):
-        paths.setdefault(override.env, []).extend(filter(None, [override.field]))
-    return paths
-
-
-def reduce_variable(name: str, text: str) -> str:
-    """Return what the built-in profiles read of an environment variable, or "" if that is nothing."""
-    paths = _variable_paths().get(name)
-    if paths is None or not text:
-        return ""
-    if not paths:
-        return "set"
-    try:
-        document = json.loads(text)
-    except ValueError:
-        return ""
-    public = [path for path in paths if is_public_setting(value_at(document, path))]
-    return json.dumps(select_fields(document, _as_tree(public))) if public else ""
+def _longest_first(patterns: Iterable[str]) -> list[str]:
+    """Sort *patterns* so that the most specific comes first."""
+    return sorted(set(patterns), key=lambda pattern: ("*" in pattern, -len(pattern), pattern))

@@ -21,13 +21,14 @@ def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[li
     """Read the objects in *paths*, and the header of any snapshot among them.
 
     Unless *anonymise* will follow, ConfigMaps and Secrets are reduced to the Services that they name. Kinds that gxsim
-    does not read are reduced to their metadata, as custom resources may hold passwords. An OperatorProfile is not
-    saved, but the fields that it reads are. Raise ScenarioError for anything that is not an object, and for files from
-    two clusters.
+    does not read are reduced to their metadata, as custom resources may hold passwords. The fields that an
+    OperatorProfile reads are kept. The profile itself is returned only for *anonymise*, which needs its words. Raise
+    ScenarioError for anything that is not an object, and for files from two clusters.
     """
     inputs = InputDocuments({}, whole=True)
     inputs.add(paths)
     resources = SavedResources.for_profiles(read_profiles(inputs.objects))
+    profiles = [document.value for document in inputs.objects if is_operator_profile(document)]
     inputs.objects = [document for document in inputs.objects if not is_operator_profile(document)]
     if not inputs.objects:
         raise ScenarioError(", ".join(map(str, paths)), "no Kubernetes objects found; expected a cluster export")
@@ -40,11 +41,11 @@ def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[li
     origin = next((document.origin for document in inputs.objects if document.origin), SnapshotHeader())
     objects = [document.value for document in inputs.objects]
     objects = [obj for obj in objects if resources.is_read(obj) or not resources.has_kind(obj)]
-    if not anonymise:
-        objects = annotate_dependencies(objects, complete=False)
-        objects = [obj for obj in objects if obj["kind"] not in CONFIGURING_KINDS or is_pool_object(obj)]
-        objects = [resources.reduce(obj) if resources.is_read(obj) else _strip_unread_content(obj) for obj in objects]
-    return objects, origin
+    if anonymise:
+        return [*objects, *profiles], origin
+    objects = annotate_dependencies(objects, complete=False)
+    objects = [obj for obj in objects if obj["kind"] not in CONFIGURING_KINDS or is_pool_object(obj)]
+    return [resources.reduce(obj) if resources.is_read(obj) else _strip_unread_content(obj) for obj in objects], origin
 
 
 def _strip_unread_content(obj: dict[str, Any]) -> dict[str, Any]:

@@ -1,11 +1,11 @@
 """The public words that an anonymised snapshot keeps: names from Kubernetes and well-known software.
 
-Results depend on them. Most are imported from the modules that interpret them; the rest are listed here.
+Results depend on them. Most are imported from the modules that interpret them; the rest are listed here. The words
+of operator profiles are in ``custom_resources``.
 """
 
 import re
 
-from gxsim.analysis.snapshot.custom_resources import profile_words
 from gxsim.kube.apiserver.kinds import KINDS
 from gxsim.kube.apiserver.pod_security import LATEST, LEVELS, MODES, NEWEST_MINOR, PREFIX
 from gxsim.kube.apiserver.pod_security_checks import DEFAULT_CAPABILITIES
@@ -42,6 +42,7 @@ from gxsim.loader.objects.node_autoscalers import (
 from gxsim.loader.objects.node_autoscalers import LABELS as AUTOSCALER_LABELS
 from gxsim.loader.objects.not_modelled import TOPOLOGY_MODES
 from gxsim.loader.objects.objects import PASSIVE_KINDS, READERS
+from gxsim.loader.operators.storage_systems import known_storage_systems
 from gxsim.loader.scenario.targets import HASHES, LABELS, SHORT_NAMES
 from gxsim.loader.scenario.targets import KINDS as TARGETS
 from gxsim.model.k8s.hpa import SCALED_OBJECT
@@ -51,13 +52,12 @@ from gxsim.model.k8s.node import SPOT
 from gxsim.model.k8s.node_pool import CAPACITY_TYPE_LABEL, ON_DEMAND, SPOT_LABELS
 from gxsim.model.k8s.pod import VPA_UPDATES
 from gxsim.model.k8s.release import AKS_LABEL
-from gxsim.model.k8s.volume_drivers import DRIVERS, SYSTEMS
+from gxsim.model.k8s.volume_drivers import DRIVERS
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.entry_points import GATEWAY_LABELS, GATEWAY_NAMESPACE_LABEL
 from gxsim.simulation.dependencies.inferred import SELF_CONTAINED_IMAGES
 
-OPERATORS = profile_words()
 _QUORUMS = [datastore.quorum for datastore in DATASTORES if datastore.quorum]
 
 # Kept wherever they occur in a name: names from Kubernetes, and pod names by which gxsim recognises a program.
@@ -74,7 +74,7 @@ NAMES = (
         "prepare",
         "token",
     ),
-    *(system.pods.strip("-") for system in SYSTEMS.values() if system.pods),
+    *(system.pods.strip("-") for system in known_storage_systems() if system.pods),
     *(name for service in DNS_SERVICES for name in service.split("/")),
     *(quorum.deployments for quorum in _QUORUMS if quorum.deployments),
 )
@@ -85,7 +85,7 @@ PROGRAMS = frozenset((API_SERVER, *CONTROLLERS, *ETCD_PROGRAMS, *PROCESSES))  # 
 
 BUILTIN_KINDS = frozenset(
     (*KINDS, *CLUSTER_KINDS, *READERS, *PASSIVE_KINDS, *WEBHOOK_KINDS, *TARGETS, *SHORT_NAMES, *KARPENTER_KINDS)
-).union(OPERATORS.kinds, [SCALED_OBJECT])
+).union([SCALED_OBJECT])
 
 # ---- labels ---------------------------------------------------------------------------------------------------------
 
@@ -105,7 +105,6 @@ LABEL_VALUES = frozenset(  # (key, value) pairs that classify a pod, node, names
         *((f"{PREFIX}{mode}", level) for mode in MODES for level in LEVELS),
         *((f"{PREFIX}{mode}-version", version) for mode in MODES for version in _POLICY_VERSIONS),
         *((MANAGED_BY, name) for name in (MIRRORING, "endpointslice-controller.k8s.io")),
-        *OPERATORS.labels,
         *(pair for quorum in _QUORUMS for pair in (*quorum.labels, *quorum.other_labels)),
         *((key, value) for key, value, _ in AUTOSCALER_LABELS if value),
         *((key, spelling) for key, value in SPOT_LABELS.items() for spelling in (value, value.upper())),
@@ -119,7 +118,6 @@ LABEL_VALUES = frozenset(  # (key, value) pairs that classify a pod, node, names
         ),
     )
 )
-LABEL_PATTERNS = {key: value for key, value in sorted(OPERATORS.labels) if "*" in value and value != "*"}
 POD_INDEX = "apps.kubernetes.io/pod-index"
 # Taints for node conditions: kubernetes.io/docs/reference/labels-annotations-taints
 _CONDITIONS = "not-ready unreachable unschedulable memory-pressure disk-pressure pid-pressure network-unavailable"
@@ -177,7 +175,7 @@ DIRECTORIES = SCRATCH_NAMES | {
 
 IMAGES = sorted(  # shell patterns, the longest and most specific first
     {pattern for datastore in DATASTORES for pattern in datastore.images}
-    | {"local-path-provisioner", *SELF_CONTAINED_IMAGES, *OPERATORS.images},
+    | {"local-path-provisioner", *SELF_CONTAINED_IMAGES},
     key=len,
     reverse=True,
 )

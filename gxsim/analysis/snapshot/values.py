@@ -7,13 +7,14 @@ to actions by their function names, which is why they are named after the kind o
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from typing import Any
 from urllib.parse import urlsplit
 
 from msgspec.json import decode, encode
 
 from gxsim.analysis.snapshot import public_words as public
-from gxsim.analysis.snapshot.custom_resources import is_public_setting, reduce_variable
+from gxsim.analysis.snapshot.custom_resources import ProfileWords
 from gxsim.analysis.snapshot.replacement import NameMarker, mark_address, mark_network, mark_word
 from gxsim.kube.apiserver import pod_security_checks as checks
 from gxsim.kube.apiserver.syntax import is_ip_address
@@ -30,10 +31,11 @@ from gxsim.loader.objects.ingresses import F5_CONTROLLER
 from gxsim.loader.objects.objects import REVISION
 from gxsim.loader.objects.unmodelled_pod_fields import SAFE_SYSCTLS
 from gxsim.loader.objects.webhooks import RULE_WORDS
+from gxsim.loader.operators.storage_systems import known_storage_systems
 from gxsim.model.k8s.network_plugins import AWS_ENABLED, K3S_DISABLED, K3S_OTHER_PLUGIN, K3S_SERVER, detect_cni_plugin
 from gxsim.model.k8s.node import K3S_ARGUMENTS, WITHOUT_CLOUD
 from gxsim.model.k8s.pod import SAVED_DEPENDENCIES
-from gxsim.model.k8s.volume_drivers import CLASSES, DRIVERS, SYSTEMS
+from gxsim.model.k8s.volume_drivers import CLASSES, DRIVERS
 from gxsim.simulation.dependencies.entry_points import CLASS_FLAG, CONTROLLERS, detect_ingress_controller
 from gxsim.simulation.dependencies.references import (
     ANSWER,
@@ -47,8 +49,9 @@ from gxsim.simulation.dependencies.references import (
 FLAGS = frozenset((*FIELDS, NOT_READY, UNREACHABLE))
 STORAGE_CLASS_INFIX = ".storageclass.storage.k8s.io/"  # follows the StorageClass name in quota resources
 RESOURCE = re.compile(r"(count/|requests\.|limits\.|)(.*)")
-PARAMETERS = {"dataLocality", "replicaSoftAntiAffinity", *(key for system in SYSTEMS.values() for key in system.copies)}
-PROVISIONERS = sorted((*DRIVERS, *SYSTEMS, "kubernetes.io/no-provisioner"), key=len, reverse=True)
+SYSTEMS = tuple(known_storage_systems())
+PARAMETERS = {key for system in SYSTEMS for key in (*system.copies, *dict((*system.local, *system.colocated)))}
+PROVISIONERS = sorted((*DRIVERS, *(driver for system in SYSTEMS for driver in system.drivers)), key=len, reverse=True)
 DENIED = re.compile("denied (the )?request")  # followed by the webhook's or policy's own text
 MESSAGE_PART = re.compile(r"[\w./:-]*\w")
 NUMBER_OPERATORS = ("Gt", "Lt")
@@ -60,12 +63,13 @@ HOST = re.compile(r"(?<![\w.-])([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?)(:\d{1,5})?(?![
 class Context:
     """What the actions need to know about the rest of the cluster.
 
-    ``compared`` holds the label keys that are compared numerically. ``services`` has the namespace and name of each
-    Service, and ``ports`` all their ports. ``namespace`` is the current object's. ``has_blocks`` is True if a
-    NetworkPolicy distinguishes addresses.
+    ``profiles`` has the words that operator profiles read. ``compared`` holds the label keys that are compared
+    numerically. ``services`` has the namespace and name of each Service, and ``ports`` all their ports. ``namespace``
+    is the current object's. ``has_blocks`` is True if a NetworkPolicy distinguishes addresses.
     """
 
     names: NameMarker
+    profiles: ProfileWords
     compared: Collection[str]
     services: Collection[tuple[str, str]]
     ports: Collection[str]
@@ -97,19 +101,27 @@ def _name_like(value: str, patterns: Iterable[str], context: Context) -> str:
 
 def pdb_name(value: Any, context: Context) -> Any:
     """Replace the name of a PDB, keeping the part by which a profile recognises an operator's."""
-    return _name_like(value, public.OPERATORS.pdb_names, context)
+    return _name_like(value, context.profiles.pdb_names, context)
+
+
+def group_name(value: Any, context: Context) -> Any:
+    """Replace the name of a custom resource like the label that names its group of pods."""
+    return _name_like(value, context.profiles.group_names, context)
 
 
 def operator_setting(value: Any, context: Context) -> Any:
     """Replace the names in the fields of a custom resource that a profile reads."""
     if isinstance(value, dict):
         return {field: operator_setting(inner, context) for field, inner in value.items()}
-    return value if value is None or is_public_setting(value) else name(str(value), context)
+    if value is None or context.profiles.is_public_setting(value):
+        return value
+    return _name_like(str(value), context.profiles.values, context)
 
 
 def csi(value: Any, context: Context) -> Any:
     """Replace a CSI volume source. A handle that other objects refer to is replaced like a name."""
-    handle = name if value.get("driver") in public.OPERATORS.handle_drivers else word
+    is_named = any(fnmatchcase(value.get("driver") or "", pattern) for pattern in context.profiles.handle_drivers)
+    handle = name if is_named else word
     actions = {"driver": driver, "volumeHandle": handle, "volumeAttributes": parameters}
     return {field: act(value[field], context) for field, act in actions.items() if value.get(field) is not None}
 
@@ -183,8 +195,8 @@ def constant(value: Any, context: Context) -> Any:
 
 
 def kind(value: Any, context: Context) -> Any:
-    """Keep a built-in kind, and replace a custom one."""
-    return value if value in public.BUILTIN_KINDS else name(value, context)
+    """Keep a kind that is built in or that a profile reads, and replace any other."""
+    return value if value in public.BUILTIN_KINDS or value in context.profiles.kinds else name(value, context)
 
 
 def container(value: Any, context: Context) -> Any:
@@ -210,6 +222,8 @@ def image(value: Any, context: Context) -> Any:
 
 def _program(program: str, context: Context) -> str:
     """Replace the last segment of an image name, keeping the part that identifies known software."""
+    if any(fnmatchcase(program, pattern) for pattern in context.profiles.images):
+        return _name_like(program, context.profiles.images, context)
     for pattern in public.IMAGES:
         known = pattern.strip("*")
         before, matched, after = program.partition(known)
@@ -227,6 +241,8 @@ def path(value: Any, context: Context) -> Any:
 def driver(value: Any, context: Context) -> Any:
     """Replace the name of a provisioner or CSI driver, keeping a known suffix. Some are prefixed with a namespace."""
     end = next((known for known in PROVISIONERS if value.endswith(known)), "")
+    if not end:
+        return _name_like(value, context.profiles.drivers, context)
     return f"{name(value.removesuffix(end), context)}{end}"
 
 
@@ -249,8 +265,9 @@ def root(value: Any, context: Context) -> Any:
 
 def parameters(value: Any, context: Context) -> Any:
     """Keep only the StorageClass or volume parameters that determine the number and placement of replicas."""
-    names = {key: name(other, context) for key, other in value.items() if key in public.OPERATORS.named_attributes}
-    return {key: number for key, number in value.items() if key in PARAMETERS} | names
+    names = {key: name(other, context) for key, other in value.items() if key in context.profiles.named_attributes}
+    settings = PARAMETERS | context.profiles.attributes
+    return {key: number for key, number in value.items() if key in settings} | names
 
 
 # ---- labels, annotations, resources ---------------------------------------------------------------------------------
@@ -258,7 +275,7 @@ def parameters(value: Any, context: Context) -> Any:
 
 def key(value: Any, context: Context) -> Any:
     """Replace the key of a label or taint, keeping well-known keys and Kubernetes domains."""
-    if value in public.KEYS or public.INSTANCE_KEY.fullmatch(value):
+    if value in public.KEYS or value in context.profiles.labels or public.INSTANCE_KEY.fullmatch(value):
         return value
     domain, slash, rest = value.rpartition("/")
     return f"{domain if domain in public.DOMAINS else name(domain, context)}{slash}{name(rest, context)}"
@@ -268,11 +285,11 @@ def _label_value(label: str, value: Any, context: Context) -> Any:
     """Replace the value of *label*, unless it is a boolean, well known, or a number that is compared."""
     if value in ("", "true", "false") or (label, value) in public.LABEL_VALUES:
         return value
-    if label in public.LABEL_PATTERNS:
-        return _name_like(str(value), [public.LABEL_PATTERNS[label]], context)
     is_numeric = label in context.compared or label == public.POD_INDEX or public.INSTANCE_KEY.fullmatch(label)
     is_number = is_numeric and str(value).isdecimal()
-    return value if is_number else name(value, context)
+    if is_number or not isinstance(value, str):
+        return value
+    return _name_like(value, context.profiles.labels.get(label, ()), context)
 
 
 def labels(value: Any, context: Context) -> Any:
@@ -461,7 +478,7 @@ def variables(value: Any, context: Context) -> Any:
         if label in public.ROLE_VARIABLES:
             role = public.ROLE_VARIABLES[label]
             result.append({"name": label, "value": role if role in re.split(r"[\s,]+", raw) else "other"})
-        elif settings := reduce_variable(label, raw):
+        elif settings := context.profiles.reduce_variable(label, raw):
             result.append({"name": label, "value": settings})
         elif service_hosts := list(find_service_hosts(raw, context, label)):
             result.append({"name": name(label, context), "value": ",".join(service_hosts)})

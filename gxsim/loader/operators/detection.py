@@ -24,6 +24,7 @@ from gxsim.model.k8s.pod import OwnerReference, PodTemplate
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
 
 BATCH_KINDS = frozenset({"Job", "CronJob"})  # Their pods may carry the labels of a component, but are not members.
+Member = tuple[Component, Mapping[str, str]]  # with the labels of its pod
 
 
 def with_operators(cluster: Cluster, given: Sequence[Document], documents: Iterable[Document]) -> Cluster:
@@ -39,7 +40,7 @@ def with_operators(cluster: Cluster, given: Sequence[Document], documents: Itera
     workloads = {id(old): new for old in cluster.workloads if (new := detector.mark_workload(old))}
     pods = {id(pod): template for pod in cluster.pods if (template := detector.mark(pod.template, pod.owner))}
     marked = [*(workload.template for workload in workloads.values()), *pods.values()]
-    detector.notes += _notes_on_mismatches(given, marked)
+    detector.notes += _notes_on_mismatches(given, marked, [*pods.values()])
     if not (marked or detector.notes):
         return cluster
     read = {document.source for documents in detector.resources.values() for document in documents}
@@ -58,22 +59,44 @@ def with_operators(cluster: Cluster, given: Sequence[Document], documents: Itera
     )
 
 
-def _notes_on_mismatches(given: Iterable[Document], marked: Sequence[PodTemplate]) -> Iterator[Note]:
-    """Yield a note for each profile of the user that matches no pod, or whose ``groupLabel`` its pods lack."""
+def _notes_on_mismatches(
+    given: Iterable[Document], marked: Sequence[PodTemplate], of_pods: Sequence[PodTemplate]
+) -> Iterator[Note]:
+    """Yield a note for each profile of the user that matches no pod, or whose group or role labels its pods lack.
+
+    *marked* are all templates that a profile describes, and *of_pods* those of existing pods.
+    """
     for document in given:
         name = object_name(document.value)
-        members = [(t.managed.component, t.labels) for t in marked if t.managed and t.managed.profile.name == name]
+        members = _members(name, marked)
         ungrouped = (component for component, labels in members if component.group_label not in ("", *labels))
         if not members:
-            subject, reason = (
-                f"{KIND} {name} (it matches no pod)",
-                "compare each match with the pods' labels and images",
-            )
-            yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=document.source, first=True)
+            category, subject = NOT_MODELLED, f"{KIND} {name} (it matches no pod)"
+            reason = "compare each match with the pods' labels and images"
         elif component := next(ungrouped, None):
+            category = ASSUMED
             subject = f"one group per namespace in {KIND} {name} (pods lack the label {component.group_label})"
             reason = f"check the groupLabel of component {component.name!r}"
-            yield Note(category=ASSUMED, subject=subject, reason=reason, source=document.source, first=True)
+        elif label := _find_absent_role_label(_members(name, of_pods)):
+            category, subject = NOT_MODELLED, f"failover in {KIND} {name} (no pod has the label {label})"
+            reason = "check role.labels"
+        else:
+            continue
+        reason += "; an anonymised snapshot must be made with the profile"
+        yield Note(category=category, subject=subject, reason=reason, source=document.source, first=True)
+
+
+def _members(profile_name: str, templates: Iterable[PodTemplate]) -> list[Member]:
+    """Return the component and the labels of each of *templates* that the profile describes."""
+    groups = ((template.managed, template.labels) for template in templates if template.managed)
+    return [(group.component, labels) for group, labels in groups if group.profile.name == profile_name]
+
+
+def _find_absent_role_label(members: Sequence[Member]) -> str:
+    """Return a role label of a component if none of the *members* has any of its role labels, or else ""."""
+    present = {key for _, labels in members for key in labels}
+    roles = (component.role for component, _ in members if component.role)
+    return next((role.labels[0] for role in roles if present.isdisjoint(role.labels)), "")
 
 
 def _with_local_copies_pinned(cluster: Cluster, marked: Iterable[PodTemplate]) -> tuple[Volume, ...]:

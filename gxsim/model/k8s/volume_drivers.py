@@ -1,4 +1,4 @@
-"""Known CSI drivers, provisioners and in-cluster storage systems such as Longhorn.
+"""Known CSI drivers and provisioners.
 
 They determine which nodes can reach a new volume, and whether it must be attached first. An unknown CSI driver is
 assumed to attach its volumes, which is the API's default. An unknown disk is assumed to be zonal, as in most clusters:
@@ -13,53 +13,9 @@ from typing import NamedTuple
 from gxsim.model.k8s.cluster import Claim, Cluster, CSIDriver, StorageClass, Volume
 from gxsim.model.k8s.node import HOSTNAME
 
-
-class StorageSystem(NamedTuple):
-    """A storage system. ``copies`` are the parameters that set a volume's replica count.
-
-    ``pods`` is the name prefix of the pods that run next to its disks. ``elsewhere`` means that the system may run
-    outside the cluster, which is assumed if there are no such pods. ``local`` is a parameter and value that keep the
-    only copy on the node of the pod, and ``colocated`` one that lets all copies share a node.
-    """
-
-    name: str
-    copies: tuple[str, ...] = ()
-    pods: str = ""
-    elsewhere: bool = False
-    local: tuple[str, str] | None = None
-    colocated: tuple[str, str] | None = None
-
-
-OSD = "rook-ceph-osd-"  # rook pkg/operator/ceph/cluster/osd/osd.go: osdAppNameFmt
-LINSTOR = tuple(
-    f"{prefix}{key}" for prefix in ("linstor.csi.linbit.com/", "") for key in ("placementCount", "autoPlace")
-)
-# Keyed by the suffix of the driver name, because Rook prefixes its namespace. An operator's profile applies only to an
-# input with its pods; these entries also cover manifests, partial snapshots and external Ceph clusters.
-SYSTEMS: Mapping[str, StorageSystem] = {
-    "driver.longhorn.io": StorageSystem(  # longhorn.io/docs, "Storage Class Parameters"
-        "Longhorn",
-        ("numberOfReplicas",),
-        "instance-manager-",
-        local=("dataLocality", "strict-local"),
-        colocated=("replicaSoftAntiAffinity", "enabled"),
-    ),
-    "io.openebs.csi-mayastor": StorageSystem("OpenEBS", ("repl",)),
-    "cstor.csi.openebs.io": StorageSystem("OpenEBS", ("replicaCount",)),
-    "jiva.csi.openebs.io": StorageSystem("OpenEBS"),
-    "linstor.csi.linbit.com": StorageSystem("LINSTOR", LINSTOR),
-    "pxd.portworx.com": StorageSystem("Portworx", ("repl",)),
-    "rbd.csi.ceph.com": StorageSystem("Ceph", pods=OSD, elsewhere=True),
-    "cephfs.csi.ceph.com": StorageSystem("Ceph", pods=OSD, elsewhere=True),
-}
-SYSTEM_IMAGES = ("cephcsi", "rook/ceph", "ceph/ceph", "longhornio/*")  # endings of their image repositories
+# The endings of the image repositories of in-cluster storage systems.
+SYSTEM_IMAGES = ("cephcsi", "rook/ceph", "ceph/ceph", "longhornio/*")
 UNZONED_DRIVER = "driver.longhorn.io"  # a driver whose volumes attach to one node at a time, in any zone
-
-
-def find_storage_system(volume: Volume) -> StorageSystem | None:
-    """Return the system that replicates *volume* on the cluster's own disks, or None."""
-    return next((system for end, system in SYSTEMS.items() if volume.csi_driver.endswith(end)), None)
-
 
 REGION, ZONE = "topology.kubernetes.io/region", "topology.kubernetes.io/zone"
 

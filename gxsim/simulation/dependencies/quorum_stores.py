@@ -12,9 +12,9 @@ from msgspec import Struct
 
 from gxsim.kube.datastores.catalog import Quorum, find_datastores
 from gxsim.kube.state import ClusterState
+from gxsim.loader.operators.storage_systems import find_storage_system
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.volume_drivers import find_storage_system
 from gxsim.model.spec.model import ConsensusGroup, Model
 
 

@@ -9,6 +9,7 @@ from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.snapshot.exported_files import read_exported_objects
 from gxsim.analysis.snapshot.redact import redact
 from gxsim.loader.objects.ingresses import find_backends
+from gxsim.model.base.notes import NOT_MODELLED
 from tests.support import builders as b
 from tests.support.api_server import OBJECTS, listed, refused
 from tests.support.cases import operator_clusters as clusters
@@ -100,6 +101,57 @@ def test_a_profile_selects_fields_and_is_not_saved(tmp_path):
     saved = {obj["kind"]: obj for obj in save(tmp_path, [cache], anonymise=False, also=[profile])}
     assert saved["Cache"]["spec"] == {"wait": 7}
     assert "OperatorProfile" not in saved
+
+
+def write_queue_profile(tmp_path, match):
+    overrides = [
+        {"set": "role.failover.delay", "resource": "Queue.example.com", "field": "spec.ttl"},
+        {"set": "role.failover.promotion", "env": "PROMOTION"},
+    ]
+    role = {"labels": ["example.com/state"], "leader": ["active"], "failover": {"detection": "Lock"}}
+    component = {"name": "member", "match": match, "groupLabel": "app", "role": role, "overrides": overrides}
+    spec = {"title": "Queue", "components": [component]}
+    return b.write_yaml(tmp_path / "p.yaml", [b.resource("OperatorProfile", "queue", "gxsim/v1alpha1", spec=spec)])
+
+
+def queue_pod(name, on, **labels):
+    env = [{"name": "PROMOTION", "value": "4"}, {"name": "PASSWORD", "value": SECRET}]
+    containers = [b.container(image="registry.example.com/acme-queue-server:2") | {"env": env}]
+    labels |= {"app": "jobs-eu", "tier": "queue-gold", "team": SECRET}
+    return b.pod(f"mq/{name}", on, labels=labels, owner=b.owner_reference("Queue", "jobs-eu"), containers=containers)
+
+
+ACTIVE = {"example.com/state": "active"}
+QUEUE = [
+    queue_pod("jobs-eu-0", "a", **ACTIVE),
+    queue_pod("jobs-eu-1", "b"),
+    b.service("mq/jobs", selector={"app": "jobs-eu", **ACTIVE}),
+    b.resource("Queue", "mq/jobs-eu", "example.com/v1", spec={"ttl": "25s", "key": SECRET}),
+]
+
+
+@pytest.mark.parametrize(
+    "match",
+    [
+        {"labels": {"tier": "queue-*"}},
+        {"labels": {"app": "jobs-eu"}},
+        {"images": ["acme-*-server"]},
+        {"owners": ["Queue"]},
+    ],
+)
+def test_an_anonymised_snapshot_keeps_what_a_given_profile_reads(tmp_path, match):
+    profile = write_queue_profile(tmp_path, match)
+    saved = save(tmp_path, QUEUE, anonymise=True, also=[profile])
+    case = gxsim.load([b.write_list(tmp_path / "saved.json", saved), profile])
+    assert downtimes_s(case, "a") == [pytest.approx(25 + 4)]
+    assert not [word for word in (SECRET, "gold", "registry", "OperatorProfile") if word in json.dumps(saved)]
+
+
+@pytest.mark.parametrize("match", [{"owners": ["Queue"]}, {"labels": {"app": "*"}}])
+def test_a_profile_that_anonymising_has_broken_is_named_beside_the_verdict(tmp_path, match):
+    saved = b.write_list(tmp_path / "saved.json", save(tmp_path, QUEUE, anonymise=True))
+    notes = gxsim.load([saved, write_queue_profile(tmp_path, match)]).notes
+    assert [note.category for note in notes if note.first and "OperatorProfile" in note.subject] == [NOT_MODELLED]
 
 
 @pytest.mark.slow
