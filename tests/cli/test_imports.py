@@ -30,6 +30,8 @@ UNUSED_BY_LOSE = (
     "kube.apiserver.validation.pods",
     "kube.controllers.operators",
     "loader.gitops.repository",
+    "loader.render.checkout",
+    "loader.render.tools",
     "monitoring",
     "notebook",
     "report.page",

@@ -3,10 +3,10 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from gxsim.model.k8s.job import RENAMED_PER_RELEASE
+
 # helm.sh/docs/topics/charts_hooks ("before-hook-creation" is the default deletion policy),
 # argo-cd.readthedocs.io/en/stable/user-guide/resource_hooks.
-from gxsim.loader.render.tools import RENAMED_PER_RELEASE
-
 HOOKS = {"helm.sh/hook": "Helm", "argocd.argoproj.io/hook": "Argo CD"}
 _SYNC_OPTIONS = "argocd.argoproj.io/sync-options"  # argo-cd.readthedocs.io/en/stable/user-guide/sync-options
 _FORCE = "kustomize.toolkit.fluxcd.io/force"  # label or annotation; fluxcd.io/flux/components/kustomize/kustomizations

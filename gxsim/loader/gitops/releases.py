@@ -3,10 +3,12 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from gxsim.loader.files.documents import Document, value_at
-from gxsim.loader.render.checkout import Checkout
+
+if TYPE_CHECKING:
+    from gxsim.loader.render.checkout import Checkout
 
 Object = Mapping[str, Any]
 Key = tuple[str, str, str]  # kind, namespace and name
@@ -43,7 +45,7 @@ class Release:
     """A release in the repository ``checkout``. ``parents`` deploy it, the outermost first, to ``cluster``."""
 
     document: Document
-    checkout: Checkout
+    checkout: "Checkout"
     parents: tuple["Release", ...] = ()
     cluster: str = IN_CLUSTER
 

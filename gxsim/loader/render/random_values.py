@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.loader.render.rendering import RenderedObject, Rendering
-from gxsim.loader.render.tools import RENAMED_PER_RELEASE
+from gxsim.model.k8s.job import RENAMED_PER_RELEASE
 
 _DATED_NAME = re.compile(r"^ {1,4}name:(.*\{\{.*(?:\.Release\.Revision|\bnow\b).*)", re.MULTILINE)
 _CLOCK = re.compile(rb"\{\{[^}]*\bnow\b")

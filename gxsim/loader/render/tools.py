@@ -15,7 +15,6 @@ from gxsim.loader.files.cache import cache_for
 
 MISSING_TOOL = "which is not on the PATH"
 TIMEOUT_S = 300
-RENAMED_PER_RELEASE = "gxsim/named-anew"  # gxsim's annotation for a chart's Job whose name changes with every release
 
 # kustomize before 5.8, including the one in kubectl up to 1.35, runs `helm version -c` and requires Helm 3. Helm 4 has
 # no such flag, but accepts the same `helm template` command. See kubernetes-sigs/kustomize#6013.
