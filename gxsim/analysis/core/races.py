@@ -91,7 +91,7 @@ def find_races(
     """
     from gxsim.analysis.core.runner import SimulationStart, create_simulation  # results need no simulator
 
-    can_preempt = _can_preempt(timeline.state, from_s)
+    can_preempt = start.case.profile.preemption and _can_preempt(timeline.state, from_s)
     if (only_with_preemption and not can_preempt) or not _is_capacity_contested(start, timeline, from_s):
         return RACES.table(())
 
@@ -172,9 +172,10 @@ def _competing_pods(state: ClusterState, from_s: float) -> list[int]:
 
 
 def _can_preempt(state: ClusterState, from_s: float) -> bool:
-    """Return True if a pod created from *from_s* on has a higher priority than some other pod."""
+    """Return True if a pod created from *from_s* on may preempt, and has a higher priority than some other pod."""
     priorities = np.array([template.priority for template in state.templates])[state.pod_template]
-    competing = priorities[_competing_pods(state, from_s)]
+    may_preempt = np.array([template.preemption_policy != "Never" for template in state.templates])[state.pod_template]
+    competing = priorities[[pod for pod in _competing_pods(state, from_s) if may_preempt[pod]]]
     return len(competing) > 0 and bool(competing.max() > priorities.min())
 
 

@@ -18,10 +18,10 @@ from gxsim.analysis.core.runner import CompletedRun, SimulationStart, simulate_f
 from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, find_evicted_pods, index_pod_outcomes
 from gxsim.analysis.outage.failed_jobs import describe_controller, is_recreated_with_node
 from gxsim.analysis.outage.quorum_loss import lost_quorums_table
+from gxsim.analysis.placement.new_node import is_fargate_pod
 from gxsim.analysis.placement.unschedulable import (
     explain_denial,
     explain_new_node,
-    is_fargate_pod,
     why_no_node_fits,
 )
 from gxsim.analysis.remediation.drain_remedies import DrainRemedy, pdb_remedy, spread_remedy

@@ -14,8 +14,8 @@ from numpy.typing import NDArray
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.races import find_races, races_in_namespace
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.analysis.placement.new_node import is_fargate_pod
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
-from gxsim.analysis.placement.unschedulable import is_fargate_pod
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.node_pools.scale_up import can_get_new_nodes, can_trigger_scale_up
@@ -209,9 +209,18 @@ class SimulatedFailure:
         return races_in_namespace(races, self.namespace)
 
     def _do_pools_cover_all_pods(self) -> bool:
-        """Return True if every new pod runs and could get a further node, so that none has to win a race."""
-        state = self.state
-        if self.duration_s is not None or not state.cluster.node_pools or state.pending_pods():
+        """Return True if no pod has to win a race, at the end or before the repair.
+
+        If the repair comes before a permanent failure's run would end, order may decide which pods are back by then.
+        """
+        is_repaired_early = self.ends_s < failure_horizon_s(self.lost_s, None)
+        if is_repaired_early or not self.state.cluster.node_pools or not self._do_pools_cover(self.state):
+            return False
+        return self.duration_s is None or self._do_pools_cover(self.run_until_repair.state)
+
+    def _do_pools_cover(self, state: ClusterState) -> bool:
+        """Return True if every new pod in *state* runs and could get a further node."""
+        if state.pending_pods():
             return False
         created = np.flatnonzero(state.pod_active & (state.pod_created_s >= self.lost_s)).tolist()
         samples = {int(state.pod_template[pod]): pod for pod in created if can_trigger_scale_up(state, pod)}

@@ -3,11 +3,11 @@
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 
-from gxsim.analysis.placement.new_node import NewNodePrediction, NewNodePredictor, is_fargate_pod  # noqa: F401
+from gxsim.analysis.placement.new_node import NewNodePrediction, NewNodePredictor
 from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.scheduler.status import Rejection
 from gxsim.kube.state import ClusterState
-from gxsim.loader.objects.node_autoscalers import FARGATE, FARGATE_SCHEDULER  # noqa: F401
+from gxsim.loader.objects.node_autoscalers import FARGATE
 from gxsim.model.k8s.denial import (
     INVALID,
     LIMIT_RANGE,

@@ -50,6 +50,11 @@ class PoolUsage:
         self.total.subtract(node_capacity(node))
         self.by_zone[zone_of(node)] -= 1
 
+    @property
+    def is_full(self) -> bool:
+        """True if every node that the pool offers would exceed a limit."""
+        return all(self.exceeded_limit(offering.node) for offering in self.pool.offerings)
+
     def exceeded_limit(self, node: Node) -> tuple[str, int] | None:
         """Return the resource and amount of a limit that adding *node* would exceed, or None."""
         limits = self.pool.limits

@@ -15,8 +15,18 @@ from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event
 from gxsim.kube.state.control_plane import ControlPlaneStatus, NodeReservations, SchedulingQueue
 from gxsim.kube.state.node_pools import INSTANCE_TERMINATED, NO_NODE, Launch, PoolActivity
+from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint
 from gxsim.model.k8s.node import zone_of
-from gxsim.model.k8s.node_pool import Cloud, NodeAutoscaler, NodePool, Offering, Scaler, find_pool
+from gxsim.model.k8s.node_pool import (
+    Cloud,
+    NodeAutoscaler,
+    NodePool,
+    Offering,
+    PoolRefusal,
+    RefusalCause,
+    Scaler,
+    find_pool,
+)
 
 MISSING_INSTANCE_S = 120.0  # assumed: how long a cloud takes to notice that an instance of a group is gone
 # A pod that is still Pending after this many nodes were launched for it will not run on another one either.
@@ -25,6 +35,8 @@ MAX_UNHEALTHY_FRACTION = 0.2  # allowedUnhealthyPercent in karpenter pkg/control
 # Each join rebuilds the simulation's caches. Once MAX_EXACT_JOINS nodes have joined, a node therefore waits for those
 # that are ready within JOIN_WINDOW_S. That is short beside the 10 s per node over which a zone's evictions are spread.
 MAX_EXACT_JOINS, JOIN_WINDOW_S = 10, 60.0
+# Mismatches between a pod and a pool that no other pod can resolve.
+STATIC_CONSTRAINTS = frozenset({Constraint.TAINT, *NODE_AFFINITY_CONSTRAINTS})
 TERMINATION_HANDLER = "node-termination-handler"  # in the name of AWS's workload that drains interrupted nodes
 
 
@@ -137,6 +149,7 @@ class NodePoolController:
 
     def _launch_for(self, state: ClusterState, pods: Sequence[int], now: float) -> None:
         activity = self._activity
+        pods = self._skip_still_refused(state, pods)
         plan = plan_scale_up(state, pods, self._profile, leaving=activity.draining)
         planned_for = set(pods)
         activity.refusals = {pod: refusals for pod, refusals in activity.refusals.items() if pod not in planned_for}
@@ -144,6 +157,26 @@ class NodePoolController:
         for planned in plan.nodes:
             activity.launches_by_pod.update(planned.pods)
             self._launch(state, planned.pool, planned.offering, now + planned.delay_s, pods=planned.pods)
+
+    def _skip_still_refused(self, state: ClusterState, pods: Sequence[int]) -> Sequence[int]:
+        """Drop those of *pods* that the last plan refused for reasons that still hold in every pool.
+
+        Such pods cannot change a plan, unless they could take the capacity of a node that is starting.
+        """
+        activity = self._activity
+        if activity.starting or not activity.refusals:
+            return pods
+        full = {pool.name for pool in self._pools if PoolUsage(state, pool, activity.draining).is_full}
+
+        def still_holds(refusal: PoolRefusal) -> bool:
+            if refusal.cause is RefusalCause.MISMATCH:
+                return bool(refusal.violations) and refusal.violations[0].constraint in STATIC_CONSTRAINTS
+            return refusal.cause is RefusalCause.FIXED_SIZE or (
+                refusal.cause is RefusalCause.AT_LIMIT and refusal.pool in full
+            )
+
+        refused = {pod for pod, refusals in activity.refusals.items() if all(map(still_holds, refusals))}
+        return [pod for pod in pods if pod not in refused]
 
     def _launch(
         self,

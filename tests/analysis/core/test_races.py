@@ -5,7 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.core.races import Outcome, race_objects
 from gxsim.analysis.core.verdict import Verdict
-from tests.support import builders
+from tests.support import builders, node_pools
 
 
 def app(name, cpu, nodes, **pod_spec):
@@ -140,6 +140,30 @@ def test_ample_capacity_needs_no_further_runs(tmp_path, monkeypatch):
     objects = [*app("cart", "1", ["a"]), *app("web", "1", ["a"])]
     result = gxsim.lose(write_cluster(tmp_path, {"a": "4", "b": "4"}, *objects), "a", advise=False)
     assert len(result.races) == len(result.pending) == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("duration_s", "limit_cpu", "pod_spec", "is_repeated"),
+    [
+        (None, 40, {}, False),
+        (3600, 40, {}, False),
+        (3600, 40, {"priority": 1000, "preemptionPolicy": "Never"}, False),
+        (3600, 40, {"priority": 1000}, True),
+        (3600, 16, {}, True),
+        (420, 40, {}, True),
+    ],
+)
+def test_pools_spare_further_runs_only_if_no_pod_can_lose_a_race(
+    tmp_path, monkeypatch, duration_s, limit_cpu, pod_spec, is_repeated
+):
+    objects = [*node_pools.app("api", "a", pod_spec=pod_spec), *node_pools.app("web", "b"), *node_pools.app("db", "c")]
+    objects += [*map(node_pools.karpenter_node, "abc"), node_pools.node_pool(limits={"cpu": limit_cpu})]
+    path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
+    compared = []
+    monkeypatch.setattr("gxsim.analysis.core.races._compare_runs", lambda runs: compared.extend(runs) or ())
+    gxsim.lose(path, ["node/a", "node/b"], duration_s=duration_s, advise=False)
+    assert bool(compared) == is_repeated
 
 
 def test_a_pod_that_is_evicted_earlier_gets_the_capacity_in_every_order(tmp_path):

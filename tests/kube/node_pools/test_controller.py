@@ -30,12 +30,12 @@ def karpenter(version="1.8.0", **variables):
 
 @pytest.fixture
 def simulate(tmp_path):
-    def simulate(objects, *faults, model=None):
+    def simulate(objects, *faults, model=None, horizon="30m"):
         files = [
             write_yaml(tmp_path / "cluster.yaml", snapshot(*objects)),
             write_yaml(tmp_path / "model.yaml", [document("Model", **model or {})]),
         ]
-        scenario = document("Scenario", "test", manifests=["cluster.yaml"], horizon="30m", faults=list(faults))
+        scenario = document("Scenario", "test", manifests=["cluster.yaml"], horizon=horizon, faults=list(faults))
         return gxsim.simulate([write_yaml(tmp_path / "scenario.yaml", [scenario]), files[1]])
 
     return simulate
@@ -182,3 +182,13 @@ def test_nodes_join_while_other_faults_are_active(simulate):
     result = simulate([*nodes, node_pool(), *app("api", "abc")], *faults)
     assert new_nodes(result, "pods") == [(1,), (1,)]
     assert result.state.pending_pods() == []
+
+
+def test_a_pod_that_a_full_pool_refused_gets_a_node_once_the_failed_node_is_removed(simulate):
+    nodes = [karpenter_node(name) for name in "abcde"]
+    apps = [obj for name in "abcde" for obj in app(f"app-{name}", name)]
+    objects = [*nodes, *apps, node_pool(limits={"cpu": 20}), *karpenter(FEATURE_GATES="NodeRepair=true")]
+    scenario = fault("node-stop", "a") | {"at": "10s"}
+    assert causes(simulate(objects, scenario)) == ["at-limit"]
+    result = simulate(objects, scenario, horizon="45m")
+    assert (new_nodes(result, "pool"), causes(result)) == ([("general",)], [])

@@ -11,7 +11,6 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
 from gxsim.analysis.edits.rollout_result import Interruption
 from gxsim.analysis.edits.rollouts import describe_drain_side_effect
-from gxsim.analysis.placement.unschedulable import FARGATE_SCHEDULER
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.check_rules.manifest_rules import rejection_finding
 from gxsim.analysis.review.diff_rules.node_drift import node_drift_findings
@@ -21,6 +20,7 @@ from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, parse_k
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import PENDING, pod_workload_key
 from gxsim.kube.state.selection import service_pod_mask
+from gxsim.loader.objects.node_autoscalers import FARGATE_SCHEDULER
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, brief_text
