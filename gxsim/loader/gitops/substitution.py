@@ -16,8 +16,8 @@ from gxsim.loader.render.tools import parse_objects
 
 Lookup = Callable[[str, bool], str]  # the value of a name, given whether the expression has a default
 
-# An escaped expression, or one that may have further expressions in its operand.
-_EXPRESSION = re.compile(r"\$\$(?=\{)|\$\{(?P<length>#?)(?P<name>[A-Za-z_]\w*)(?P<rest>(?:[^{}]|\{[^{}]*\})*)\}")
+# An escaped dollar sign, or an expression that may have further expressions in its operand.
+_EXPRESSION = re.compile(r"\$\$|\$\{(?P<length>#?)(?P<name>[A-Za-z_]\w*)(?P<rest>(?:[^{}]|\{[^{}]*\})*)\}")
 _OPERATOR = re.compile(r"(:?[-=+?]|\^\^?|,,?|##?|%%?|/[/#%]?|:|)(.*)", re.DOTALL)
 _SLICE = re.compile(r" *(-?\d+)(?::(\d+))?")
 _NO_FOLDING = 1 << 30  # line width
@@ -42,7 +42,7 @@ def _edit_text(value: dict[str, Any], edit: Callable[[str], str]) -> Any:
     """Apply *edit* to the YAML of *value* if it has variables. Raises ScenarioError if the result is invalid."""
     import yaml  # start-up time
 
-    if "${" not in repr(value):
+    if not re.search(r"\$[{$]", repr(value)):
         return value
     text = yaml.dump(value, Dumper=_dumper(), sort_keys=False, width=_NO_FOLDING, allow_unicode=True)
     label = f"{value.get('kind')} {value_at(value, ('metadata', 'name'))} after substituting variables"
@@ -68,7 +68,7 @@ def _dumper() -> Any:
 
 
 def substitute(text: str, lookup: Lookup) -> str:
-    """Expand each ``${...}`` in *text*. ``$NAME`` stays, and ``$${NAME}`` becomes ``${NAME}``."""
+    """Expand each ``${...}`` in *text*. ``$NAME`` stays, and ``$$`` becomes ``$``."""
 
     def expand(match: re.Match[str]) -> str:
         if not match["name"]:

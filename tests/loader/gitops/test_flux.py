@@ -91,6 +91,7 @@ def test_variables_of_an_encrypted_secret_are_assumed_unless_given(given, count,
     ("text", "expected"),
     [
         ("${A} $A $${A} ${NONE}.", "eu-west-1 $A ${A} ."),
+        ("$$A $$$$ $$${A}", "$A $$ $eu-west-1"),
         ("${NONE:=x} ${A:-x} ${NONE:-${A}}", "x eu-west-1 eu-west-1"),
         ("${A^^} ${A^} ${#A} ${A:3:4}", "EU-WEST-1 Eu-west-1 9 west"),
         ("${A#*-} ${A##*-} ${A%-*} ${A%%-*}", "west-1 1 eu-west eu"),
