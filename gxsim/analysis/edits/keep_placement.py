@@ -180,7 +180,7 @@ def place_sides(old: Case, new: Case, rejected: Container[Key] = ()) -> tuple[Pl
     if neither side has a node.
     """
     is_applied = new.cluster.changes_snapshot and bool(new.cluster.nodes)
-    shares_snapshot = bool(old.ran_before or new.ran_before or is_applied) and _live_pods(old) == _live_pods(new)
+    shares_snapshot = bool(old.ran_before or new.ran_before or is_applied) and _has_same_live_pods(old, new)
     new = new if shares_snapshot else roll_out(new)
     nodes = old.cluster.nodes or new.cluster.nodes
     if not nodes:
@@ -215,10 +215,13 @@ def _with_rollout_notes(new: Case, before: Case, after: Case) -> Case:
     )
 
 
-def _live_pods(case: Case) -> list[object]:
-    """Return the raw Pod objects in the input of *case* that are bound to a node, before any rollout."""
-    pods = (document.value for document in case.objects if value_at(document.value, ("kind",)) == "Pod")
-    return [pod for pod in pods if value_at(pod, ("spec", "nodeName"))]
+def _has_same_live_pods(old: Case, new: Case) -> bool:
+    """Return True if the inputs of both cases have equal Pod objects that are bound to a node, before any rollout."""
+    before, after = (
+        [pod for pod in case.objects if pod.kind == "Pod" and value_at(pod.outline, ("spec", "nodeName"))]
+        for case in (old, new)
+    )
+    return len(before) == len(after) and all(a is b or a.value == b.value for a, b in zip(before, after, strict=True))
 
 
 def _swap_manifests(before: Placed, new: Case) -> Cluster:

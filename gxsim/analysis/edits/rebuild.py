@@ -159,7 +159,7 @@ def _owner_key(workload: Workload) -> Key | None:
 def _notes_on_runtime_classes(before: Sequence[Document], after: Sequence[Document]) -> Iterator[Note]:
     """Yield the assumptions about RuntimeClasses that edited snapshot objects refer to."""
     old, new = (
-        [document.value for document in documents if document.is_live] for documents in (before, {*after} - {*before})
+        [document.outline for document in documents if document.is_live] for documents in (before, {*after} - {*before})
     )
     classes = [document.value for document in after if document.kind == "RuntimeClass"]
     return notes_on_missing_runtime_classes(sorted(new, key=_key), build_admission_context(classes), old)

@@ -83,7 +83,7 @@ def detect_capabilities(documents: Sequence[Document], api_versions: frozenset[s
     return HelmCapabilities(
         kube_version=detect_kube_version(documents),
         api_versions=api_versions or frozenset(recorded),
-        used_versions=frozenset(document.value["apiVersion"] for document in live),
+        used_versions=frozenset(document.outline["apiVersion"] for document in live),
         crd_groups=frozenset(value_at(crd, ("spec", "group")) for crd in crds),
         is_openshift=any(_OPENSHIFT in label for node in nodes for label in node["metadata"].get("labels") or ()),
     )
