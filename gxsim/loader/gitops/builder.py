@@ -23,7 +23,7 @@ from gxsim.loader.render.options import current_render_options
 from gxsim.loader.render.provenance import FieldIndex, RenderedDocument, anchor, sources_of
 from gxsim.loader.render.random_values import mask_random_values
 from gxsim.loader.render.rendering import RenderedObject, Rendering
-from gxsim.loader.render.subcharts import CHART, VALUES, chart_files, read_mapping
+from gxsim.loader.render.subcharts import CHART, chart_files, read_mapping
 from gxsim.loader.render.tools import digest_files, kustomize_command
 from gxsim.loader.render.unrendered import CannotRender, Gap, UnrenderedCause
 from gxsim.model.base.notes import Note
@@ -77,7 +77,7 @@ class SourceFiles:
             patches = (file for file in tree.files if file not in tree.manifests and "templates" not in file.parts)
             sources = (*self.index(reversed([*patches])), *inherited)
         else:
-            sources = (*self.index([rendering.folder / VALUES, *rendering.values]), *inherited)
+            sources = (*self.index(rendering.all_value_files), *inherited)
         in_release = anchor(release) if release and not tree else None
         return [
             RenderedDocument(rendered.value, in_release or self._original(rendered, rendering), sources, names)
@@ -204,6 +204,7 @@ class Builder:
         name: str,
         *,
         values: Sequence[Path] = (),
+        uses_default_values: bool = True,
         inline_values: Sequence[Object] = (),
         settings: Sequence[str] = (),
         value_objects: Sequence[Document] = (),
@@ -225,6 +226,7 @@ class Builder:
             release=name,
             namespace=self.namespace,
             values=values,
+            uses_default_values=uses_default_values,
             inline_values=inline_values,
             settings=settings,
         )

@@ -238,6 +238,7 @@ def render_helm_release(builder: Builder) -> None:
         source,
         _release_name(release),
         values=value_files,
+        uses_default_values=not value_files,  # source-controller's OverwriteChartDefaultValues
         inline_values=[values],
         settings=settings,
         value_objects=holders,

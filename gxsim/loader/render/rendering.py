@@ -118,6 +118,7 @@ class Rendering:
     namespace: str = ""
     named: ChartRelease | None = None
     values: Sequence[Path] = ()
+    uses_default_values: bool = True  # False if ``values`` replace the chart's values.yaml
     inline_values: Sequence[Mapping[str, Any]] = ()
     settings: Sequence[str] = ()
     tree: KustomizationTree | None = None
@@ -143,13 +144,18 @@ class Rendering:
         return bool(self.release or (self.tree and self.tree.charts))
 
     @property
+    def all_value_files(self) -> list[Path]:
+        """The chart's own values file, if it applies, and then ``values``."""
+        return [self.folder / VALUES, *self.values] if self.uses_default_values else [*self.values]
+
+    @property
     def digest(self) -> str:
         """A hash of the files and settings, which does not depend on their location."""
         if self.tree:
             return self.tree.digest
         files = digest_files((file for file in self.files if file not in self.values), self.folder)
         values = [*map(digest_file, self.values), *self.inline_values, *self.settings]
-        return digest_of(files, values, self.release, self.namespace)
+        return digest_of(files, values, self.uses_default_values, self.release, self.namespace)
 
     def display_name(self, source: Path) -> str:
         """Return the name for the rendered output of *source*.
@@ -415,6 +421,8 @@ def _template_copy(chart: Rendering, options: Sequence[str]) -> str:
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         copy, values = Path(temporary) / "chart", [*chart.values]
         copy_chart(chart.folder, copy)
+        if not chart.uses_default_values:
+            (copy / VALUES).unlink(missing_ok=True)
         placeholders = [placeholder_values_json(chart.missing_values).encode()] if chart.missing_values else []
         for number, text in enumerate([*map(to_json, chart.inline_values), *placeholders]):
             values.append(Path(temporary) / f"values-{number}.json")
@@ -429,7 +437,7 @@ def _template_copy(chart: Rendering, options: Sequence[str]) -> str:
 
 def _is_value_unset(chart: Rendering, path: ValuePath) -> bool:
     """Return True if the value at *path* is absent, null or "" after applying the chart's values files."""
-    files = (read_mapping(file) for file in (chart.folder / VALUES, *chart.values) if file.is_file())
+    files = (read_mapping(file) for file in chart.all_value_files if file.is_file())
     for values in reversed([*files, *chart.inline_values]):
         parent: Any = values
         for step in path[:-1]:

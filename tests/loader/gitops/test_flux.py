@@ -130,6 +130,17 @@ def test_inline_values_override_values_from_and_a_target_path_overrides_both(hel
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("names", "expected"), [(["prod.yaml"], 1), (["values.yaml", "prod.yaml"], 3)])
+def test_values_files_replace_the_defaults_of_the_chart(helm, names, expected):
+    source = {"kind": "GitRepository", "name": "flux-system"}
+    template = {"chart": "./charts/app", "sourceRef": source, "valuesFiles": [f"charts/app/{name}" for name in names]}
+    files = {"charts/app/values.yaml": "replicaCount: 3\nmemory: 64Mi\n", "charts/app/prod.yaml": "memory: 2Gi\n"}
+    case = load(chart() | files | {"apps/web.yaml": helm_release("web", template)}, "apps")
+    assert replicas(case) == {"shop/web": expected}
+    assert line_at(only_deployment(case).at(MEMORY)) == ("charts/app/prod.yaml", "memory: 2Gi")
+
+
+@pytest.mark.slow
 def test_a_post_renderer_patches_the_chart(helm, kubectl):
     patch = {"target": {"kind": "Deployment"}, "patch": "- {op: replace, path: /spec/replicas, value: 9}"}
     case = load(chart() | {"apps/web.yaml": helm_release(postRenderers=[{"kustomize": {"patches": [patch]}}])}, "apps")
