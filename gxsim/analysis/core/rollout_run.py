@@ -26,6 +26,7 @@ from gxsim.simulation.upgrade import RollingUpgrade
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
+ATTACHED_ELSEWHERE = "its volume is attached to another node"  # a Multi-Attach error
 APPLY_AT_S = 1.0
 PROGRESS_DEADLINE_S = 600.0  # progressDeadlineSeconds of a Deployment (pkg/apis/apps/v1/defaults.go)
 KINDS_WITH_REPLICAS = ("ReplicaSet", "StatefulSet")  # kinds that directly own a fixed number of pods
@@ -278,7 +279,7 @@ class Rollout:
         """Describe the attach or mount failure that keeps one of *pods* from starting; empty if there is none."""
         events = self._pod_events(pod for pod in pods if not self.state.pod_running[pod])
         if any(event.reason == "FailedAttachVolume" for event in events):
-            return "its volume is attached to another node"
+            return ATTACHED_ELSEWHERE
         return next((event.message for event in events if event.reason == "FailedMount"), "")
 
     def _explain_pending(self, pods: Sequence[int]) -> Reason | str:

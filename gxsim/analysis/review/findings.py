@@ -470,6 +470,13 @@ class Finding:
         return derive_verdict(is_uncertain=is_warning and self.rule == NOT_JUDGED, has_warnings=is_warning)
 
 
+def multi_attach_fix(name: str, *, is_rollout: bool = False) -> str:
+    """Return the fix for a Multi-Attach error of the workload *name*. With *is_rollout*, an old pod holds the PV."""
+    if is_rollout:
+        return f"Run {name} as one replica with strategy Recreate and its own PVC, or use ReadWriteMany"
+    return f"Give each pod of {name} its own PVC, use ReadWriteMany, or add a required pod affinity"
+
+
 def qualified_name(key: Key) -> str:
     """Return ``namespace/name``, or just the name of a cluster-scoped object."""
     return "/".join(filter(None, key[1:]))

@@ -14,6 +14,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import ARCH, HOSTNAME, OS, REGION_LABELS, ZONE_LABELS, Node
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import NodeSelector, Requirement
+from gxsim.model.k8s.volume_drivers import is_exclusive
 
 SOURCE = "assumed nodes"  # the ``source`` of these nodes
 ZONES = ("zone-a", "zone-b", "zone-c")
@@ -49,6 +50,7 @@ def build_assumed_nodes(clusters: Sequence[Cluster]) -> tuple[Node, ...]:
     zones = [*named_zones, *(zone for zone in ZONES if zone not in named_zones)][: max(len(ZONES), len(named_zones))]
     pools = _merge_into_pools([LINUX, *selections])
     per_zone = max((_nodes_per_zone(group, side) for side in groups for group in side), default=MIN_NODES_PER_ZONE)
+    per_zone = max(per_zone, *map(_max_pods_per_pvc, clusters))
     # Ties go to the first node. Zones and nodes that selectors name come last, which leaves them to the pinned pods.
     places: dict[str, tuple[str, Mapping[str, str]]] = {}
     for index, pool in enumerate(pools):
@@ -168,6 +170,14 @@ def _nodes_per_zone(group: PodGroup, groups: Sequence[PodGroup]) -> int:
     is_zonal = any(requirement.key in _zone_keys(requirements) for requirement in requirements)
     surviving_zones = 1 if is_zonal else len(ZONES) - 1
     return max(MIN_NODES_PER_ZONE, ceil(sum(other.pods for other in avoided) / surviving_zones) + 1)
+
+
+def _max_pods_per_pvc(cluster: Cluster) -> int:
+    """Return the most pods that share a ReadWriteOnce PVC. Each needs its own node in the zone of the volume."""
+    pods = Counter[str]()
+    for group in _pod_groups(cluster):
+        pods.update(dict.fromkeys(group.template.claim_keys, group.pods))
+    return max((pods[claim.key] for claim in cluster.claims if is_exclusive(claim)), default=0)
 
 
 def _allocatable(groups: Iterable[Sequence[PodGroup]]) -> Mapping[str, int]:

@@ -7,6 +7,7 @@ from math import inf
 from typing import Any
 
 from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.rollout_run import ATTACHED_ELSEWHERE
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED
 from gxsim.analysis.review.base.edits import pod_spec_path
@@ -23,6 +24,7 @@ from gxsim.analysis.review.findings import (
     WARNING,
     Finding,
     Key,
+    multi_attach_fix,
     qualified_name,
 )
 from gxsim.analysis.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT
@@ -90,7 +92,7 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
             )
             if fact
         ],
-        fixes=_fixes(scoped.all_findings),
+        fixes=_fixes(scoped.all_findings) or _stall_fixes(scoped),
         caveats=list(_caveats(review, scoped, drift)),
         details=lambda: [
             *_detail_grids(scoped, drift, is_complete=is_complete),
@@ -144,7 +146,9 @@ def _headline(review: DiffResult, namespace: str) -> str:
     worst = _worst_finding(review)
     if review.changed_unrendered and review.verdict is Verdict.UNKNOWN:
         return f"The change cannot be judged: {name_releases(review.changed_unrendered)} could not be rendered."
-    if worst and (review.verdict is not Verdict.UNKNOWN or worst.rule == NOT_JUDGED):
+    if worst and (
+        review.verdict is not Verdict.UNKNOWN or worst.rule == NOT_JUDGED or worst.verdict is Verdict.UNKNOWN
+    ):
         return format_headline(worst)
     if unchecked := [*review.unjudged, *review.lacking]:
         return _unknown_headline(unchecked, is_partly_judged=worst is not None)
@@ -190,6 +194,16 @@ def _fixes(findings: Sequence[Finding]) -> list[Fix]:
     return top_fixes(_edits_first(causes) or findings[:1])
 
 
+def _stall_fixes(review: DiffResult) -> list[Fix]:
+    """Return a fix for the first rollout that stalls on a Multi-Attach error, as any restart would."""
+    return [Fix(f"{multi_attach_fix(name, is_rollout=True)}.") for name in _stalled_by_multi_attach(review)[:1]]
+
+
+def _stalled_by_multi_attach(review: DiffResult) -> list[str]:
+    stalled = (rollout for rollout in review.unready_rollouts.rows() if rollout["stuck"])
+    return [rollout["workload"].partition(" ")[2] for rollout in stalled if rollout["why"] == ATTACHED_ELSEWHERE]
+
+
 def _edits_first(findings: Sequence[Finding]) -> list[Finding]:
     """Sort the findings of the rule ``replicas`` before the others."""
     return sorted(findings, key=lambda finding: finding.rule != "replicas")
@@ -218,6 +232,9 @@ def _rollout(review: DiffResult) -> str:
     if any(map(_concerns_rollout, review.all_findings)) or len(review.drain_obstacles):
         return ""
     if stalled := [workload.partition(" ")[2] for workload in review.unready_rollouts.columns["workload"]]:
+        if stalled == _stalled_by_multi_attach(review):
+            names = listed(stalled, MAX_NAMED)
+            return f"Rollout: stalls for {names} with a Multi-Attach error if the new pod lands on another node."
         is_of_jobs = any(name.startswith("CronJob ") for name in review.unready_rollouts.columns["workload"])
         return "" if is_of_jobs else f"Rollout: stalls for {listed(stalled, MAX_NAMED)}, as any restart would."
     if len(review.interrupted_services):

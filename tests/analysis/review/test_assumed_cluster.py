@@ -6,13 +6,14 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.core.rollout_run import ATTACHED_ELSEWHERE
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.review.base.assumed_cluster import on_assumed_nodes
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.node import HOSTNAME
-from gxsim.model.k8s.volume_drivers import ZONE
+from gxsim.model.k8s.volume_drivers import LOCAL_PATH, ZONE
 from tests.support import builders
 from tests.support.builders import anti_affinity, deployment, pvc, pvc_spec, service, stateful_set, write_yaml
 
@@ -141,12 +142,6 @@ def test_a_new_database_is_not_told_to_spread():
     ]
 
 
-def test_workloads_that_share_a_pvc_all_run():
-    objects = [web(1, **MOUNT), deployment("shop/api", 1, cpu="30", pod_spec=MOUNT), pvc("shop/data")]
-    checked = gxsim.check(write_yaml("apps.yaml", [*objects, service("shop/web"), service("shop/api")]))
-    assert "error" not in {severity for _, severity in rules(checked)}
-
-
 @pytest.mark.parametrize(("selector", "is_reported"), [({}, False), ({HOSTNAME: "nas"}, True)])
 def test_versions_of_a_service_share_a_node_only_if_a_rule_says_so(selector, is_reported):
     versions = [
@@ -239,3 +234,103 @@ def test_a_preference_for_one_node_outweighs_redundancy():
     preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "podAffinityTerm": term}]}
     versions = [version(name, affinity={"podAffinity": preferred}) for name in ("v1", "v2")]
     assert ("single-point", "warning") in rules(gxsim.check(write_yaml("apps.yaml", [*versions, service("shop/web")])))
+
+
+def mounting(name="web", replicas=1, image="app:1", near=None, **spec):
+    """Build a Deployment that mounts the PVC ``data``, and must run on the node of the app *near*."""
+    term = {"labelSelector": {"matchLabels": {"app": near}}, "topologyKey": HOSTNAME}
+    affinity = {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}} if near else {}
+    containers = [{"name": "app", "image": image}]
+    return deployment(f"shop/{name}", replicas, containers=containers, pod_spec=MOUNT | affinity, **spec)
+
+
+def storage(provisioner, **spec):
+    return [pvc("shop/data", storageClassName="fast", **spec), builders.storage_class("fast", provisioner)]
+
+
+def multi_attach_errors(result):
+    return sum(row["unready"] for row in result.unready_rollouts.rows() if row["why"] == ATTACHED_ELSEWHERE)
+
+
+EBS = storage("ebs.csi.aws.com")
+SECOND_WORKLOAD = [mounting(), mounting("worker"), service("shop/worker")]
+CROWD = deployment("other/crowd", 9, pod_spec={"affinity": anti_affinity("crowd")})  # needs more nodes
+
+
+@pytest.mark.parametrize("others", [[], pytest.param([unrelated("a"), CROWD], marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    ("new", "errors", "verdict"),
+    [
+        (SECOND_WORKLOAD, 1, Verdict.DEGRADED),
+        ([mounting(replicas=2)], 1, Verdict.DEGRADED),
+        ([mounting(replicas=4)], 3, Verdict.DEGRADED),
+        ([mounting(image="app:2")], 1, Verdict.WARNING),
+    ],
+    ids=["second-workload", "second-replica", "four-replicas", "surge-pod"],
+)
+def test_pods_that_share_a_disk_get_a_multi_attach_error(new, errors, verdict, others):
+    result = review([*others, mounting(), *EBS], [*others, *new, *EBS])
+    assert (multi_attach_errors(result), result.verdict) == (errors, verdict)
+
+
+@pytest.mark.parametrize(
+    ("volumes", "severity", "verdict"),
+    [
+        (EBS, "error", Verdict.DEGRADED),
+        ([pvc("shop/data")], "warning", Verdict.UNKNOWN),
+        (storage("csi.example.com"), "warning", Verdict.UNKNOWN),
+    ],
+    ids=["disk", "unknown-class", "unknown-driver"],
+)
+def test_a_multi_attach_error_is_certain_only_if_the_driver_is_known(volumes, severity, verdict):
+    result = review([mounting(), *volumes], [*SECOND_WORKLOAD, *volumes])
+    assert (multi_attach_errors(result), result.verdict, result.fails) == (1, verdict, True)
+    assert ("no-endpoint", severity) in rules(gxsim.check("new.yaml"))
+
+
+@pytest.mark.parametrize(
+    "strategy", [{"type": "Recreate"}, {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}], ids=str
+)
+def test_a_rollout_without_a_surge_pod_completes(strategy):
+    result = review(*([mounting(image=image, strategy=strategy), *EBS] for image in ("app:1", "app:2")))
+    assert (result.replaced, len(result.unready_rollouts), result.fails) == (("shop/web",), 0, False)
+
+
+@pytest.mark.parametrize(
+    ("volumes", "near"),
+    [
+        (EBS, "web"),
+        (storage(LOCAL_PATH), None),
+        (storage("topolvm.io"), None),
+        (storage("kubernetes.io/no-provisioner"), None),
+        ([pvc("shop/data", accessModes=["ReadWriteMany"])], None),
+    ],
+    ids=["affinity", "local-path", "local-and-attached", "static", "read-write-many"],
+)
+@pytest.mark.slow
+def test_pods_that_can_share_their_volume_all_run(volumes, near):
+    new = [mounting(replicas=2, image="app:2", near=near), mounting("worker", near=near)]
+    result = review([mounting(near=near), *volumes], [*new, *volumes])
+    assert (len(result.unready_rollouts), result.fails) == (0, False)
+    assert {rule for rule, _ in rules(gxsim.check("new.yaml"))} == {"single-point"}
+
+
+def test_replicas_with_their_own_pvcs_all_run():
+    spec = pvc_spec(storageClassName="fast")
+    old, new = (stateful_set("shop/web", count, cpu=f"{count}", storage=spec) for count in (1, 3))
+    result = review([old, *EBS], [new, *EBS])
+    assert (len(result.unready_rollouts), result.fails) == (0, False)
+
+
+@pytest.mark.parametrize(
+    ("new", "phrases"),
+    [
+        ([mounting(image="app:2")], ["Multi-Attach", "strategy Recreate"]),
+        (SECOND_WORKLOAD, ["UNKNOWN  shop/worker gets a Multi-Attach error unless", "its own PVC"]),
+    ],
+    ids=["surge-pod", "second-workload"],
+)
+def test_the_answer_names_the_multi_attach_error_and_a_fix(new, phrases):
+    review([mounting(), pvc("shop/data")], [*new, pvc("shop/data")])
+    text = CliRunner().invoke(app, ["diff", "old.yaml", "new.yaml"]).stdout
+    assert [phrase for phrase in phrases if phrase not in text] == []

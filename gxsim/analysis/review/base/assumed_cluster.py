@@ -15,11 +15,14 @@ from gxsim.loader.case import Case
 from gxsim.loader.nodes.assumed_nodes import build_assumed_nodes, is_assumed
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.scheduler_profile import SchedulerProfile, WorkloadKey
+from gxsim.model.k8s.volume_drivers import UNKNOWN_DISKS, is_exclusive, known_driver
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import FROM_OBJECTS, GROUP, Vertex
 
 CAPACITY_NOT_JUDGED = "Capacity was not judged: the input has no nodes, so three ample zones are assumed"
+UNLESS_NODE_LOCAL = " unless its storage is node-local"  # qualifies a finding if ``is_multi_attach_assumed``
 STORAGE_CLASS = "StorageClass"
 NOTE = Note(
     category=ASSUMED,
@@ -32,7 +35,7 @@ def on_assumed_nodes(*cases: Case) -> tuple[Case, ...]:
     """Return *cases* on the same made-up nodes, or unchanged if any of them describes real nodes or running pods.
 
     Pods that back each other up share a node or zone there only if their own rules say so. Where they run does not
-    depend on other workloads.
+    depend on other workloads. The same holds for pods that share a ReadWriteOnce PVC.
     """
     if any(_refers_to_nodes(case) for case in cases):
         return cases
@@ -61,6 +64,20 @@ def with_assumption(notes: Iterable[Note]) -> tuple[Note, ...]:
 def has_assumed_nodes(cluster: Cluster) -> bool:
     """Return True if gxsim made up the nodes of *cluster*, so that its capacity means nothing."""
     return bool(cluster.nodes) and is_assumed(cluster.nodes[0])
+
+
+def is_multi_attach_assumed(cluster: Cluster, template: PodTemplate) -> bool:
+    """Return True if the nodes are made up, and no ReadWriteOnce PVC of *template* is known to need attaching.
+
+    The volumes may then be node-local, which draws all their pods to one node and avoids a Multi-Attach error.
+    """
+    if not has_assumed_nodes(cluster):
+        return False
+    claims = [claim for claim in cluster.claims if claim.key in template.claim_keys and is_exclusive(claim)]
+    names = {claim.storage_class for claim in claims}
+    provisioners = {known.provisioner for known in cluster.storage_classes if known.name in names}
+    drivers = [None if name == UNKNOWN_DISKS else known_driver(name) for name in provisioners]
+    return None in drivers and not any(driver.attaches for driver in drivers if driver)
 
 
 def without_capacity(difference: Difference) -> Difference:

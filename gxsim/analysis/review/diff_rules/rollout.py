@@ -7,16 +7,18 @@ from itertools import groupby
 from math import inf
 
 from gxsim.analysis.core.races import Outcome, combine_races
+from gxsim.analysis.core.rollout_run import ATTACHED_ELSEWHERE
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
 from gxsim.analysis.edits.rollout_result import Interruption
 from gxsim.analysis.edits.rollouts import describe_drain_side_effect
+from gxsim.analysis.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.check_rules.manifest_rules import rejection_finding
 from gxsim.analysis.review.diff_rules.node_drift import node_drift_findings
 from gxsim.analysis.review.diff_rules.surge import surge_findings
 from gxsim.analysis.review.diff_rules.workload import WorkloadChange
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, parse_key, qualified_name
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, multi_attach_fix, parse_key, qualified_name
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import PENDING, pod_workload_key
 from gxsim.kube.state.selection import service_pod_mask
@@ -156,8 +158,12 @@ def _unready_findings(change: Change) -> Iterator[Finding]:
         summary = f"the rollout of {qualified_name(key)} stalls" if row["stuck"] else f"{qualified_name(key)}: {pods}"
         states = str(old["unready"] if old else pending_before), str(count or "refused")
         finding = _finding(key, "not-ready", ERROR, states, text, summary, row["why"])
-        if qualified_name(key) in uncertain:
-            doubt = " unless a node is added"
+        doubt = " unless a node is added" if qualified_name(key) in uncertain else ""
+        if row["why"] == ATTACHED_ELSEWHERE:
+            finding = replace(finding, fix=multi_attach_fix(qualified_name(key), is_rollout=row["stuck"]))
+            if is_multi_attach_assumed(change.sides.new.cluster, change.new.workloads[key].workload.template):
+                summary, doubt = f"{qualified_name(key)} gets a Multi-Attach error", UNLESS_NODE_LOCAL
+        if doubt:
             finding = replace(finding, message=text + doubt, summary=summary + doubt, effect=Verdict.UNKNOWN)
         yield finding
 
