@@ -7,7 +7,7 @@ from functools import cached_property
 
 import numpy as np
 
-from gxsim.analysis.core.reschedule import simulate_rescheduling
+from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.outage.outages import QUORUM, OutageSubject, RunOutages
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, plan_control_plane
@@ -46,6 +46,7 @@ class FixCandidates:
         self.workloads = replicated_workloads(run.state.cluster)
         self.failed = run.faulted_nodes(FaultEffect.STOPS_NODES, FaultEffect.CUTS_OFF, FaultEffect.STOPS_COMPONENTS)
         self.drained = run.faulted_nodes(FaultEffect.DRAINS_NODES)
+        self.is_upgrade = is_upgrade
         if is_upgrade:  # each node is empty when it stops
             self.failed, self.drained = set(), set(range(len(self.nodes)))
         self.affected = self.failed | self.drained
@@ -126,13 +127,14 @@ class FixCandidates:
 
     @cached_property
     def _short_of_capacity(self) -> set[str]:
-        """The workloads with pods that stay Pending without the affected nodes."""
+        """The workloads with pods that stay Pending without the affected nodes, or in an upgrade without any one."""
         start, names = self.start(), [self.nodes[row].name for row in self.affected]
-        rows = sorted(start.state.node_index[name] for name in names if name in start.state.node_index)
-        if not 0 < len(rows) < len(start.state.nodes):
-            return set()
-        result = simulate_rescheduling(start.state, rows, start.case.profile)
-        return {pod_workload_key(result.state, decision.pod) for decision in result.pending}
+        rows = tuple(sorted(start.state.node_index[name] for name in names if name in start.state.node_index))
+        node_sets = [rows] if 0 < len(rows) < len(start.state.nodes) else []
+        if self.is_upgrade:
+            node_sets = choose_node_sets(start.state, 1)
+        results = (simulate_rescheduling(start.state, nodes, start.case.profile) for nodes in node_sets)
+        return {pod_workload_key(result.state, decision.pod) for result in results for decision in result.pending}
 
     def new_node(self, template: PodTemplate) -> Fixes:
         """Return a fix that adds a node for pods of *template*, or an empty tuple if no node's copy would take them.

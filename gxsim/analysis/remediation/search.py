@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.analysis.core.reschedule import choose_node_sets, pending_despite_pools, simulate_rescheduling
 from gxsim.analysis.core.runner import RunSpec, SimulationStart
-from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, QUORUM, OutageSubject, RunOutages
+from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, QUORUM, WORKLOAD, OutageSubject, RunOutages
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.candidates import FixCandidates
 from gxsim.analysis.remediation.fixes import (
@@ -33,6 +33,7 @@ from gxsim.util.units import listed
 
 MAX_HEADROOM_CHECKS = 16  # the largest and fullest nodes, whose failure a fix must leave capacity for
 STALLED_S = 900.0  # a drain that takes this much longer is assumed to have waited for a timeout
+LONG_OUTAGE_S = 300.0  # assumed: more than a pod takes to restart elsewhere
 ORDINARY_FIXES = (FixKind.PDB, FixKind.REPLICA, FixKind.ADD_NODE, *TOPOLOGY_KEYS)
 Review = Callable[[Fixes], Objection | None]
 
@@ -93,7 +94,8 @@ class FixSearch:
         """Return advice for each of *subjects*, those on which most objects depend first.
 
         No further workload is started once *max_trials* fixes have been simulated. Root causes are searched first, then
-        outages whose first candidate is a replica, a PDB, a spread constraint or a node.
+        outages whose first candidate is a replica, a PDB, a spread constraint or a node. An upgrade lists the longest
+        outages first, and searches those above ``LONG_OUTAGE_S`` before all others.
         """
         causes = self.before.find_root_causes(subjects)
         results = [
@@ -101,6 +103,9 @@ class FixSearch:
         ]
         queue = [advice for advice in results if max_trials and not advice.obstacle]
         queue.sort(key=lambda advice: (advice.subject not in causes.values(), not self._has_ordinary_fix(advice)))
+        if self.candidates.is_upgrade:
+            results.sort(key=lambda advice: -advice.downtime_s)
+            queue.sort(key=lambda advice: -max(advice.downtime_s, LONG_OUTAGE_S))
         trials, targets = set[Fixes](), set[ObjectTarget | None]()
         for advice in queue:
             is_free = advice.target in targets or not self._proposals(advice.subject, advice.target)[0]
@@ -230,7 +235,7 @@ class FixSearch:
                 ObjectionCode.REPLACES_NAMED_PODS if ".selector.pods." in str(error.path) else ObjectionCode.INVALID,
                 str(error),
             )
-        if target and (regression := self._find_regression(after, subject, target)):
+        if target and (regression := self._find_regression(after, subject, target, fixes)):
             return regression
         if direct_downtime_s(after, subject) >= best_s:
             return Objection(ObjectionCode.NO_GAIN)
@@ -249,12 +254,14 @@ class FixSearch:
             )
         return len(self.simulate(fixes).unready_pods(target))
 
-    def _find_regression(self, after: RunOutages, subject: OutageSubject, target: ObjectTarget) -> Objection | None:
+    def _find_regression(
+        self, after: RunOutages, subject: OutageSubject, target: ObjectTarget, fixes: Fixes
+    ) -> Objection | None:
         """Return an objection if the run *after* a fix hides broken pods, worsens an outage or blocks a drain."""
         before, drained = self.before, self.candidates.drained
         if len(after.unready_pods(target)) < len(before.unready_pods(target)) and self.broken_pods(subject, target):
             return Objection(ObjectionCode.HIDES_BROKEN_PODS)  # new pods are assumed to work
-        if worse := list(dict.fromkeys(after.worse_than(before) + after.fewer_pods_than(before))):
+        if worse := self._list_worse(after, fixes):
             return Objection(
                 ObjectionCode.FEWER_PODS if worse == [subject.name] else ObjectionCode.WORSE, listed(worse, 2)
             )
@@ -262,6 +269,22 @@ class FixSearch:
         if drained and (is_stalled or _count_not_evicted(after, drained) > _count_not_evicted(before, drained)):
             return Objection(ObjectionCode.BLOCKS_DRAIN)
         return None
+
+    def _list_worse(self, after: RunOutages, fixes: Fixes) -> list[str]:
+        """Return the names of what fares worse *after* the *fixes*.
+
+        A spare node is upgraded too, so the pods that moved there restart once more. That counts only if it takes a
+        Service or quorum down for longer, or causes a long outage.
+        """
+        worse = after.worse_than(self.before)
+        if self.candidates.is_upgrade and all(fix.kind == FixKind.ADD_NODE for fix in fixes):
+            serious = {
+                subject.name
+                for subject, down_s in after.downtime_s.items()
+                if subject.kind != WORKLOAD or down_s > LONG_OUTAGE_S
+            }
+            return [name for name in dict.fromkeys(worse) if name in serious]
+        return list(dict.fromkeys(worse + after.fewer_pods_than(self.before)))
 
     def _check_moved_risk(self, after: RunOutages, subject: OutageSubject, fixes: Fixes) -> Objection | None:
         """Reject a fix that avoids the outage only because the pods now depend on another node or zone."""

@@ -13,7 +13,7 @@ from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
-from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids
+from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids, long_outage_facts
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.drain import detail_grids
@@ -98,6 +98,7 @@ def upgrade_answer(
             *course,
             *pool_facts(plan.new_nodes, None),
             *([] if plan.keeps_quorum is False else [quorum]),
+            *long_outage_facts(plan.advice if with_fixes else {}),
         ],
         document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=(*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES),

@@ -15,6 +15,7 @@ from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.remediation.describe import FixCell
 from gxsim.analysis.remediation.fixes import TOLERATION_S, FixKind, ObjectionCode
 from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT, Risks
+from gxsim.analysis.remediation.search import LONG_OUTAGE_S
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
@@ -82,8 +83,7 @@ def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = (), endle
     if ADVICE.name not in tables:
         return []
     ranked = []
-    tried = (advice for advice in tables[ADVICE.name].typed_rows() if advice["is_tried"])
-    for group in _group((advice for advice in tried if advice["change"] or advice["caveat"]), _change_key):
+    for group in _group(filter(_has_fix, tables[ADVICE.name].typed_rows()), _change_key):
         fix = _change_fix(group, command, endless) if group[0]["change"] else _manual_fix(group)
         ranked.append((min(map(_change_rank, group)), fix))
     actions = (action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["is_best"])
@@ -112,6 +112,18 @@ def no_fix_facts(tables: Mapping[str, Table]) -> list[str]:
     if forced and all(map(_why_useless, forced)):
         ruled_out = "; force-deleted pods would stay Pending"
     return [_fit(lambda names: f"No fix found for {names}{ruled_out} (-v).", _shortest_names(unfixed))]
+
+
+def long_outage_facts(tables: Mapping[str, Table]) -> list[str]:
+    """Name the workloads with a long outage and no fix, so that the other fixes do not seem to cover them."""
+    rows = tables[ADVICE.name].typed_rows() if ADVICE.name in tables else ()
+    long = (advice for advice in rows if _seconds(advice["none_s"]) > LONG_OUTAGE_S)
+    unfixed = [advice for advice in long if advice["workload"] and not _has_fix(advice)]
+    if tried := [advice for advice in unfixed if advice["is_tried"] or advice["caveat"]]:
+        return [_fit(lambda names: f"No fix found for {names} (-v).", _shortest_names(tried))]
+    if unfixed:
+        return [_fit(lambda names: f"No fix was tried for {names}; use --advise.", _shortest_names(unfixed))]
+    return []
 
 
 def advice_grids(tables: Mapping[str, Table]) -> list[Grid]:
@@ -183,6 +195,11 @@ def _fill(template: str, fix: fixes.Fix, label: str, names: str = "") -> str:
     return template.format(names=names, name=fix.target.name, argument=fix.argument, label=label, seconds=TOLERATION_S)
 
 
+def _has_fix(advice: Row) -> bool:
+    """Return True if the search found a change, or a step that it leaves to the operator."""
+    return bool(advice["is_tried"] and (advice["change"] or advice["caveat"]))
+
+
 def _group(rows: Iterable[Row], key: Callable[[Row], Hashable]) -> list[list[Row]]:
     groups: dict[Hashable, list[Row]] = {}
     for item in rows:
@@ -251,8 +268,7 @@ def _lose_command(nodes: Sequence[str], command: Sequence[str]) -> list[str]:
     words = ["gxsim", "lose", *nodes]
     if list(command[1:2]) == ["run"] and command[2:] and not command[2].startswith("-"):
         words += ["-f", command[2]]
-    if "--live" in command:
-        words.append("--live")
+    words += [flag for flag in ("--live", "--no-autoscaling") if flag in command]
     return words + [word for pair in pairwise(command) if pair[0] in INPUT_OPTIONS for word in pair]
 
 

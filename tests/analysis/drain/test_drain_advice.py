@@ -4,7 +4,8 @@ import pytest
 
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.drain.upgrade import upgrade
-from gxsim.report.commands.drain import drain_answer
+from gxsim.analysis.remediation.fixes import FixKind
+from gxsim.report.commands.drain import drain_answer, upgrade_answer
 from tests.support.builders import deployment, node, running, service, snapshot, write_list
 
 NODES = [node(name, ready=True) for name in "ab"]
@@ -28,3 +29,32 @@ def test_a_workload_without_a_service_gets_advice_if_it_stays_down(tmp_path):
     assert set(plan.advice["advice"].columns["object"]) == {"shop/web", "shop/controller"}
     [fix] = [fix.text for fix in drain_answer(plan).fixes if "controller" in fix.text and "→" in fix.text]
     assert "until uncordon →" in fix
+
+
+def upgrade_full_cluster(tmp_path, **pod_spec):
+    """Upgrade a cluster in which shop/search fits only on its own node, while web and a controller can move."""
+    nodes = [node("a", ready=True, cpu="8"), node("b", ready=True, cpu="2"), node("c", ready=True, cpu="2")]
+    search = deployment("shop/search", cpu="6", pod_spec=pod_spec)
+    search["spec"]["strategy"] = {"type": "Recreate"}
+    others = [*WEB, *running(deployment("shop/controller", cpu="100m"), "c")]
+    objects = snapshot(*nodes, *others, *running(search, "a"), service("shop/search"))
+    return upgrade(write_list(tmp_path / "cluster.json", objects), duration_s=900)
+
+
+@pytest.mark.slow
+def test_an_upgrade_leads_with_a_spare_node_for_its_longest_outage(tmp_path):
+    plan = upgrade_full_cluster(tmp_path)
+    first, second = plan.advice["advice"].typed_rows()
+    assert (first["object"], second["object"]) == ("shop/search", "shop/web")
+    assert [fix.kind for fix in first["change"].fixes] == [FixKind.ADD_NODE]
+    assert first["none_with_change_s"] < 60 < 900 < first["none_s"]
+    answer = upgrade_answer(plan)
+    assert answer.fixes[0].text.startswith("Add a node like a ")
+    assert not any("No fix" in fact for fact in answer.facts)
+
+
+@pytest.mark.slow
+def test_an_upgrade_names_a_long_outage_without_a_fix(tmp_path):
+    answer = upgrade_answer(upgrade_full_cluster(tmp_path, nodeSelector={"kubernetes.io/hostname": "a"}))
+    assert "No fix found for search (-v)." in answer.facts
+    assert "web" in answer.fixes[0].text
