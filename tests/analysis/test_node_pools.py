@@ -11,7 +11,7 @@ from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.snapshot.exported_files import read_exported_objects
 from gxsim.cli import app as command_line
 from gxsim.report.failures.drain_outages import ImpactKind, find_impacts
-from tests.support.builders import deployment, resource, service, snapshot, write_list, write_yaml
+from tests.support.builders import deployment, document, resource, service, snapshot, write_list, write_yaml
 from tests.support.node_pools import (
     SPOT,
     app,
@@ -120,6 +120,26 @@ def test_the_flag_is_repeated_in_the_suggested_command(write):
     )
     assert "until repair" in output
     assert "--no-autoscaling" in output.partition("Next:")[2]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "question",
+    [
+        ["check"],
+        ["forecast", "--growth", "100%/month", "--horizon", "92d"],
+        ["place", "--scale", "shop/web=2"],
+        ["advise"],
+    ],
+)
+def test_the_flag_changes_the_answer_like_a_model_without_autoscaling(write, tmp_path, question):
+    def answer(*options):
+        result = CliRunner().invoke(command_line, [*question, "-f", str(path), "-q", *options])
+        assert result.exit_code in (0, 1)
+        return result.output
+
+    path, model = write(*NODES, *POOL, *APPS), write_yaml(tmp_path / "m.yaml", [document("Model", autoscaling=False)])
+    assert answer() != answer("--no-autoscaling") == answer("-f", str(model))
 
 
 @pytest.mark.parametrize("anonymise", [False, True])

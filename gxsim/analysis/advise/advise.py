@@ -90,6 +90,7 @@ def advise(
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
+    autoscaling: bool = True,
 ) -> Improvements:
     """Find the small changes that most reduce downtime, add headroom or save cost.
 
@@ -109,6 +110,8 @@ def advise(
         How many changes to try per goal. 0 chooses by cluster size.
     node_shapes, scheduler, variables, strict
         As for ``load``.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -129,7 +132,7 @@ def advise(
     for name, count in (("most", most), ("tries", tries)):
         if count < 0:
             raise ScenarioError(Argument(name, str(count)), "expected a number above 0, or 0 for the default")
-    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict)
+    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict, autoscaling=autoscaling)
     if not case.cluster.nodes:
         raise ScenarioError("advise", "the input has no node; add some, for example ", EXAMPLE)
     if not (case.cluster.pods or case.cluster.workloads):

@@ -75,6 +75,7 @@ def alerts(
     node_shapes: str | Sequence[str] = (),
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
+    autoscaling: bool = True,
 ) -> Alerting:
     """Simulate failures and report which alerts fire, when, and which receivers are notified.
 
@@ -97,6 +98,8 @@ def alerts(
         Major version of Prometheus. Defaults to the version in the input, or else 3.
     node_shapes, variables, strict
         As for ``run``.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -118,7 +121,7 @@ def alerts(
     >>> [(row["alert"], row["verdict"]) for row in result.alert_rules.rows()]
     [('TargetDown', 'fires')]
     """
-    case = resolve_case(paths, node_shapes, variables, strict=strict).with_seed(seed)
+    case = resolve_case(paths, node_shapes, variables, strict=strict, autoscaling=autoscaling).with_seed(seed)
     if not case.cluster.nodes:
         problem = "the input has no nodes; add the cluster's Node objects, or define nodes with "
         raise ScenarioError("nodes", problem, EXAMPLE)

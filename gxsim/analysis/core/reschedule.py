@@ -23,7 +23,8 @@ from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
-from gxsim.kube.node_pools.scale_up import plan_scale_up
+from gxsim.kube.node_pools.repair import assume_repairs
+from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, plan_scale_up, record_launch
 from gxsim.kube.scheduler import DEFAULT_PROFILE, Decision, Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugin import POD_ADDED
@@ -177,18 +178,20 @@ def simulate_rescheduling(
 
 
 def pending_despite_pools(rescheduling: Rescheduling, profile: SchedulerProfile) -> list[Decision]:
-    """Return the decisions on those Pending pods of *rescheduling* for which no autoscaler adds a node."""
-    if not (rescheduling.pending and any(pool.autoscaler for pool in rescheduling.state.cluster.node_pools)):
+    """Return the decisions on those Pending pods of *rescheduling* for which no pool adds or replaces a node."""
+    if not (rescheduling.pending and rescheduling.state.cluster.node_pools):
         return list(rescheduling.pending)
-    pods = [decision.pod for decision in rescheduling.pending]
-    refused = plan_scale_up(state_for_autoscalers(rescheduling), pods, profile).refusals
+    state = state_for_autoscalers(rescheduling, profile)
+    awaiting = [pod for launch in state.records.read(PoolActivity).starting for pod in launch.pods]
+    refused = plan_scale_up(state, [*awaiting, *(decision.pod for decision in rescheduling.pending)], profile).refusals
     return [decision for decision in rescheduling.pending if decision.pod in refused]
 
 
-def state_for_autoscalers(rescheduling: Rescheduling) -> ClusterState:
+def state_for_autoscalers(rescheduling: Rescheduling, profile: SchedulerProfile) -> ClusterState:
     """Return a copy of the state after *rescheduling* in which the moved pods run and failed zones are marked.
 
-    A zone counts as down if it had several nodes and all of them are unavailable.
+    A zone counts as down if it had several nodes and all of them are unavailable. Nodes are starting for the pods that
+    were Pending before the failure, and in place of the failed nodes that their pools replace.
     """
     state = rescheduling.state
     sizes = Counter(zone_of(node) for node in state.nodes)
@@ -198,6 +201,11 @@ def state_for_autoscalers(rescheduling: Rescheduling) -> ClusterState:
     state.records.get_or_create(PoolActivity).lost_zones.update(lost_zones)
     for _, replacement in rescheduling.moved:  # the autoscaler itself may have moved
         state.start(replacement, 0.0)
+    displaced = {decision.pod for decision in rescheduling.pending}
+    earlier = [pod for pod in state.pending_pods() if pod not in displaced and can_trigger_scale_up(state, pod)]
+    for node in plan_scale_up(state, earlier, profile).nodes:
+        record_launch(state, node.pool, node.offering, 0.0, pods=node.pods)
+    assume_repairs(state, rescheduling.nodes)
     return state
 
 

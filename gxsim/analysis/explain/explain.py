@@ -1,5 +1,6 @@
 """Explain a scheduling decision: the filter result and scores of each node for one pod."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -41,7 +42,8 @@ class Explained(CommandResult):
 
     ``runs_on`` is the pod's current node, or empty if it is Pending. ``chosen`` is the node that the scheduler would
     pick now. ``message`` is the scheduler's message if no node fits. If the cluster then has node pools, ``new_nodes``
-    has the node that one would add for the pod, or else ``pool_refusals`` says why none does.
+    has the node that one would add for the pod. ``pool_refusals`` says why none is added for it, or for other Pending
+    pods of the explained workload.
     """
 
     pod: str
@@ -99,7 +101,8 @@ def explain(
     placed = case if isinstance(case, Placed) else place(case)
     state = placed.state.copy()
     only_node = find_node(state, node) if node else None
-    pod = min(find_pods(state, name), key=lambda pod: (state.pod_node[pod] != PENDING, pod))
+    named_pods = list(find_pods(state, name))
+    pod = min(named_pods, key=lambda pod: (state.pod_node[pod] != PENDING, pod))
     key, node_before = state.pod_key(pod), int(state.pod_node[pod])
     template = state.templates[state.pod_template[pod]]
     owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
@@ -108,7 +111,7 @@ def explain(
     framework = Framework(state, placed.framework.profile)
     decision = framework.decide(row)
     image_notes = notes_on_images(state, [template])
-    new_nodes, refusals = _ask_pools(placed, pod) if decision.node == PENDING else (None, None)
+    new_nodes, refusals = _ask_pools(placed, pod, named_pods) if decision.node == PENDING else (None, None)
     beginning = add_missing_kind_notes(placed.beginning, state, placed=[row]).with_notes(image_notes)
     return Explained(
         pod=key,
@@ -122,8 +125,11 @@ def explain(
     )
 
 
-def _ask_pools(placed: Placed, pod: int) -> tuple[Table | None, Table | None]:
-    """Return the tables ``new_nodes`` and ``pool_refusals`` for *pod*, which competes with the other Pending pods."""
+def _ask_pools(placed: Placed, pod: int, named_pods: Sequence[int]) -> tuple[Table | None, Table | None]:
+    """Return the table ``new_nodes`` for *pod*, and ``pool_refusals`` for the *named_pods*, which include it.
+
+    They compete with the other Pending pods.
+    """
     state = placed.state.copy()
     if not state.cluster.node_pools or not can_trigger_scale_up(state, pod):
         return None, None
@@ -134,7 +140,7 @@ def _ask_pools(placed: Placed, pod: int) -> tuple[Table | None, Table | None]:
         for node in plan.nodes
         if pod in node.pods
     ]
-    refusals = {pod: plan.refusals[pod]} if pod in plan.refusals else {}
+    refusals = {named: plan.refusals[named] for named in named_pods if named in plan.refusals}
     return NEW_NODES.table(new_node_rows(state)), refusal_table(state, refusals)
 
 

@@ -286,6 +286,7 @@ def forecast(
     seed: int | None = None,
     namespace: str = "",
     growth: str | None = None,
+    autoscaling: bool = True,
 ) -> StorageForecast:
     """Forecast when disks and volumes fill up, and the impact of losing their data.
 
@@ -308,6 +309,8 @@ def forecast(
     growth : str, optional
         A replica growth rate such as ``"3%/month"``. Also forecast the month in which pods no longer fit in the
         cluster. Replicas grow as with ``grow`` in ``whatif``. This needs no Model.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -329,7 +332,7 @@ def forecast(
     whole_days = parse_days("horizon_days", horizon_days)
     check_forecast(whole_days, paths)
     rate = None if growth is None else parse_growth_rate(growth)
-    case = resolve_case(case).with_seed(seed)
+    case = resolve_case(case, autoscaling=autoscaling).with_seed(seed)
     scope = resolve_scope(case, namespace)
     today, model, streams = Revision.first(case), case.model, Streams(case.scenario.seed)
     placed = today.placed if rate and today.has_nodes else place_case(case)

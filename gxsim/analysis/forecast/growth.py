@@ -1,6 +1,6 @@
 """Forecast the month in which growing workloads no longer fit, with all nodes up and at N-1.
 
-Node pools grow up to their limits, so a pod counts only if no pool is certain to add a node for it.
+Node pools grow up to their limits and replace failed nodes, so a pod counts only if it is not certain to get a node.
 
 Months are found by bisection, each as one change to today's cluster. If more pods happen to pack better than fewer, an
 earlier month may be short too. Only the first limit is reported: behind a full quota, the month in which CPU runs out
@@ -10,7 +10,7 @@ is not searched.
 import math
 import re
 from bisect import bisect_left
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
@@ -123,25 +123,32 @@ class GrowthRate:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadShortage:
-    """The number of Pending or rejected ``pods`` of one ``workload``, and what limits them."""
+    """The number of Pending or rejected ``pods`` of one ``workload``, and what limits them.
+
+    ``new_node`` says why its Pending pods get no new node, or that they still might. It is None if there are none.
+    """
 
     workload: str
     pods: int
     limited_by: Reason | str
+    new_node: NewNodePrediction | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FirstShortage:
     """The first ``month`` in which pods do not fit (None if beyond the horizon), and the affected workloads, worst
     first.
-
-    ``new_node`` says why their Pending pods get no new node, or that they still might. It is None if there are none.
     """
 
     month: int | None
     lacks: Sequence[WorkloadShortage] = ()
     worst_loss: str = ""
-    new_node: NewNodePrediction | None = None
+
+    @property
+    def new_node(self) -> NewNodePrediction | None:
+        """The worst prediction for any of the workloads, or None if none has Pending pods."""
+        predictions = (missing.new_node for missing in self.lacks if missing.new_node)
+        return min(predictions, key=lambda prediction: prediction.gets_node, default=None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -161,6 +168,7 @@ class PodGrowthForecast:
     nodes: int
     losses: FailureCases | None
     has_autoscaled_pools: bool = False
+    has_managed_pools: bool = False  # pools that replace their failed nodes
     staying: tuple[str, ...] = ()  # bare pods and pods pinned by a volume, which cannot be rescheduled
 
     @property
@@ -260,6 +268,7 @@ def forecast_pod_growth(first: Revision, rate: GrowthRate, horizon_days: int) ->
         nodes=int(np.count_nonzero(today.state.node_exists)),
         losses=_single_node_failures(today),
         has_autoscaled_pools=any(pool.autoscaler for pool in today.state.cluster.node_pools),
+        has_managed_pools=any(pool.keeps_size for pool in today.state.cluster.node_pools),
         staying=tuple(sorted(_find_pinned_pods(today.state, _schedulable_failures(today)))),
     )
 
@@ -354,7 +363,7 @@ def _schedulable_failures(placed: Placed) -> Sequence[Nodes]:
 
 
 def _reschedule(placed: Placed, failed_nodes: Nodes) -> Rescheduling:
-    """Reschedule the pods of *failed_nodes*. Only those for which no pool adds a node count as Pending."""
+    """Reschedule the pods of *failed_nodes*. Only those that get no new node count as Pending."""
     profile = placed.framework.profile
     rescheduled = simulate_rescheduling(placed.state, failed_nodes, profile)
     return replace(rescheduled, pending=tuple(pending_despite_pools(rescheduled, profile)))
@@ -383,14 +392,19 @@ def _worst_failure_shortage(placed: Placed, with_all: FirstShortage) -> FirstSho
         lacks=_sort_worst_first(_shortages_after_failure(rescheduled)),
         worst_loss=state.nodes[failed_nodes[0]].name,
     )
-    return _predict_new_node(shortage, state_for_autoscalers(rescheduled), profile)
+    return _predict_new_node(shortage, state_for_autoscalers(rescheduled, profile), profile)
 
 
 def _predict_new_node(shortage: FirstShortage, state: ClusterState, profile: SchedulerProfile) -> FirstShortage:
-    """Return *shortage* with the prediction for those of its pods that are Pending in *state*."""
-    workloads = {missing.workload for missing in shortage.lacks}
-    pods = [pod for pod in state.pending_pods() if pod_workload_key(state, pod) in workloads]
-    return replace(shortage, new_node=NewNodePredictor(state, profile).predict_worst(pods)) if pods else shortage
+    """Return *shortage* with the prediction for each of its workloads that has Pending pods in *state*."""
+    predictor, pending = NewNodePredictor(state, profile), defaultdict[str, list[int]](list)
+    for pod in state.pending_pods():
+        pending[pod_workload_key(state, pod)].append(pod)
+    lacks = [
+        replace(missing, new_node=predictor.predict_worst(pods)) if (pods := pending[missing.workload]) else missing
+        for missing in shortage.lacks
+    ]
+    return replace(shortage, lacks=lacks)
 
 
 def _sort_worst_first(shortages: Iterable[WorkloadShortage]) -> list[WorkloadShortage]:

@@ -33,11 +33,13 @@ class NewNodePrediction(NamedTuple):
     """Whether a pod ``gets_node``, and the name of the ``autoscaler`` that would or might add it.
 
     ``refusal`` is that of the autoscaled pool that comes closest to taking the pod, if it explains the prediction.
+    ``pool`` is the name of the pool that adds the node, if one does.
     """
 
     gets_node: GetsNode
     autoscaler: str = ""
     refusal: PoolRefusal | None = None
+    pool: str = ""
 
     @property
     def is_possible(self) -> bool:
@@ -65,7 +67,7 @@ class NewNodePredictor:
         refusals = state.records.read(PoolActivity).refusals.get(pod)
         if not refusals and state.pod_node[pod] == PENDING:
             if pool := self._pool_by_pod.get(pod):
-                return NewNodePrediction(GetsNode.YES, pool.scaler.value)
+                return NewNodePrediction(GetsNode.YES, pool.scaler.value, pool=pool.family)
             refusals = self._plan.refusals.get(pod)
         return self._predict_by_pools(template, refusals or check_pools(state, pod, self._profile))
 
@@ -93,7 +95,7 @@ class NewNodePredictor:
         """Derive the prediction from the pools' *refusals*. A pool without a refusal takes the pod."""
         refusing = {refusal.pool for refusal in refusals}
         if pool := next((pool for name, pool in self._pools.items() if name not in refusing), None):
-            return NewNodePrediction(GetsNode.YES, pool.scaler.value)
+            return NewNodePrediction(GetsNode.YES, pool.scaler.value, pool=pool.family)
         refusal = decisive_refusal(refusal for refusal in refusals if refusal.pool in self._pools)
         if refusal and refusal.cause.is_unknown:
             return NewNodePrediction(GetsNode.UNKNOWN, self._pools[refusal.pool].scaler.value, refusal)

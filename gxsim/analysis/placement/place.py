@@ -168,6 +168,7 @@ def place(
     variables: Mapping[str, str] | None = None,
     seed: int | None = None,
     strict: bool = False,
+    autoscaling: bool = True,
 ) -> Placed:
     """Schedule every pod onto the cluster's nodes, as kube-scheduler would.
 
@@ -189,6 +190,8 @@ def place(
         the Scenario says otherwise.
     strict : bool, default False
         Raise an error instead of ignoring part of the input.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -208,7 +211,9 @@ def place(
     >>> list(placed.nodes().columns["pods"])
     [2, 2, 1]
     """
-    case = resolve_case(paths, [*as_list(shapes), *as_list(node_shapes)], variables, scheduler, strict=strict)
+    case = resolve_case(
+        paths, [*as_list(shapes), *as_list(node_shapes)], variables, scheduler, strict=strict, autoscaling=autoscaling
+    )
     if not (case.cluster.nodes or case.removed.nodes):
         where = case.document.file if case.document else " ".join(case.scenario.manifests)
         raise ScenarioError(where, "the input has no node; add some, for example ", EXAMPLE)

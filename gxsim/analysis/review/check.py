@@ -195,6 +195,7 @@ def check(
     suite: str | Path | None = None,
     fetch_charts: bool = False,
     allow_unrendered: bool = False,
+    autoscaling: bool = True,
 ) -> CheckResult:
     """Find outages, single points of failure and latent faults, ordered by damage.
 
@@ -221,6 +222,8 @@ def check(
         Download the remote charts that the chart cache lacks.
     allow_unrendered : bool, default False
         Do not set ``fails`` if the releases that could not be rendered outnumber the workloads.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -254,6 +257,7 @@ def check(
             missing_nodes=MissingNodes.RESCHEDULE,
             allow_all_rejected=True,
             allow_unrendered=True,
+            autoscaling=autoscaling,
         )
     namespaces = frozenset(case.cluster.namespaces).union(entry.target_namespace for entry in case.unrendered) - {""}
     if namespace and (problem := unknown_namespace(namespace, namespaces)):

@@ -27,6 +27,7 @@ def paths(
     changes: str | Sequence[str] = (),
     advise: bool | None = None,
     namespace: str = "",
+    autoscaling: bool = True,
 ) -> PathsAnswer:
     """Simulate user requests during a Scenario, and report which fail, their latency and the bottlenecks.
 
@@ -51,6 +52,8 @@ def paths(
         As for ``run``. Advice covers only the outages that make requests fail.
     namespace : str, optional
         Report only the paths with a step in this namespace.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -68,7 +71,7 @@ def paths(
     >>> len(result.tables["request_failures"])
     0
     """
-    case = load(case).with_seed(seed)
+    case = load(case, autoscaling=autoscaling).with_seed(seed)
     fixes = parse_fixes(changes, case.cluster, namespace)
     result = follow(
         apply_fixes(case, fixes),

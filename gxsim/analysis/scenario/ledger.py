@@ -77,6 +77,7 @@ def ledger(
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
     namespace: str = "",
+    autoscaling: bool = True,
 ) -> LedgerAnswer:
     """Simulate every write to the Model's Hyperledger Fabric channels, and report latency, stalls and saturation.
 
@@ -102,6 +103,8 @@ def ledger(
         Called with the fraction of runs that is done.
     namespace : str, optional
         Report only the channels with clients, peers or orderers in this namespace.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -124,7 +127,7 @@ def ledger(
         argument = Argument("fit_round" if fit_round else "fit_channel")
         raise ScenarioError(argument, "only applies when fitting a Caliper report; add ", Argument("fit", "REPORT"))
     report = None if fit is None else read_report(fit)
-    case = load(case)
+    case = load(case, autoscaling=autoscaling)
     _check_choice("resubmission", resubmission, (LOST, ENVELOPE, ANEW))
     _check_choice("broadcast", broadcast, (GATEWAY, PERSISTENT))
     name = case.document.file if case.document else case.scenario.name

@@ -50,7 +50,7 @@ class QuorumAnswer(CommandResult):
     beginning: InputSummary
 
 
-def quorum(case: Input, *, seed: int | None = None, namespace: str = "") -> QuorumAnswer:
+def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autoscaling: bool = True) -> QuorumAnswer:
     """Report the failures that each consensus group tolerates, its failover time and its commit latency.
 
     The groups are those of the Model, and datastores that are recognised by their images. No fault is injected.
@@ -63,6 +63,8 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "") -> Quor
         The random seed for placement and elections.
     namespace : str, optional
         Report only the groups with members in this namespace, and cluster-wide ones such as etcd.
+    autoscaling : bool, default True
+        Let node pools add and replace nodes. With False, the cluster has a fixed size.
 
     Returns
     -------
@@ -80,7 +82,7 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "") -> Quor
     >>> {row["group"]: row["tolerates_members"] for row in groups.rows()}
     {'orderers': 2, 'etcd': 1}
     """
-    case = resolve_case(case).with_seed(seed)
+    case = resolve_case(case, autoscaling=autoscaling).with_seed(seed)
     case.check_names()
     streams = Streams(case.scenario.seed)
     state, _ = build_initial_state(case, case.placement, tie_breaker(case, streams))

@@ -9,6 +9,7 @@ import typer
 from gxsim.cli.common.advice import PatchFolder, write_patches
 from gxsim.cli.common.output import (
     Files,
+    NoAutoscaling,
     Prometheus,
     PrometheusSelector,
     Scheduler,
@@ -46,6 +47,7 @@ def advise(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
+    no_autoscaling: NoAutoscaling = False,
     *,
     view: View,
 ) -> None:
@@ -63,7 +65,9 @@ def advise(
     from gxsim.report.common.advice import in_documents
 
     inputs = with_usage(filename, prometheus, since, prometheus_selector)
-    case = resolve_case(inputs, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+    case = resolve_case(
+        inputs, node_shape or (), variables_of(set_var), scheduler_config, strict=strict, autoscaling=not no_autoscaling
+    )
     result = rank_changes(case, shape or (), usage=usage, namespace=view.namespace, most=most, tries=tries)
     input_options = in_documents(view.input_options, case) if view.output == Format.markdown else view.input_options
     answer = advise_answer(result, input_options=input_options)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.output import MoreFiles, Shapes, Strict, Variables
+from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
 
@@ -45,6 +45,7 @@ def alerts(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
+    no_autoscaling: NoAutoscaling = False,
     *,
     view: View,
 ) -> None:
@@ -61,6 +62,7 @@ def alerts(
             "--matrix": matrix,
             "--node-shape": node_shape,
             "--set-var": set_var,
+            "--no-autoscaling": no_autoscaling,
         }
         others |= {"--strict": strict, "--seed": seed is not None, "-n": view.namespace}
         if given := [name for name, value in others.items() if value]:
@@ -75,7 +77,7 @@ def alerts(
         raise typer.BadParameter(f"expected one scenario; use -f {more[0]} for more input, or --test for test files")
     from gxsim.analysis.alerts.alerts import alerts as simulate_alerts
 
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict)
+    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
     matrix = matrix or case.document is None or not (scenario or case.scenario.faults)
     answer = simulate_alerts(
         case, matrix=matrix, seed=seed, namespace=view.namespace, prometheus_version=prometheus_version

@@ -6,7 +6,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
-from gxsim.cli.common.output import FailOn, Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.output import FailOn, Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 
 
@@ -17,6 +17,7 @@ def check(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
+    no_autoscaling: NoAutoscaling = False,
     fail_on: FailOn = "error",
     allow_unrendered: AllowUnrendered = False,
     suite: Annotated[Path | None, typer.Option(metavar="FILE", help="BenchSuite whose exceptions apply.")] = None,
@@ -53,6 +54,7 @@ def check(
         fail_on=fail_on,
         suite=suite,
         allow_unrendered=allow_unrendered,
+        autoscaling=not no_autoscaling,
     )
     show_answer(check_answer(checked), view)
     files.write(checked.findings, checked.beginning.file_names, command="check", fail_on=fail_on)

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import MoreFiles, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.output import MoreFiles, NoAutoscaling, ScenarioName, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
 
@@ -45,6 +45,7 @@ def forecast(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
+    no_autoscaling: NoAutoscaling = False,
     *,
     view: View,
 ) -> None:
@@ -59,7 +60,8 @@ def forecast(
     from gxsim.cli.common.output import case_from
     from gxsim.report.commands.forecast import forecast_answer
 
-    case, first_day = case_from(scenario, filename, node_shape, set_var, strict=strict), start.date() if start else None
+    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
+    first_day = start.date() if start else None
     with step(SIMULATE, "growth"):
         result = run_forecast(
             case,

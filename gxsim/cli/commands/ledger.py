@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 
@@ -48,6 +48,7 @@ def ledger(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
+    no_autoscaling: NoAutoscaling = False,
     *,
     view: View,
 ) -> None:
@@ -61,7 +62,7 @@ def ledger(
     from gxsim.report.render import render
     from gxsim.report.traffic.channel_grids import latency_caveats
 
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict)
+    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
     with step(SIMULATE, "runs" if runs > 1 else "ledger") as all_runs:
         answer = simulate_ledger(
             case,

@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.advice import Advise, Changes
-from gxsim.cli.common.output import MoreFiles, Runs, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
@@ -36,6 +36,7 @@ def paths(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
+    no_autoscaling: NoAutoscaling = False,
     *,
     view: View,
 ) -> None:
@@ -51,7 +52,7 @@ def paths(
     from gxsim.report.common.model_file import model_file_lines
     from gxsim.report.render import render
 
-    case = case_from(scenario, filename, node_shape, set_var, strict=strict)
+    case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
     if view.output == "model":
         echo(*model_file_lines(complete_request_model(case, rate)))
         return

@@ -5,7 +5,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 
 
@@ -17,6 +17,7 @@ def place(
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
     strict: Strict = False,
+    no_autoscaling: NoAutoscaling = False,
     seed: Annotated[
         int | None, typer.Option(min=0, help="Break ties at random, as kube-scheduler does (default: by node name).")
     ] = None,
@@ -37,7 +38,9 @@ def place(
     from gxsim.report.commands.place import place_answer
 
     variables = variables_of(set_var)
-    case = resolve_case(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    case = resolve_case(
+        filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
+    )
     placed = place_pods(edits.made_to(case, view, variables, strict=strict), seed=seed)
     show_answer(place_answer(placed, view.namespace), view)
     raise typer.Exit(1 if placed.waiting_in(view.namespace) or placed.overfull else 0)

@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import MoreFiles, ScenarioName, Shapes, Strict, Variables
+from gxsim.cli.common.output import MoreFiles, NoAutoscaling, ScenarioName, Shapes, Strict, Variables
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
 
@@ -18,6 +18,7 @@ def quorum(
     node_shape: Shapes = None,
     set_var: Variables = None,
     strict: Strict = False,
+    no_autoscaling: NoAutoscaling = False,
     *,
     view: View,
 ) -> None:
@@ -31,6 +32,6 @@ def quorum(
     from gxsim.report.render import render
 
     with step(SIMULATE, "elections"):
-        case = case_from(scenario, filename, node_shape, set_var, strict=strict)
+        case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
         answer = check_quorum(case, seed=seed, namespace=view.namespace)
     show_answer(render(answer, members=members), view)

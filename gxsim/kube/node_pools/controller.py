@@ -8,30 +8,28 @@ import numpy as np
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, next_tick_s
 from gxsim.kube.controllers.disruption.eviction import Eviction
 from gxsim.kube.kubelet.kubelet import Kubelet
-from gxsim.kube.node_pools.capacity import PoolUsage, pool_members
+from gxsim.kube.node_pools.capacity import PoolUsage
 from gxsim.kube.node_pools.instances import terminate_instance
-from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, is_running, name_new_node, plan_scale_up
+from gxsim.kube.node_pools.repair import give_up_node, launch_replacement, repair_time_s
+from gxsim.kube.node_pools.scale_up import can_trigger_scale_up, is_running, plan_scale_up, record_launch
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event
 from gxsim.kube.state.control_plane import ControlPlaneStatus, NodeReservations, SchedulingQueue
-from gxsim.kube.state.node_pools import INSTANCE_TERMINATED, NO_NODE, Launch, PoolActivity
+from gxsim.kube.state.node_pools import INSTANCE_TERMINATED, Launch, PoolActivity
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_pool import (
     Cloud,
     NodeAutoscaler,
     NodePool,
-    Offering,
     PoolRefusal,
     RefusalCause,
     Scaler,
     find_pool,
 )
 
-MISSING_INSTANCE_S = 120.0  # assumed: how long a cloud takes to notice that an instance of a group is gone
 # A pod that is still Pending after this many nodes were launched for it will not run on another one either.
 MAX_LAUNCHES_PER_POD = 5
-MAX_UNHEALTHY_FRACTION = 0.2  # allowedUnhealthyPercent in karpenter pkg/controllers/node/health/controller.go
 # Each join rebuilds the simulation's caches. Once MAX_EXACT_JOINS nodes have joined, a node therefore waits for those
 # that are ready within JOIN_WINDOW_S. That is short beside the 10 s per node over which a zone's evictions are spread.
 MAX_EXACT_JOINS, JOIN_WINDOW_S = 10, 60.0
@@ -156,7 +154,7 @@ class NodePoolController:
         activity.refusals |= plan.refusals
         for planned in plan.nodes:
             activity.launches_by_pod.update(planned.pods)
-            self._launch(state, planned.pool, planned.offering, now + planned.delay_s, pods=planned.pods)
+            record_launch(state, planned.pool, planned.offering, now + planned.delay_s, pods=planned.pods)
 
     def _skip_still_refused(self, state: ClusterState, pods: Sequence[int]) -> Sequence[int]:
         """Drop those of *pods* that the last plan refused for reasons that still hold in every pool.
@@ -177,22 +175,6 @@ class NodePoolController:
 
         refused = {pod for pod, refusals in activity.refusals.items() if all(map(still_holds, refusals))}
         return [pod for pod in pods if pod not in refused]
-
-    def _launch(
-        self,
-        state: ClusterState,
-        pool: NodePool,
-        offering: Offering,
-        requested_s: float,
-        *,
-        pods: tuple[int, ...] = (),
-        replaces: int = NO_NODE,
-    ) -> None:
-        activity = self._activity
-        activity.launch_count += 1
-        node = offering.build_node(name_new_node(state, pool, activity.launch_count))
-        ready_s = requested_s + pool.start_s
-        activity.starting.append(Launch(pool.name, node, offering, requested_s, ready_s, pods, replaces))
 
     # ---- failed nodes
 
@@ -215,69 +197,17 @@ class NodePoolController:
             node: activity.stopped_s.get(node, now) for node in stopped if node not in activity.rebooting
         }
         activity.unready_s = {node: activity.unready_s.get(node, now) for node in unready}
-        self._repairs_s = {}
-        for node in sorted({*activity.stopped_s, *activity.unready_s, *activity.terminated} - activity.replaced):
-            # A node that is not Ready in the snapshot has evidently not been replaced.
-            if state.nodes[node].ready and (pool := find_pool(self._pools, state.nodes[node])):
-                self._repairs_s[node] = self._repair_s(pool, node)
-
-    def _repair_s(self, pool: NodePool, node: int) -> float:
-        """Return when *pool* gives up on *node*, or inf."""
-        activity = self._activity
-        unready_limit_s = pool.replace_unready_after_s
-        if pool.autoscaler and pool.scaler is Scaler.CLUSTER_AUTOSCALER and not pool.keeps_size:
-            unready_limit_s = pool.autoscaler.flags.scale_down_unready_time_s
-        return min(
-            activity.stopped_s.get(node, math.inf) + pool.replace_stopped_after_s,
-            activity.unready_s.get(node, math.inf) + unready_limit_s,
-            activity.terminated.get(node, math.inf) + (MISSING_INSTANCE_S if pool.keeps_size else 0.0),
-        )
+        failed = sorted({*activity.stopped_s, *activity.unready_s, *activity.terminated} - activity.replaced)
+        self._repairs_s = {node: repair_time_s(state, node) for node in failed}
 
     def _repair(self, state: ClusterState, node: int, now: float) -> bool:
-        """Terminate the failed *node*, and replace it if its pool keeps its size. Return True if it was terminated.
-
-        An instance in a zone that is down is out of reach, and comes back with the zone.
-        """
-        activity, pool = self._activity, find_pool(self._pools, state.nodes[node])
-        if pool is None or node in activity.replaced:
+        """Let the pool of the failed *node* give up on it. Return True if its instance was terminated."""
+        pool = find_pool(self._pools, state.nodes[node])
+        if pool is None or not give_up_node(state, pool, node, now, api_up=self._status.api_up):
             return False
-        is_gone = node in activity.terminated
-        terminates = not is_gone and not activity.is_zone_down(zone_of(state.nodes[node]))
-        if pool.keeps_size:
-            self._replace(state, pool, node, now)
-        elif is_gone or (terminates := terminates and self._may_remove(state, pool, node)):
-            activity.replaced.add(node)
-        if terminates:
-            state.emit(Event(now, "Node", state.nodes[node].name, INSTANCE_TERMINATED, f"by pool {pool.name}"))
-            terminate_instance(state, node, now)
-        return terminates
-
-    def _may_remove(self, state: ClusterState, pool: NodePool, node: int) -> bool:
-        """Return True if the autoscaler of *pool* is able and willing to remove the failed *node*."""
-        if not (pool.autoscaler and self._status.api_up and is_running(state, pool.autoscaler)):
-            return False
-        members = pool_members(state, pool)
-        if pool.scaler is Scaler.CLUSTER_AUTOSCALER:
-            return PoolUsage(state, pool).size > pool.min_nodes
-        if node in self._activity.stopped_s and math.isfinite(pool.replace_stopped_after_s):
-            return True
-        unready = int(np.count_nonzero(state.node_ready[members] != READY))
-        return unready <= math.ceil(MAX_UNHEALTHY_FRACTION * len(members))
-
-    def _replace(self, state: ClusterState, pool: NodePool, node: int, now: float) -> None:
-        """Launch a node in place of *node*: in the same zone, or else in the group's zone with the fewest nodes.
-
-        AKS repairs the same virtual machine, which cannot leave its zone (azure-aks-docs, node-auto-repair.md).
-        """
-        activity, zone = self._activity, zone_of(state.nodes[node])
-        if pool.cloud is Cloud.AKS and activity.is_zone_down(zone):
-            return
-        offerings = [offering for offering in pool.offerings if not activity.is_zone_down(offering.zone)]
-        if offerings:
-            activity.replaced.add(node)
-            by_zone = PoolUsage(state, pool).by_zone
-            offering = min(offerings, key=lambda offering: (offering.zone != zone, by_zone[offering.zone]))
-            self._launch(state, pool, offering, now, replaces=node)
+        state.emit(Event(now, "Node", state.nodes[node].name, INSTANCE_TERMINATED, f"by pool {pool.name}"))
+        terminate_instance(state, node, now)
+        return True
 
     # ---- Spot interruptions
 
@@ -296,7 +226,7 @@ class NodePoolController:
             state.cordon(node)
             self._evictions.drain(state, node, now)
         if pool and pool.keeps_size and pool.cloud is Cloud.EKS:
-            self._replace(state, pool, node, now)
+            launch_replacement(state, pool, node, now)
 
     def _end_interrupted(self, state: ClusterState, now: float) -> bool:
         """Terminate the instances whose notice has run out, whatever PDBs say. Return True if there were any."""

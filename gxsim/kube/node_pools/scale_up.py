@@ -9,7 +9,7 @@ from gxsim.kube.node_pools import cluster_autoscaler, karpenter
 from gxsim.kube.node_pools.trial import PodFit, Trial, required_node_labels
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
-from gxsim.kube.state.node_pools import PoolActivity
+from gxsim.kube.state.node_pools import NO_NODE, Launch, PoolActivity
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, NODE_AFFINITY_CONSTRAINTS, Constraint, Violation
 from gxsim.model.k8s.node import ARCH, Node
 from gxsim.model.k8s.node_pool import (
@@ -143,6 +143,22 @@ def name_new_node(state: ClusterState, pool: NodePool, number: int) -> str:
     while name in state.node_index:  # from an earlier rollout
         name += "b"
     return name
+
+
+def record_launch(
+    state: ClusterState,
+    pool: NodePool,
+    offering: Offering,
+    requested_s: float,
+    *,
+    pods: tuple[int, ...] = (),
+    replaces: int = NO_NODE,
+) -> None:
+    """Record that *pool* starts a node for *pods*, or in place of the node that it *replaces*."""
+    activity = state.records.get_or_create(PoolActivity)
+    activity.launch_count += 1
+    node = offering.build_node(name_new_node(state, pool, activity.launch_count))
+    activity.starting.append(Launch(pool.name, node, offering, requested_s, requested_s + pool.start_s, pods, replaces))
 
 
 def _fits_on_host(trial: Trial, pod: int) -> bool:

@@ -11,7 +11,7 @@ from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
+from gxsim.report.sections.node_pools import describe_refusal, pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import counted, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.simulation.reasons.causes import REMEDIES, Cause, format_cause
@@ -49,7 +49,7 @@ def _scheduling_answer(result: Explained) -> Answer:
         headline=_scheduling_headline(result, nodes),
         table=_decision_grid(nodes, plugins),
         facts=[*_scheduling_facts(result, fitting, plugins), *_pool_facts(result)],
-        fixes=[] if gets_node else fixes,
+        fixes=pool_fixes(result.pool_refusals) if gets_node else fixes,
         details=lambda: [_scores_grid(nodes, plugins), *pool_grids(result.new_nodes, result.pool_refusals)],
         document=lambda: tables_document("ExplainResult", result.tables.values(), pod=result.pod, chosen=result.chosen),
         is_namespace_filtered=True,
@@ -71,10 +71,17 @@ def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
 
 
 def _pool_facts(result: Explained) -> Iterator[str]:
-    """Yield the node that a pool would add for the pod, or else why the most relevant pools add none."""
+    """Yield the node that a pool would add for the pod, and why pools add none for it or for other replicas."""
     yield from pool_facts(result.new_nodes, None)
-    reasons = [*dict.fromkeys(result.pool_refusals.columns["why"])] if result.pool_refusals else []
-    yield from (f"{reason[0].upper()}{reason[1:]}." for reason in reasons[:MAX_POOLS])
+    if not result.pool_refusals:
+        return
+    first = next(iter(result.pool_refusals.rows()))
+    subject = f"{counted(first['pods'], 'other pod' if result.new_nodes else 'pod')} of {first['workload']}"
+    yield describe_refusal(subject, first["pods"], first["why"], is_unknown=first["is_unknown"])
+    if result.new_nodes:
+        return
+    reasons = [*dict.fromkeys(result.pool_refusals.columns["why"])]
+    yield from (f"{reason[0].upper()}{reason[1:]}." for reason in reasons[1:MAX_POOLS])
     if len(reasons) > MAX_POOLS:
         yield f"Use -v for {counted(len(reasons) - MAX_POOLS, 'more pool')}."
 

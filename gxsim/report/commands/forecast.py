@@ -1,5 +1,6 @@
 """Report when disks fill up, and when growing workloads run out of capacity."""
 
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import date
@@ -11,6 +12,7 @@ from gxsim.analysis.forecast.forecast import StorageForecast
 from gxsim.analysis.forecast.growth import AUTOSCALER_CAPS, MONTHS, N_MINUS_1, NOW, PodGrowthForecast
 from gxsim.analysis.placement.new_node import NewNodePrediction
 from gxsim.model.base.notes import ABOUT_ETCD
+from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node_pool import PoolRefusal, RefusalCause
 from gxsim.report.capacity.forecast import (
     SOON_DAYS,
@@ -24,13 +26,13 @@ from gxsim.report.capacity.forecast import (
 )
 from gxsim.report.capacity.forecast_document import forecast_document
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
-from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_limits
-from gxsim.report.text.formatting import counted
+from gxsim.report.sections.node_pools import describe_refusal
+from gxsim.report.text.formatting import counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
-from gxsim.simulation.reasons.pools import refusal_reason
+from gxsim.simulation.reasons.pools import NO_POOL_FITS, refusal_reason
 from gxsim.simulation.storage.byte_format import format_bytes_like, format_decimal_bytes, format_size
 from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast, has_hard_limit
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
@@ -281,15 +283,31 @@ def _new_node_predictions(growth: PodGrowthForecast) -> list[NewNodePrediction]:
     return [shortage.new_node for shortage in growth.shortages.values() if shortage.new_node]
 
 
-def _describe_refusal(refusal: PoolRefusal) -> str:
+def _explain_refusal(refusal: PoolRefusal) -> str:
     if refusal.cause is RefusalCause.MISMATCH:
-        return "No autoscaled pool has a node that fits these pods."
-    return as_sentence(str(refusal_reason(refusal)))
+        return NO_POOL_FITS
+    return str(refusal_reason(refusal))
+
+
+def _refusal_facts(growth: PodGrowthForecast) -> Iterator[str]:
+    """Say why the workloads in the table get no new node. Name the situation if only N-1 has that reason."""
+    workloads = defaultdict[str, list[str]](list)  # by reason
+    with_all_nodes = set[str]()
+    for situation, shortage in growth.shortages.items():
+        for lack in shortage.lacks:
+            if lack.new_node and lack.new_node.refusal and not lack.new_node.is_possible:
+                why = _explain_refusal(lack.new_node.refusal)
+                workloads[why].append(lack.workload)
+                if situation == NOW:
+                    with_all_nodes.add(why)
+    for why, keys in workloads.items():
+        names = [name_in(key) for key in dict.fromkeys(keys)]
+        when = "" if why in with_all_nodes else " at N-1"
+        yield describe_refusal(f"{listed(names, 2)}{when}", len(names), why)
 
 
 def _growth_facts(growth: PodGrowthForecast, start: date | None) -> Iterator[str]:
-    refusals = (new_node.refusal for new_node in _new_node_predictions(growth) if not new_node.is_possible)
-    yield from dict.fromkeys(_describe_refusal(refusal) for refusal in refusals if refusal)
+    yield from _refusal_facts(growth)
     if N_MINUS_1 not in growth.shortages:
         yield f"With one node down, {growth.losses.why if growth.losses else 'no node is left'}."
     if capped := list(growth.caps.columns["workload"]):
@@ -303,6 +321,8 @@ def _growth_caveats(growth: PodGrowthForecast) -> Iterator[str]:
         yield f"{new_node.autoscaler} may add nodes; {why}."
     elif growth.has_autoscaled_pools:
         yield "Node pools are assumed to grow up to their limits."
+    if growth.has_managed_pools and N_MINUS_1 in growth.shortages:
+        yield "N-1 assumes that managed node groups replace a failed node; --no-autoscaling does not."
     if growth.waiting:
         yield f"Not counted: {counted(growth.waiting, 'pod')} already Pending or rejected for other reasons."
     if (failures := growth.losses) and failures.schedulable:

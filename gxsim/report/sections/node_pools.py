@@ -11,18 +11,11 @@ from gxsim.model.k8s.node_pool import RefusalCause
 from gxsim.report.common.answer import Fix
 from gxsim.report.text.formatting import approximate_range, counted, duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
+from gxsim.simulation.reasons.pools import refusal_remedy
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
 
 Row = Mapping[str, Any]
 MAX_ROWS = 50
-REMEDIES = {
-    RefusalCause.AT_LIMIT: "Raise the limit of node pool {pool}.",
-    RefusalCause.AT_CLUSTER_LIMIT: "Raise --max-nodes-total of cluster-autoscaler.",
-    RefusalCause.AUTOSCALER_DOWN: "Run 2 replicas of the autoscaler, on nodes that it does not manage.",
-    RefusalCause.UNKNOWN_LIMIT: "Use gxsim snapshot, or set the limit of {pool} under nodePools in a Model.",
-    RefusalCause.UNKNOWN_SHAPE: "List the node shapes of {pool} under nodePools in a Model.",
-    RefusalCause.UNKNOWN_ZONE: "Split node group {pool} into one group per zone.",
-}
 
 
 def find_pool_tables(tables: Mapping[str, Table]) -> tuple[Table | None, Table | None]:
@@ -34,12 +27,16 @@ def pool_facts(new_nodes: Table | None, refusals: Table | None, *, with_price: b
     """Yield a sentence on the first workload that gets no new node, and one on the nodes that are added."""
     if refused := _decisive_rows(refusals):
         names = [name_in(entry["workload"]) for entry in refused if entry["why"] == refused[0]["why"]]
-        subject = f"No new node for {listed(names, 2)}"
-        if refused[0]["is_unknown"]:
-            subject = f"Whether {listed(names, 2)} {plural(len(names), 'gets', 'get')} a new node is unknown"
-        yield f"{subject}: {refused[0]['why']}."
+        yield describe_refusal(listed(names, 2), len(names), refused[0]["why"], is_unknown=refused[0]["is_unknown"])
     if new_nodes:
         yield describe_new_nodes([*new_nodes.rows()], with_price=with_price)
+
+
+def describe_refusal(subject: str, count: int, why: str, *, is_unknown: bool = False) -> str:
+    """Say *why* the *count* pods or workloads in *subject* get no new node, or why that *is_unknown*."""
+    if is_unknown:
+        return f"Whether {subject} {plural(count, 'gets', 'get')} a new node is unknown: {why}."
+    return f"No new node for {subject}: {why}."
 
 
 def pool_fixes(refusals: Table | None) -> list[Fix]:
@@ -48,8 +45,8 @@ def pool_fixes(refusals: Table | None) -> list[Fix]:
     if refusals and entries and entries[0]["is_unknown"]:
         others = (entry for entry in refusals.rows() if entry["workload"] == entries[0]["workload"])
         entries = [entry for entry in others if entry["cause"] == RefusalCause.AT_LIMIT][:1] + entries
-    fixable = (entry for entry in entries if entry["cause"] in REMEDIES)
-    return [Fix(REMEDIES[entry["cause"]].format(pool=entry["pool"].partition("/")[0])) for entry in fixable]
+    remedies = (refusal_remedy(entry["cause"], entry["pool"]) for entry in entries)
+    return [Fix(f"{remedy}.") for remedy in remedies if remedy]
 
 
 def _decisive_rows(refusals: Table | None) -> list[Row]:

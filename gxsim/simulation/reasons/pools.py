@@ -1,4 +1,4 @@
-"""Reasons why node pools add no node for a Pending pod."""
+"""Reasons why node pools add no node for a Pending pod, and their fixes."""
 
 from collections.abc import Iterable
 
@@ -24,6 +24,17 @@ CODES = {
     RefusalCause.MISMATCH: ReasonCode.POOL_MISMATCH,
 }
 RELEVANCE = {cause: rank for rank, cause in enumerate(CODES)}
+NO_POOL_FITS = (
+    "no autoscaled pool has a node that fits"  # in place of one pool's mismatch, which speaks only for itself
+)
+REMEDIES = {
+    RefusalCause.AT_LIMIT: "Raise the limit of node pool {pool}",
+    RefusalCause.AT_CLUSTER_LIMIT: "Raise --max-nodes-total of cluster-autoscaler",
+    RefusalCause.AUTOSCALER_DOWN: "Run 2 replicas of the autoscaler, on nodes that it does not manage",
+    RefusalCause.UNKNOWN_LIMIT: "Use gxsim snapshot, or set the limit of {pool} under nodePools in a Model",
+    RefusalCause.UNKNOWN_SHAPE: "List the node shapes of {pool} under nodePools in a Model",
+    RefusalCause.UNKNOWN_ZONE: "Split node group {pool} into one group per zone",
+}
 
 
 def refusal_reason(refusal: PoolRefusal) -> Reason:
@@ -31,6 +42,11 @@ def refusal_reason(refusal: PoolRefusal) -> Reason:
     violations = ", ".join(violation.text(subject="") for violation in refusal.violations) or "no known type fits"
     limit = format_limit(*refusal.limit) if refusal.limit else ""
     return Reason(CODES[refusal.cause], refusal.pool, {"violations": violations, "limit": limit})
+
+
+def refusal_remedy(cause: RefusalCause, pool: str) -> str:
+    """Return what to do if *pool* refuses a pod because of *cause*, or "" if there is no standard fix."""
+    return REMEDIES.get(cause, "").format(pool=pool.partition("/")[0])
 
 
 def decisive_refusal(refusals: Iterable[PoolRefusal]) -> PoolRefusal | None:

@@ -6,8 +6,9 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.placement.new_node import GetsNode, NewNodePredictor
+from gxsim.analysis.placement.new_node import GetsNode, NewNodePrediction, NewNodePredictor
 from gxsim.model.k8s.node_pool import RefusalCause
+from gxsim.report.commands.explain import explain_answer
 from gxsim.report.commands.forecast import forecast_answer
 from tests.support.builders import container, deployment, document, resource, running, snapshot, write_list, write_yaml
 from tests.support.node_pools import app, autoscaler_status, cloud_node, eks_node, karpenter_node, node_pool
@@ -77,14 +78,14 @@ def test_a_pending_pod_is_an_error_only_if_it_gets_no_node(write, objects, gets_
 def test_an_autoscaler_without_a_pool_may_take_what_the_pools_refuse(write):
     nodes = [eks_node("a"), cloud_node("b", OLD_KARPENTER)]
     prediction = predict_pending(write([*nodes, autoscaler_status(workers=(1, 1, 1)), *APPS, *pending()]))
-    assert prediction == (GetsNode.UNKNOWN, "karpenter", None)
+    assert prediction == NewNodePrediction(GetsNode.UNKNOWN, "karpenter")
 
 
 @pytest.mark.parametrize("objects", [[*NODES, OPEN_POOL], OLD_NODES])
 def test_no_node_is_added_without_autoscaling(write, objects):
     objects = [*objects, *APPS, *pending()]
-    assert predict_pending(write(objects), autoscaling=False) == (GetsNode.NO, "", None)
-    assert predict_pending(write(objects, NO_AUTOSCALING)) == (GetsNode.NO, "", None)
+    assert predict_pending(write(objects), autoscaling=False) == NewNodePrediction(GetsNode.NO)
+    assert predict_pending(write(objects, NO_AUTOSCALING)) == NewNodePrediction(GetsNode.NO)
 
 
 def test_a_group_that_spans_zones_may_miss_the_zone_of_the_pod(write):
@@ -152,3 +153,81 @@ def test_a_forecast_names_an_autoscaler_that_it_cannot_simulate(write, nodes, ma
     growth, actual = forecast_growth(write([*nodes, *APPS], *manifests))
     assert [shortage.month for shortage in growth.shortages.values()] == [1, 0]
     assert (growth.node_autoscaler, actual) == (autoscaler, verdict)
+
+
+def not_ready_finding(paths, **options):
+    [finding] = (finding for finding in gxsim.check(paths, **options).all_findings if finding.rule == "not-ready")
+    return finding
+
+
+@pytest.mark.parametrize(
+    ("objects", "message", "fix"),
+    [
+        ([OPEN_POOL, *pending()], "waiting for a new node in pool general", "Wait for the new node"),
+        ([FULL_POOL, *pending()], "cpu; pool general is at its limit of 8 CPU", "Raise the limit of node pool general"),
+        ([OPEN_POOL, *pending(3)], "all but 2; pool general is at its limit", "Raise the limit of node pool general"),
+        ([OPEN_POOL, *pending(cpu="9")], "no autoscaled pool has a node that fits", "Check the events"),
+        (pending(), "the limit of pool general is unknown", "Use gxsim snapshot"),
+    ],
+)
+def test_check_says_what_the_pools_do_about_pending_pods(write, objects, message, fix):
+    finding = not_ready_finding(write([*NODES, *APPS, *objects]))
+    assert message in str(finding.full_message)
+    assert finding.remediation.startswith(fix)
+
+
+def test_check_ignores_pools_without_autoscaling(write):
+    finding = not_ready_finding(write([*NODES, OPEN_POOL, *APPS, *pending()]), autoscaling=False)
+    assert (finding.severity, finding.fix) == ("error", "")
+    assert "pool" not in str(finding.full_message)
+
+
+@pytest.mark.parametrize(("replicas", "refused"), [(1, []), (4, [(3, RefusalCause.AT_LIMIT)])])
+def test_explain_counts_the_replicas_that_get_no_node(write, replicas, refused):
+    result = gxsim.explain(write([*NODES, OPEN_POOL, *APPS, *pending(replicas)]), "deploy/batch")
+    assert len(result.new_nodes) == 1
+    assert [(row["pods"], row["cause"]) for row in result.pool_refusals.rows()] == refused
+    answer = explain_answer(result)
+    assert any("3 other pods" in fact and "limit of 12 CPU" in fact for fact in answer.facts) == bool(refused)
+    assert len(answer.fixes) == len(refused)
+
+
+def replace_after(duration):
+    return document("Model", nodePools=[{"name": "workers", "replaceAfter": duration}])
+
+
+@pytest.mark.parametrize(
+    ("manifests", "expected"),
+    [([], []), ([replace_after("10m")], []), ([replace_after("2h")], ["warning"]), ([NO_AUTOSCALING], ["warning"])],
+)
+def test_n_minus_1_capacity_counts_a_prompt_replacement_node(write, manifests, expected):
+    assert severities(write([eks_node("a"), eks_node("b"), *APPS], *manifests), "capacity", "") == expected
+
+
+@pytest.mark.parametrize(("limit", "expected"), [(12, ["warning"]), (16, [])])
+def test_pods_that_are_already_pending_use_up_the_limit_before_a_failure(write, limit, expected):
+    paths = write([*NODES, node_pool(limits={"cpu": limit}), *APPS, *pending()])
+    assert severities(paths, "capacity", "") == expected
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("autoscaling", "months"), [(True, [1, 1]), (False, [1, 0])])
+def test_a_forecast_counts_the_replacement_node_as_lose_does(write, autoscaling, months):
+    paths = write([eks_node("a"), eks_node("b"), *APPS])
+    growth = gxsim.forecast(paths, growth="100%/month", horizon_days=92, autoscaling=autoscaling).pod_growth
+    assert [shortage.month for shortage in growth.shortages.values()] == months
+    verdict = gxsim.lose(paths, "node/a", advise=False, autoscaling=autoscaling).verdict
+    assert verdict is (Verdict.OUTAGE if autoscaling else Verdict.PERMANENT_OUTAGE)
+
+
+@pytest.mark.slow
+def test_a_forecast_gives_each_workload_its_own_reason(write):
+    on_ssd = app("api", "a", pod_spec={"nodeSelector": {"disk": "ssd"}})
+    nodes = [karpenter_node("a", labels={"disk": "ssd"}), karpenter_node("b")]
+    result = gxsim.forecast(write([*nodes, FULL_POOL, *on_ssd, *app("web", "b")]), growth="100%/month", horizon_days=92)
+    causes = {lack.workload: lack.new_node.refusal.cause for lack in result.pod_growth.shortages["now"].lacks}
+    assert causes == {"shop/api": RefusalCause.MISMATCH, "shop/web": RefusalCause.AT_LIMIT}
+    assert [fact.partition(":")[0] for fact in forecast_answer(result).facts] == [
+        "No new node for api",
+        "No new node for web",
+    ]

@@ -10,13 +10,22 @@ import numpy as np
 from gxsim.analysis.core.input_summary import find_split_groups
 from gxsim.analysis.core.reschedule import belongs_to_node, pending_reason
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.placement.new_node import NewNodePredictor
+from gxsim.analysis.placement.new_node import NewNodePrediction, NewNodePredictor
 from gxsim.analysis.placement.restarts import workload_key
 from gxsim.analysis.placement.unschedulable import explain_denial
-from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.review.base.assumed_cluster import UNLESS_NODE_LOCAL, has_assumed_nodes, is_multi_attach_assumed
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check_rules.single_point_rules import describe_impact
-from gxsim.analysis.review.findings import ERROR, NO_ENDPOINT, NOT_READY, WARNING, Finding, Key, qualified_name
+from gxsim.analysis.review.findings import (
+    ERROR,
+    NO_ENDPOINT,
+    NOT_READY,
+    WARNING,
+    Finding,
+    Key,
+    multi_attach_fix,
+    qualified_name,
+)
 from gxsim.kube.apiserver.pod_references import find_absent_references, missing_configuration
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.kubelet.image_pulls import Images
@@ -26,12 +35,14 @@ from gxsim.kube.state.columns import NOT_CREATED
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.denial import POD_SECURITY, QUOTA_UNSPECIFIED
+from gxsim.model.k8s.node_pool import RefusalCause
 from gxsim.model.k8s.pod import BACK_OFF, Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons import brief_text
+from gxsim.simulation.reasons.pools import NO_POOL_FITS, refusal_reason, refusal_remedy
 from gxsim.util.units import counted
 
 NODE_NOT_READY, NO_QUORUM = "node-not-ready", "no-quorum"
@@ -40,13 +51,27 @@ STARTING = ("ContainerCreating", "PodInitializing")  # waiting reasons that are 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Problem:
-    """Why pods of a workload are not Ready. Without a *severity*, only an outage that follows is reported here."""
+    """Why pods of a workload are not Ready. Without a *severity*, only an outage that follows is reported here.
+
+    *new_node* says what the node pools do about Pending pods. *fix* replaces the default fix.
+    """
 
     status: str
     why: str
     severity: str | None = ERROR
     is_transient: bool = False
     root_cause: Hashable = None
+    new_node: str = ""
+    fix: str = ""
+    doubt: str = ""  # a clause that qualifies the headline
+
+    @property
+    def brief_why(self) -> str:
+        return self.new_node or self.why
+
+    @property
+    def full_why(self) -> str:
+        return "; ".join(filter(None, (self.why, self.new_node)))
 
 
 def health_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -62,9 +87,10 @@ def health_findings(inspection: Inspection) -> Iterator[Finding]:
                     workload,
                     NOT_READY,
                     problem.severity,
-                    f"{subject} {problem.status}",
-                    problem=f"{subject} {problem.status} ({problem.why})",
-                    why=problem.why,
+                    f"{subject} {problem.status}{problem.doubt}",
+                    problem=f"{subject} {problem.status} ({problem.brief_why})",
+                    why=problem.full_why,
+                    fix=problem.fix,
                     workloads=(workload,),
                     weight=pods,
                     effect=Verdict.DEGRADED,
@@ -117,9 +143,11 @@ def _explain_outage(
     members = (workload_key(health.timeline.state, pod) for pod in health.intrinsic.pods(vertex))
     workloads: list[Key] = list(dict.fromkeys((*members, *health.graph.backends.get(vertex, ()))))
     causes = [(workload, problem) for workload in workloads for problem in problems.get(workload, ())]
+    brief_why = fix = doubt = ""
     if causes:
         workload, problem = min(causes, key=lambda cause: cause[1].is_transient)
-        why, root_cause, is_error = problem.why, problem.root_cause or workload, not problem.is_transient
+        why, root_cause, is_error = problem.full_why, problem.root_cause or workload, not problem.is_transient
+        brief_why, fix, doubt = problem.brief_why, problem.fix, problem.doubt
     elif workloads and all(_is_scaled_to_zero(inspection, workload) for workload in workloads):
         why, root_cause, is_error = f"{qualified_name(workloads[0])} is scaled to zero", workloads[0], bool(dependents)
     elif outage.kind is OutageKind.QUORUM and not workloads and _failed_nodes(state):
@@ -132,7 +160,9 @@ def _explain_outage(
         votes = health.intrinsic.votes(vertex)
         rule, text = NO_QUORUM, f"quorum lost, {votes.up[0]} of {votes.members} members up"
         summary = f"{vertex.key} has lost quorum"
-    brief = f"{text} ({why})"
+    brief = f"{text} ({brief_why or why})"
+    if workloads and not fix:
+        fix = f"Restore the pods of {qualified_name(workloads[0])}"
     if affected := describe_impact(inspection.single_points, dependents):
         text += f", which takes down {affected}"
     finding = Finding.on(
@@ -140,9 +170,9 @@ def _explain_outage(
         rule,
         ERROR if is_error else WARNING,
         text,
-        summary=summary,
+        summary=summary + doubt,
         problem=brief,
-        fix=f"Restore the pods of {qualified_name(workloads[0])}" if workloads else "",
+        fix=fix,
         why=why,
         workloads=tuple(workloads),
         weight=len(dependents),
@@ -214,6 +244,22 @@ def _why_template_fails(inspection: Inspection, template: PodTemplate) -> str:
     return template.why_never_ready
 
 
+def _with_new_node(problem: _Problem, predictions: Sequence[NewNodePrediction]) -> _Problem:
+    """Add to *problem* that its Pending pods wait for a new node, or why some get none. Each has a prediction."""
+    worst = min(predictions, key=lambda prediction: prediction.gets_node)
+    if worst.pool:
+        fix = f"Wait for the new node. If none joins, check the logs of {worst.autoscaler}"
+        return replace(problem, new_node=f"waiting for a new node in pool {worst.pool}", fix=fix)
+    if worst.refusal is None:
+        return problem
+    if worst.refusal.cause is RefusalCause.MISMATCH:  # the scheduler's reasons say more than those of one pool
+        return replace(problem, why=f"{problem.why}; {NO_POOL_FITS}")
+    if (refused := sum(not prediction.pool for prediction in predictions)) < len(predictions):
+        problem = replace(problem, why=f"{problem.why}; new nodes hold all but {refused}")
+    fix = refusal_remedy(worst.refusal.cause, worst.refusal.pool)
+    return replace(problem, new_node=str(refusal_reason(worst.refusal)), fix=fix)
+
+
 class _PodDiagnoser:
     """Explains pods that are not Ready, from their reported status where the input has one."""
 
@@ -261,10 +307,12 @@ class _PodDiagnoser:
         is_guessed = bool(document and document.is_live and inspection.cluster.lacks("Pod", template.namespace))
         is_guessed = is_guessed or has_assumed_nodes(inspection.cluster)
         replicas = (other for other in state.pending_pods() if state.pod_template[other] == state.pod_template[pod])
-        may_resolve = is_guessed or bool(template.scheduling_gates)
-        may_resolve = may_resolve or self._new_nodes.predict_worst({pod, *replicas}).is_possible
+        is_undecided = is_guessed or bool(template.scheduling_gates)
+        predictions = [] if is_undecided else [self._new_nodes.predict(other) for other in sorted({pod, *replicas})]
+        may_resolve = all(prediction.is_possible for prediction in predictions)
         severity = WARNING if may_resolve or template.priority < 0 else ERROR  # placeholder pods are meant to wait
-        return _Problem(status="Pending", why=brief_text(reason), severity=severity, is_transient=may_resolve)
+        problem = _Problem(status="Pending", why=brief_text(reason), severity=severity, is_transient=may_resolve)
+        return _with_new_node(problem, predictions) if predictions else problem
 
     def _diagnose_bound(self, pod: int, node: int) -> _Problem:
         """Explain why *pod*, which is bound to *node*, is not Ready. Both are row indices."""
@@ -275,13 +323,24 @@ class _PodDiagnoser:
         if image := state.records.get_or_create(Images).unpullable(state, template, node):
             return _Problem(status="not Ready", why=image.why, severity=None)  # reported by image_rules
         if not state.pod_running[pod] and template.claims and self._volumes.take(pod) is not None:
-            severity = WARNING if has_assumed_nodes(self._inspection.cluster) else ERROR
-            return _Problem(status="not Ready", why="volume is attached to another node", severity=severity)
+            return self._diagnose_multi_attach(pod, template)
         if state.details.pod_stuck[pod]:
             symptom = "readiness check fails" if state.pod_running[pod] else "containers do not start"
             why = _why_template_fails(self._inspection, template) or (reported and reported.waiting) or symptom
             return _Problem(status="not Ready", why=why)
         return _Problem(status="starting", why="pods are starting", severity=None, is_transient=True)
+
+    def _diagnose_multi_attach(self, pod: int, template: PodTemplate) -> _Problem:
+        cluster = self._inspection.cluster
+        may_work = is_multi_attach_assumed(cluster, template)
+        return _Problem(
+            status="not Ready",
+            why="volume is attached to another node",
+            doubt=UNLESS_NODE_LOCAL if may_work else "",
+            severity=WARNING if has_assumed_nodes(cluster) else ERROR,
+            is_transient=may_work,
+            fix=multi_attach_fix(qualified_name(workload_key(self._state, pod))),
+        )
 
     @cached_property
     def _framework(self) -> Framework:
