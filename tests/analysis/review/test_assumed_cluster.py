@@ -274,18 +274,26 @@ def test_pods_that_share_a_disk_get_a_multi_attach_error(new, errors, verdict, o
 
 
 @pytest.mark.parametrize(
-    ("volumes", "severity", "verdict"),
+    ("volumes", "finding", "verdict"),
     [
-        (EBS, "error", Verdict.DEGRADED),
-        ([pvc("shop/data")], "warning", Verdict.UNKNOWN),
-        (storage("csi.example.com"), "warning", Verdict.UNKNOWN),
+        (EBS, ("no-endpoint", "error"), Verdict.DEGRADED),
+        ([pvc("shop/data")], ("single-point", "warning"), Verdict.UNKNOWN),
+        (storage("csi.example.com"), ("no-endpoint", "warning"), Verdict.UNKNOWN),
     ],
     ids=["disk", "unknown-class", "unknown-driver"],
 )
-def test_a_multi_attach_error_is_certain_only_if_the_driver_is_known(volumes, severity, verdict):
+def test_a_multi_attach_error_is_certain_only_if_the_driver_is_known(volumes, finding, verdict):
     result = review([mounting(), *volumes], [*SECOND_WORKLOAD, *volumes])
     assert (multi_attach_errors(result), result.verdict, result.fails) == (1, verdict, True)
-    assert ("no-endpoint", severity) in rules(gxsim.check("new.yaml"))
+    assert finding in rules(gxsim.check("new.yaml"))
+
+
+@pytest.mark.parametrize("broken", ["web", "worker"])
+def test_workloads_that_already_share_a_pvc_of_unknown_class_are_running(broken):
+    others = [service("shop/worker"), pvc("shop/data")]
+    new = [mounting(name, replicas=0 if name == broken else 1) for name in ("web", "worker")]
+    result = review([mounting(), mounting("worker"), *others], [*new, *others])
+    assert (multi_attach_errors(result), result.fails) == (0, True)
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,7 @@ def on_assumed_nodes(*cases: Case) -> tuple[Case, ...]:
     """Return *cases* on the same made-up nodes, or unchanged if any of them describes real nodes or running pods.
 
     Pods that back each other up share a node or zone there only if their own rules say so. Where they run does not
-    depend on other workloads. The same holds for pods that share a ReadWriteOnce PVC.
+    depend on other workloads. The same holds for pods that share a ReadWriteOnce PVC. The first case is the baseline.
     """
     if any(_refers_to_nodes(case) for case in cases):
         return cases
@@ -43,7 +43,7 @@ def on_assumed_nodes(*cases: Case) -> tuple[Case, ...]:
     assumed = [
         replace(
             case,
-            cluster=replace(with_working_storage(case.cluster), nodes=nodes),
+            cluster=replace(with_working_storage(case.cluster, cases[0].cluster), nodes=nodes),
             notes=with_assumption(case.notes),
         )
         for case in cases
