@@ -310,7 +310,7 @@ class Rollout:
 
     @cached_property
     def rejections(self) -> dict[int, str]:
-        """Why admission rejects the new pods of an owner, by its row."""
+        """The reason that admission rejects the new pods of each owner, by owner row."""
         return _admission_rejections(self.state)
 
 

@@ -170,7 +170,7 @@ class DrainPlan(CommandResult):
 
     @property
     def done(self) -> bool:
-        """Whether every drain completes within the timeout."""
+        """True if every drain completes within the timeout."""
         return all(end is not None for end in self.nodes.columns["ends_s"])
 
     @property

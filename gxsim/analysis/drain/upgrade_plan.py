@@ -114,7 +114,7 @@ class UpgradePlan(CommandResult):
 
     @property
     def done(self) -> bool:
-        """Whether every Ready node is upgraded without a blocked drain. False if no node is Ready."""
+        """True if every Ready node is upgraded without a blocked drain. False if no node is Ready."""
         columns = self.nodes.columns
         is_upgraded = {*columns["outcome"]} <= {REBOOTED, REPLACED, NOT_READY} and bool(self._known_times_s("ends_s"))
         return is_upgraded and not any(columns["blocked"])
@@ -131,7 +131,7 @@ class UpgradePlan(CommandResult):
 
     @property
     def keeps_quorum(self) -> bool | None:
-        """Whether every known consensus group keeps quorum for all timings and seeds. None if no group is known."""
+        """True if every known consensus group keeps quorum for all timings and seeds. None if no group is known."""
         return not any(map(has_any_outage, self.quorums.rows())) if len(self.quorums) else None
 
     def _known_times_s(self, column: str) -> list[float]:

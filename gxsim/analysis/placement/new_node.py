@@ -22,7 +22,7 @@ from gxsim.simulation.reasons.pools import decisive_refusal
 
 
 class GetsNode(IntEnum):
-    """Whether a pod gets a new node, from worst to best."""
+    """The outcome of a `NewNodePrediction`, ordered from worst to best."""
 
     NO = auto()
     UNKNOWN = auto()
@@ -30,7 +30,7 @@ class GetsNode(IntEnum):
 
 
 class NewNodePrediction(NamedTuple):
-    """Whether a pod ``gets_node``, and the name of the ``autoscaler`` that would or might add it.
+    """The predicted outcome for one pod, and the name of the ``autoscaler`` that would or might add its node.
 
     ``refusal`` is that of the autoscaled pool that comes closest to taking the pod, if it explains the prediction.
     ``pool`` is the name of the pool that adds the node, if one does.

@@ -118,7 +118,7 @@ class Sizing(CommandResult):
 
     @property
     def passed(self) -> bool:
-        """Whether nodes were found on which every pod is admitted, is scheduled and can attach its volumes."""
+        """True if nodes were found on which every pod is admitted, is scheduled and can attach its volumes."""
         is_rejected = len(self.beginning.refused) or (self.is_loss_asked and self.not_replaced)
         return self.state is not None and not is_rejected and not self.unattached
 
@@ -130,7 +130,7 @@ class Sizing(CommandResult):
 
     @property
     def is_proven(self) -> bool:
-        """Whether it is proven that no packing fits on cheaper nodes than the recommended ones."""
+        """True if it is proven that no packing fits on cheaper nodes than the recommended ones."""
         if self.is_enough:
             return self.most_saved is not None and is_at_bound(self.cost_of(REMOVED), self.most_saved)
         return self.state is not None and is_at_bound(self.cost_of(SCHEDULED), self.bound)

@@ -51,7 +51,7 @@ STARTING = ("ContainerCreating", "PodInitializing")  # waiting reasons that are 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Problem:
-    """Why pods of a workload are not Ready. Without a *severity*, only an outage that follows is reported here.
+    """The cause of unready pods in a workload. Without a *severity*, only a resulting outage is reported.
 
     *new_node* says what the node pools do about Pending pods. *fix* replaces the default fix.
     """
