@@ -9,7 +9,7 @@ from gxsim.model.base.fields import yaml_name
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.ledger import Ledger, LedgerCosts
 from gxsim.model.spec.model import Model
-from gxsim.model.spec.rates import write_rate
+from gxsim.model.spec.rates import mean_write_rate, write_rate
 from gxsim.model.spec.request_paths import DAY_S
 
 LEDGER_INPUTS = TableSchema(
@@ -57,7 +57,7 @@ def _rate_source(model: Model, ledger: Ledger) -> str:
 
 
 def _find_growth_contradiction(model: Model, ledger: Ledger) -> dict[str, Any]:
-    """Return the ``ledger_inputs`` cells for the first data growth in *model* that contradicts the write rate.
+    """Return the ``ledger_inputs`` cells for the first data growth in *model* that contradicts the mean write rate.
 
     A growth's bytes per day and bytes per write imply a range of write rates. Only growth in the namespace of a peer of
     *ledger* counts. The cells are empty if nothing contradicts the rate.
@@ -69,7 +69,7 @@ def _find_growth_contradiction(model: Model, ledger: Ledger) -> dict[str, Any]:
         if not min_bytes:
             continue
         low, high = growth.per_day_bytes[0] / max_bytes / DAY_S, growth.per_day_bytes[1] / min_bytes / DAY_S
-        rate = sum(write_rate(model, other) for other in model.ledgers if growth.namespace in _namespaces(other))
+        rate = sum(mean_write_rate(model, other) for other in model.ledgers if growth.namespace in _namespaces(other))
         if not low <= rate <= high:
             return {"contradicted_by": growth.name, "growth_low_per_s": low, "growth_high_per_s": high}
     return {"contradicted_by": "", "growth_low_per_s": None, "growth_high_per_s": None}

@@ -15,7 +15,7 @@ from gxsim.model.spec.impact_class import ClassOverride
 from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.node_pools import DeclaredPool
 from gxsim.model.spec.request_paths import Callers, Path, Station
-from gxsim.model.spec.storage import Backup, Growth, HostGrowth, SampleStore, StorageStatement, Store
+from gxsim.model.spec.storage import Backup, Growth, HostGrowth, MeanWrites, SampleStore, StorageStatement, Store
 from gxsim.model.spec.users import Dns, Edge, Population
 from gxsim.util.glob_patterns import GlobPatterns
 
@@ -283,6 +283,9 @@ class Model:
     callers: Callers = spec(doc="Delays until callers learn of endpoint changes", factory=Callers)
     ledgers: tuple[Ledger, ...] = spec((), doc="Hyperledger Fabric channels and their write pipelines")
     growth: tuple[Growth, ...] = spec((), doc="Volume growth")
+    mean_writes: MeanWrites | None = spec(
+        None, doc="Mean write rate for growth per write. Defaults to the write rate of the populations"
+    )
     host_growth: tuple[HostGrowth, ...] = spec((), doc="Node disk usage outside volumes")
     backups: tuple[Backup, ...] = spec((), doc="Backups and restore times")
     stores: tuple[Store, ...] = spec((), doc="Durability and replication of datastores")

@@ -92,3 +92,17 @@ def write_rate(model: Model, ledger: Ledger) -> float:
         return ledger.rate
     shares = sum(path.share for path in writing_paths(model, ledger))
     return sum(population.rate for population in model.populations) * shares * ledger.share
+
+
+def mean_write_rate(model: Model, ledger: Ledger | None = None) -> float:
+    """Return the long-term writes per second that fill the volumes: of all paths, or only those to *ledger*."""
+    shares = sum(path.share for path in model.paths if path.writes)
+    if model.mean_writes is not None:
+        total = model.mean_writes.rate
+    else:
+        total = sum(population.rate for population in model.populations) * shares
+    if ledger is None:
+        return total
+    if ledger.rate is not None or not shares:
+        return write_rate(model, ledger)
+    return total * sum(path.share for path in writing_paths(model, ledger)) / shares * ledger.share

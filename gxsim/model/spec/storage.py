@@ -83,6 +83,17 @@ class Growth:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class MeanWrites:
+    """The long-term mean of the writes on the request paths, if the populations' rates describe a peak.
+
+    Data growth per write follows this mean. Requests, latency and capacity are simulated at the populations' rates.
+    """
+
+    rate: float = spec(doc="Writes per second, averaged over months", gt=0)
+    source: str = spec(doc="Source of this value")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class HostGrowth:
     """Data on a node's disk outside volumes, such as images, logs, etcd and the system. All matching entries add up."""
 

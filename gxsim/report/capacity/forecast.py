@@ -225,7 +225,7 @@ def traffic_growth_grid(couplings: Sequence[TrafficGrowth], *, from_traffic: boo
         )
     amounts = (Heading(title, True) for title in ("Configured per day", "Per write", "By traffic per day"))
     columns = (Heading("Data"), *amounts, Heading("Forecast uses"))
-    legend = f"The request paths write {couplings[0].writes_per_day / DAY_S:.3g} times a second." if couplings else ""
+    legend = f"The mean is {couplings[0].writes_per_day / DAY_S:.3g} writes per second." if couplings else ""
     return Grid(name="growth_by_traffic", title="Growth by traffic", legend=legend, columns=columns, rows=tuple(rows))
 
 

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model, Monitoring
+from gxsim.model.spec.rates import mean_write_rate
 from gxsim.model.spec.storage import Growth, Series
 from gxsim.simulation.storage.volume_locations import container_counts
 from gxsim.util.kernels.growth import accumulate_growth, backup_sizes, oldest_kept, range_quantiles, weighted_sum
@@ -148,9 +149,8 @@ class RangeMedians:
 
 
 def writes_per_day(model: Model) -> float:
-    """Return the number of write requests per day that the Model's populations send."""
-    rate = sum(population.rate for population in model.populations)
-    return rate * sum(path.share for path in model.paths if path.writes) * DAY_S
+    """Return the mean number of write requests per day."""
+    return mean_write_rate(model) * DAY_S
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

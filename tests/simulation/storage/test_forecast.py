@@ -13,6 +13,7 @@ from typer.testing import CliRunner
 from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.fabric.inputs import input_table
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.k8s.cluster import Cluster
@@ -215,6 +216,21 @@ def test_growth_given_per_write_alone_follows_the_traffic_unasked(case: Case, st
     assert found.levels_bytes[row(found, DATABASE), -1, 1] == pytest.approx(10 * 36.0 * DAY_S * 1000)
 
 
+def test_growth_per_write_follows_the_mean_rather_than_the_peak(case: Case, state: ClusterState) -> None:
+    model = dataclasses.replace(case.model, growth=(growth(0, 0, per_write_bytes=(1000, 1000)),), backups=())
+    levels = made(state, model, horizon_days=10)
+    assert levels.levels_bytes[row(levels, DATABASE), -1, 1] == pytest.approx(10 * 0.25 * DAY_S * 1000)
+
+
+def test_growth_per_day_and_per_write_agree_in_the_bundled_cluster(case: Case) -> None:
+    couplings = traffic_growths(case.model)
+    assert {coupling.growth.name for coupling in couplings} == {"ledger", "state", "transactions"}
+    for coupling in couplings:
+        assert sum(coupling.by_traffic_bytes) == pytest.approx(sum(coupling.growth.per_day_bytes), rel=0.01)
+    (inputs,) = input_table(case.model, case.model.ledgers).rows()
+    assert (inputs["writes_per_s"], inputs["contradicted_by"]) == (pytest.approx(36), "")
+
+
 def test_growth_per_write_alone_needs_paths_that_write(state: ClusterState) -> None:
     with pytest.raises(ScenarioError, match=r"^growth rows: .*perDay$"):
         made(state, rows(growth(0, 0, per_write_bytes=(1000, 1000))))
@@ -222,7 +238,7 @@ def test_growth_per_write_alone_needs_paths_that_write(state: ClusterState) -> N
 
 def test_what_is_stated_and_what_the_traffic_makes_of_it_stand_side_by_side(case: Case) -> None:
     told = {one.growth.name: one for one in traffic_growths(case.model)}
-    assert told["ledger"].by_traffic_bytes == (round(4000 * 36.0 * DAY_S), round(10_000 * 36.0 * DAY_S))
+    assert told["ledger"].by_traffic_bytes == (86_400_000, 216_000_000)
     assert told["ledger"].growth.per_day_bytes == (100_000_000, 200_000_000)
 
 

@@ -133,6 +133,7 @@ spec:
   # Assumed: on 13 Dec it is still srv1089618, all users reach it, and there is no failover.
   dns: null
   edges: []
+  meanWrites: null
   populations:
     - {name: asia, latitude: 1.35, longitude: 103.82, edge: srv1089618, rate: 0.2, clients: 10,
        source: "B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov: the load balancer's address; chosen: that it holds on 13 Dec; a few testers, in Asia"}
