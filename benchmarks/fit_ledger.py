@@ -28,6 +28,7 @@ from gxsim.analysis.conformance.components.fabric_performance_rows import (
 from gxsim.analysis.conformance.components.fabric_performance_trials import trial_capacity
 from gxsim.errors import GxsimError
 from gxsim.fabric.peer_costs import FittedCosts
+from gxsim.fabric.saturation import simulate_latency_range_s
 from gxsim.loader.files.csv_tables import read_table
 
 # Assumed orders of magnitude. The fit starts from them, and they act as a prior where the data says little.
@@ -232,9 +233,27 @@ def agreement_lines(measurements: Sequence[Measurement]) -> Iterator[str]:
         if not check.agreed:
             yield f"{check.name} ({', '.join(groups)}): {check.detail}"
     yield from (f"{group}: {sum(checks)} of {len(checks)} agree" for group, checks in agreed.items())
+    yield from latency_range_lines(measurements)
     for name, figures in RELATIONS.items():
         yield f"relation {name}"
         yield from (f"  {figure}{'' if figure.holds else ': does not hold'}" for figure in figures())
+
+
+def latency_range_lines(measurements: Sequence[Measurement]) -> Iterator[str]:
+    """Yield the measured latency of each write at a fixed rate, beside the range that ``gxsim ledger`` would give."""
+    yield "latency at a fixed rate"
+    for measurement in measurements:
+        row = measurement.row
+        if exclusion_reason(row) or row.phase != ALL or not (row.submitted_tps and row.latency_s):
+            continue
+        trial = build_trial(row)
+        ends_s = simulate_latency_range_s(trial.channel, row.submitted_tps, is_random=True)
+        low_s, high_s = (math.inf if end_s is None else end_s for end_s in ends_s)
+        position = "inside" if low_s <= row.latency_s <= high_s else "outside"
+        yield (
+            f"  row {measurement.number} ({measurement.source}) at {row.submitted_tps / trial_capacity(trial):.0%} "
+            f"of capacity: {row.latency_s:g} s, {position} {low_s:.2g} to {high_s:.2g} s"
+        )
 
 
 def main() -> None:

@@ -8,11 +8,10 @@ from gxsim.fabric.capacity import gateway_rejection_rate, stage_limits, without_
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import speed_at
 from gxsim.fabric.ranges import cost_range
-from gxsim.fabric.saturation import load_test_duration_s, run_load_test
+from gxsim.fabric.saturation import HIGH_LATENCY, LOW_LATENCY, simulate_latency_range_s
 from gxsim.fabric.tables import CHANNEL, GIVEN_BY
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 
-LATENCY_SAMPLES, MAX_POLLS = 1000, 1_000_000  # commands for a mean latency, unless that takes more outbox polls
 KINDS = "submitter, gateway, endorsement, order, validation, database or projector"
 LOW = Column("low_per_s", float, "Capacity with peers at the slow end of their range", "At least")
 HIGH = Column("high_per_s", float, "Capacity with peers at the fast end of their range", "At most")
@@ -47,8 +46,8 @@ LEDGER_LIMIT = TableSchema(
         Column("low_cause", str, "The values that determine this limit"),
         Column("unmeasured", str, "Conditions that no published benchmark covers; they widen the range"),
         Column("own_range", bool, "Whether the range comes from costs.scale in the Model"),
-        Column("low_latency_s", float, "Mean time from submission to commit with fast peers; empty: unbounded"),
-        Column("high_latency_s", float, "Mean time from submission to commit with slow peers"),
+        LOW_LATENCY,
+        HIGH_LATENCY,
         Column("refuses_from_per_s", float, "Rate at which the gateway starts rejecting; empty: not below capacity"),
         Column("submitters", int, "Commands that are prepared at a time"),
         Column("waiting_per_s", float, "Capacity if each submitter waited for its commit; empty: they already do"),
@@ -83,6 +82,7 @@ def limit_table(channel: Channel, rate: float) -> Table:
     limit, low, high = (stage_limits(variant)[0] for variant in (channel, costs.slowest, costs.fastest))
     waiting = replace(channel, ledger=replace(ledger, waits_for_commit=True))
     rejection_rate = gateway_rejection_rate(channel, speed_at(channel, 0.0)) if channel.can_fill_gateway else np.inf
+    low_latency_s, high_latency_s = simulate_latency_range_s(channel, rate, is_random=True)
     row = {
         "channel": ledger.name,
         "per_s": limit.rate,
@@ -94,19 +94,10 @@ def limit_table(channel: Channel, rate: float) -> Table:
         "low_cause": low.cause,
         "unmeasured": Joined(tuple(costs.unmeasured), "; "),
         "own_range": costs.is_configured,
-        "low_latency_s": _simulate_latency_s(costs.fastest, rate) if 0 < rate < high.rate else None,
-        "high_latency_s": _simulate_latency_s(costs.slowest, rate) if 0 < rate < low.rate else None,
+        "low_latency_s": low_latency_s,
+        "high_latency_s": high_latency_s,
         "refuses_from_per_s": rejection_rate if rejection_rate < limit.rate else None,
         "submitters": ledger.costs.submitters,
         "waiting_per_s": None if ledger.waits_for_commit else stage_limits(waiting)[0].rate,
     }
     return LEDGER_LIMIT.table([row])
-
-
-def _simulate_latency_s(channel: Channel, rate: float) -> float | None:
-    """Simulate random arrivals at *rate* and return the mean commit latency, or None if nothing commits."""
-    duration_s = max(
-        load_test_duration_s(channel, rate), min(LATENCY_SAMPLES / rate, MAX_POLLS * channel.ledger.poll_s)
-    )
-    latency_s = run_load_test(channel, rate, duration_s, rng=np.random.default_rng(0)).latency_s
-    return None if np.isnan(latency_s) else latency_s

@@ -15,8 +15,8 @@ from gxsim.model.spec.ledger import COUCHDB
 MIN_CPUS, MAX_CPUS = 6, 40  # the machines have 8 to 40, and a node may reserve some
 OLDEST, NEWEST, NEWEST_WITH_COUCHDB = (1, 1), (2, 5), (2, 1)
 MAX_BYTES, MAX_KEYS, MAX_ENDORSEMENTS = 410_000, 50, 3
-# Simulated latencies are too low in 6 of 7 published results for Fabric 2.4 and 2.5 (docs/fabric/calibration.md).
-UNDERESTIMATED_SINCE = (2, 4)
+# The published results for Fabric 2.4 and 2.5 cannot confirm simulated latencies (docs/fabric/calibration.md).
+UNCONFIRMED_SINCE = (2, 4)
 MAX_LOCAL_ROUND_TRIP_S = 0.01  # assumed; all benchmarks ran in one data centre
 DISTANT, DISTANCE_SPREAD = "distant orderers", 1.5  # assumed factor by which their round trips may be off
 
@@ -49,10 +49,10 @@ def cost_range(channel: Channel) -> CostRange:
     )
 
 
-def may_underestimate_latency(channel: Channel) -> bool:
+def has_unconfirmed_latency(channel: Channel) -> bool:
     """Return True unless every peer is known to run a Fabric version whose latencies match the benchmarks."""
     versions = (channel.peer_resources(peer).version for peer in channel.ledger.peers)
-    return any(version is None or version >= UNDERESTIMATED_SINCE for version in versions)
+    return any(version is None or version >= UNCONFIRMED_SINCE for version in versions)
 
 
 def _scale_consensus(channel: Channel, factor: float) -> Channel:

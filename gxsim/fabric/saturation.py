@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from gxsim.fabric.capacity import ENDORSEMENT, SUBMITTER, stage_limits, without_faults
 from gxsim.fabric.channel import STAGES, Channel
 from gxsim.fabric.pipeline import simulate_transactions
+from gxsim.fabric.ranges import cost_range
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.util.kernels.uptime import within
 
@@ -21,6 +22,10 @@ MAX_WAIT_GROWTH = 0.02  # seconds of wait gained per second, above which a queue
 LOADS = (0.25, 0.5, 0.75, 0.95, 1.1, 1.5)  # fractions of the capacity
 MIN_BLOCKS = 40  # per load test; also the minimum number of outbox polls
 SLOT_ROUNDS = 30  # a load test may end early once each in-flight slot could be used this often
+LATENCY_SAMPLES, MAX_POLLS = 1000, 1_000_000  # random arrivals for a mean latency, unless that takes more outbox polls
+
+LOW_LATENCY = Column("low_latency_s", float, "Mean time from submission to commit with fast peers; empty: unbounded")
+HIGH_LATENCY = Column("high_latency_s", float, "Mean time from submission to commit with slow peers; empty: unbounded")
 
 LEDGER_SATURATION = TableSchema(
     "ledger_saturation",
@@ -39,6 +44,8 @@ LEDGER_SATURATION = TableSchema(
         ),
         Column("retried_per_s", float, "Commands that the gateway rejects at first, but that succeed on retry"),
         Column("latency_s", float, "Mean time from submission to commit; empty: unbounded", "Latency"),
+        LOW_LATENCY,
+        HIGH_LATENCY,
     ),
     given_by=("gxsim run", "gxsim ledger"),
 )
@@ -75,14 +82,21 @@ def load_test_duration_s(channel: Channel, rate: float) -> float:
 
 
 def run_load_test(
-    channel: Channel, rate: float, duration_s: float = DURATION_S, *, rng: np.random.Generator | None = None
+    channel: Channel,
+    rate: float,
+    duration_s: float = DURATION_S,
+    *,
+    burst: int = 1,
+    rng: np.random.Generator | None = None,
 ) -> LoadPoint:
     """Run a load test on a fault-free *channel* at *rate*, with even arrivals or, given *rng*, random ones.
+
+    Even arrivals come *burst* at a time.
 
     A full gateway can reject any of a command's calls, including the final one for its commit status. That call is
     assumed to succeed as often as the others, so fewer commits are confirmed as the offered load rises.
     """
-    even_s = (np.arange(int(rate * duration_s)) + 0.5) / rate
+    even_s = (np.arange(int(rate * duration_s)) // burst * burst + 0.5) / rate
     sent_s = even_s if rng is None else np.sort(rng.uniform(0.0, duration_s, len(even_s)))
     parts = list(simulate_transactions(channel, np.array_split(sent_s, max(1, len(sent_s) // 200_000)), duration_s))
     times_s = {
@@ -114,6 +128,26 @@ def run_load_test(
         stage=stage,
         growth=growth,
     )
+
+
+def simulate_latency_range_s(channel: Channel, rate: float, *, is_random: bool) -> tuple[float | None, float | None]:
+    """Return the mean commit latency of a fault-free *channel* at *rate* with the fastest and with the slowest peers.
+
+    An end is None if those peers cannot sustain *rate*, or if nothing commits. Arrivals are even unless *is_random*.
+    """
+    costs = cost_range(channel)
+    return _mean_latency_s(costs.fastest, rate, is_random), _mean_latency_s(costs.slowest, rate, is_random)
+
+
+def _mean_latency_s(channel: Channel, rate: float, is_random: bool) -> float | None:
+    if not 0 < rate < stage_limits(channel)[0].rate:
+        return None
+    duration_s, rng = load_test_duration_s(channel, rate), None
+    if is_random:
+        duration_s = max(duration_s, min(LATENCY_SAMPLES / rate, MAX_POLLS * channel.ledger.poll_s))
+        rng = np.random.default_rng(0)
+    latency_s = run_load_test(channel, rate, duration_s, rng=rng).latency_s
+    return None if np.isnan(latency_s) else latency_s
 
 
 def _commit_rate(committed_s: NDArray, duration_s: float) -> float:
@@ -148,18 +182,23 @@ def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
     """Build the ``ledger_saturation`` table from a load test at each of *rates*, by default six around the capacity."""
     channel = without_faults(channel)
     rates = sorted(rates) or [float(f"{load * stage_limits(channel)[0].rate:.3g}") for load in LOADS]
-    return LEDGER_SATURATION.table(
-        {
-            "channel": channel.ledger.name,
-            "offered_per_s": point.rate,
-            "committed_per_s": point.committed_per_s,
-            "saturated": bool(point.stage),
-            "stage": point.stage,
-            "growth": point.growth,
-            "confirmed_per_s": point.confirmed_per_s,
-            "failed_per_s": point.failed_per_s,
-            "retried_per_s": point.retried_per_s,
-            "latency_s": None if point.stage or np.isnan(point.latency_s) else point.latency_s,
-        }
-        for point in (run_load_test(channel, rate, load_test_duration_s(channel, rate)) for rate in rates)
-    )
+    return LEDGER_SATURATION.table(_sweep_row(channel, rate) for rate in rates)
+
+
+def _sweep_row(channel: Channel, rate: float) -> dict[str, object]:
+    point = run_load_test(channel, rate, load_test_duration_s(channel, rate))
+    low_latency_s, high_latency_s = simulate_latency_range_s(channel, rate, is_random=False)
+    return {
+        "channel": channel.ledger.name,
+        "offered_per_s": point.rate,
+        "committed_per_s": point.committed_per_s,
+        "saturated": bool(point.stage),
+        "stage": point.stage,
+        "growth": point.growth,
+        "confirmed_per_s": point.confirmed_per_s,
+        "failed_per_s": point.failed_per_s,
+        "retried_per_s": point.retried_per_s,
+        "latency_s": None if point.stage or np.isnan(point.latency_s) else point.latency_s,
+        "low_latency_s": low_latency_s,
+        "high_latency_s": high_latency_s,
+    }

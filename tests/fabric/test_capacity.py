@@ -265,6 +265,22 @@ def test_the_latency_at_light_load_is_that_of_random_arrivals() -> None:
     assert row["low_latency_s"] == pytest.approx(0.75, abs=0.04)
 
 
+def test_a_burst_that_fills_a_block_does_not_wait_for_it() -> None:
+    """Even arrivals at 50/s wait 0.49 s on average for a block of 50 to fill."""
+    channel = mainnet_channel(max_message_count=50)
+    even, bursts = (run_load_test(channel, 50.0, 40.0, burst=burst) for burst in (1, 50))
+    assert bursts.committed_per_s == pytest.approx(even.committed_per_s)
+    assert even.latency_s - bursts.latency_s == pytest.approx(0.49, abs=0.05)
+
+
+def test_the_latency_range_is_unbounded_where_peers_may_not_keep_up() -> None:
+    channel = mainnet_channel(cpus(1), {"scale": (1.0, 4.0)}, max_message_count=50)
+    light, near, above = saturation_sweep(channel, [load * carried(channel) for load in (0.25, 0.75, 2.5)]).rows()
+    assert light["low_latency_s"] < light["latency_s"] < light["high_latency_s"]
+    assert near["low_latency_s"] < near["latency_s"]
+    assert (near["high_latency_s"], above["low_latency_s"], above["high_latency_s"]) == (None, None, None)
+
+
 def test_a_submitter_that_waits_counts_the_batch_timeout_once() -> None:
     one = mainnet_channel(costs={"submitters": 1}, waits_for_commit=True)
     assert carried(one) == pytest.approx(1 / 1.02, rel=0.02)

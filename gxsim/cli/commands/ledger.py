@@ -54,7 +54,7 @@ def ledger(
 ) -> None:
     """Estimate write latency, stalls and capacity of Fabric channels.
 
-    The Model must describe the channels under spec.ledgers. Latency is underestimated for Fabric 2.4 and 2.5.
+    The Model must describe the channels under spec.ledgers. Capacity and mean latency are given as ranges.
     """
     from gxsim.analysis.scenario.ledger import ledger as simulate_ledger
     from gxsim.cli.common.answers import show_answer

@@ -15,7 +15,7 @@ from gxsim.report.common.ranges import request_range_grids
 from gxsim.report.text.formatting import approximate_duration, duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.traffic import ledger_fit
-from gxsim.report.traffic.channel_grids import channel_grids, latency_caveats, saturation_grid
+from gxsim.report.traffic.channel_grids import channel_grids, format_latency_range, latency_caveats, saturation_grid
 
 MAX_FACTS = 3
 
@@ -41,11 +41,17 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
     elif not sentences:
         sentences.append(_describe_healthy(result))
     summary, sweep = _summary_grid(result, ledgers), saturation_grid(result.saturation, " ".join(latency_caveat))
+    facts = [*sentences[1:], _describe_bottleneck(result, ledgers[0].name)]
+    latency_range = format_latency_range(channel_row(run, "ledger_limit", ledgers[0].name))
+    if latency_range and not has_rates:
+        facts.append(
+            f"Mean commit latency of {ledgers[0].name} without faults: {latency_range}, depending on peer speed."
+        )
     return Answer(
         verdict=result.verdict,
         headline=sentences[0],
         table=sweep if has_rates else summary,
-        facts=[*sentences[1:], _describe_bottleneck(result, ledgers[0].name)][:MAX_FACTS],
+        facts=facts[:MAX_FACTS],
         fixes=fixes,
         next_command=["run"] if result.verdict >= Verdict.OUTAGE else (),
         caveats=caveats,

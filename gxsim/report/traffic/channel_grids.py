@@ -8,7 +8,7 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.traffic_problems import Row, Tables, format_rate
 from gxsim.fabric.backlog import IDLE, STALLED
 from gxsim.fabric.capacity_tables import LEDGER_CAPACITY
-from gxsim.fabric.ranges import may_underestimate_latency
+from gxsim.fabric.ranges import has_unconfirmed_latency
 from gxsim.fabric.saturation import LEDGER_SATURATION
 from gxsim.fabric.series import LedgerSeries
 from gxsim.fabric.tables import LEDGER_CLIENTS, LEDGER_LATENCY, LEDGER_PEERS, PROBABILITIES
@@ -16,7 +16,7 @@ from gxsim.model.base.table import Table
 from gxsim.report.text.formatting import duration, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, heading, headings, row
 
-LATENCY_CAVEAT = "Latency is underestimated for Fabric 2.4 and 2.5 (1 of 7 published results agrees)."
+LATENCY_CAVEAT = "Latency is an estimate that benchmarks of Fabric 2.4 and 2.5 cannot confirm (1 of 7 agrees)."
 LATENCY_NAMES = {
     "created_to_acknowledged": "command to acknowledgement",
     "submitted_to_committed": "submission to commit",
@@ -45,7 +45,17 @@ def channel_grids(result: Result) -> list[Grid]:
 
 def latency_caveats(ledgers: Iterable[LedgerSeries]) -> list[str]:
     """Return the caveat on latency if it could apply to any of these channels."""
-    return [LATENCY_CAVEAT] if any(may_underestimate_latency(series.channel) for series in ledgers) else []
+    return [LATENCY_CAVEAT] if any(has_unconfirmed_latency(series.channel) for series in ledgers) else []
+
+
+def format_latency_range(latencies: Row) -> str:
+    """Format the mean latency from fast to slow peers as ``1.2s to 2s``. Empty if even fast peers have none."""
+    low_s, high_s = latencies["low_latency_s"], latencies["high_latency_s"]
+    if low_s is None:
+        return ""
+    if high_s is None:
+        return f"{duration(low_s)} to unbounded"
+    return " to ".join(dict.fromkeys(duration(end_s) for end_s in sorted((low_s, high_s))))
 
 
 def _channels_grid(result: Result) -> Grid:
@@ -143,6 +153,7 @@ def _assumptions_grid(tables: Tables) -> Grid:
         source = f" (source: {inputs['source']})" if inputs["source"] else ""
         values = {
             "write rate": format_rate(inputs["writes_per_s"]) + source,
+            "mean latency without faults": format_latency_range(limit),
             "default costs": inputs["default_costs"],
             "not benchmarked": str(limit["unmeasured"] or ""),
         }
@@ -168,13 +179,19 @@ def saturation_grid(table: Table, caveat: str = "") -> Grid:
             load["channel"],
             *(format_rate(load[name]) for name in rates),
             _failed_writes(load),
-            "unbounded" if load["latency_s"] is None and load["growth"] else duration(load["latency_s"]),
+            _sweep_latency(load),
             Cell(load["stage"] or "–", "bad" if load["saturated"] else ""),
         )
         for load in table.rows()
     )
     columns = headings(LEDGER_SATURATION, "channel", *rates, "failed_per_s", "latency_s", "stage")
     return Grid(name="ledger_saturation", title="Load sweep, without faults", legend=caveat, columns=columns, rows=rows)
+
+
+def _sweep_latency(load: Row) -> str:
+    if load["latency_s"] is None:
+        return "unbounded" if load["growth"] else duration(None)
+    return format_latency_range(load) or duration(load["latency_s"])
 
 
 def _failed_writes(load: Row) -> Cell:

@@ -10,6 +10,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from msgspec import structs
 
 from gxsim.analysis.conformance import validate
 from gxsim.analysis.conformance.components import fabric_performance_relations
@@ -71,6 +72,18 @@ def test_source_and_date_decide_nothing() -> None:
 )
 def test_columns_and_note_set_the_ledger(cells: dict, field: str, value: object) -> None:
     assert getattr(trial(**cells).channel.ledger, field) == value
+
+
+@pytest.mark.parametrize(
+    ("cells", "burst"),
+    [
+        ({"submitted_tps": 1500, "note": "Go chaincode, 200 workers"}, 200),
+        ({"submitted_tps": 1500}, 1),
+        ({"in_flight": 100, "note": "200 workers"}, 1),
+    ],
+)
+def test_workers_at_a_fixed_rate_send_at_the_same_time(cells: dict, burst: int) -> None:
+    assert trial(**cells).burst == burst
 
 
 @pytest.mark.parametrize(
@@ -198,6 +211,22 @@ def test_the_quarter_that_is_kept_away_from_the_fit_agrees_by_itself(script: Sim
     rows = [one.row for one in script.read_measurements(TABLE) if one.is_held_out and not exclusion_reason(one.row)]
     assert len(rows) == 68
     assert sum(check_row("", one).agreed for one in rows) >= FAMILY.bound * len(rows)
+
+
+@needs_table
+@pytest.mark.parametrize(
+    ("release", "note", "agreed"), [("2.5", "200 workers", [True, True]), ("2.4", "150 workers", [True])]
+)
+def test_read_write_rows_agree_with_the_inferred_conditions(
+    script: SimpleNamespace, release: str, note: str, agreed: list[bool]
+) -> None:
+    """docs/fabric/calibration.md derives the block size and the workers."""
+    rows = [
+        structs.replace(measurement.row, max_message_count=50, note=note)
+        for measurement in script.read_measurements(TABLE)
+        if measurement.row.fabric_version == release and measurement.row.workload.startswith("read and write")
+    ]
+    assert [check_row("", inferred).agreed for inferred in rows] == agreed
 
 
 @needs_table

@@ -7,7 +7,7 @@ import pytest
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.report.render import render
-from gxsim.report.traffic.channel_grids import LATENCY_CAVEAT, latency_caveats
+from gxsim.report.traffic.channel_grids import LATENCY_CAVEAT, format_latency_range, latency_caveats
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 
 pytestmark = pytest.mark.slow
@@ -29,6 +29,14 @@ def test_a_healthy_channel_is_ok_and_has_the_latency_caveat(request, healthy):
     assert (answer.verdict, answer.caveats[0]) == (Verdict.OK, LATENCY_CAVEAT)
     assert grid_rows(answer.table)[0]["Stall"] == "none"
     assert_transcript(request, "ledger_ok", screen(answer))
+
+
+@pytest.mark.parametrize(
+    ("low_s", "high_s", "text"),
+    [(1.2, 1.8, "1.2s to 1.8s"), (1.2, 1.21, "1.2s"), (1.2, None, "1.2s to unbounded"), (None, None, "")],
+)
+def test_latency_is_shown_as_a_range(low_s, high_s, text):
+    assert format_latency_range({"low_latency_s": low_s, "high_latency_s": high_s}) == text
 
 
 def test_a_stall_is_an_outage(request):

@@ -164,7 +164,8 @@ def _load_relation() -> Iterator[RelationValue]:
 
     Below capacity this uses blocks of 50, because a block of 500 takes longer to fill than the measured latency.
     """
-    small_blocks, capacity = replace(LARGE, max_message_count=50), _capacity_tps(LARGE)
+    small_blocks = replace(LARGE, max_message_count=50, note=f"200 workers, {LARGE.note}")
+    capacity = _capacity_tps(LARGE)
     for share in (0.5, 0.85):
         latency_s = _latency_s(small_blocks, share * _capacity_tps(small_blocks))
         yield RelationValue(f"latency at {share:.0%} of capacity", latency_s, (0.06, 0.11), LATENCY_FACTOR)

@@ -148,12 +148,16 @@ SETUP = BenchmarkOverheads(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BenchmarkTrial:
-    """A channel and its load: the offered ``rate``, and the number of requests kept ``open``. None means no limit."""
+    """A channel and its load: the offered ``rate``, and the number of requests kept ``open``. None means no limit.
+
+    The load generator sends ``burst`` transactions at a time.
+    """
 
     channel: Channel
     phase: str
     rate: float | None
     open: float | None
+    burst: int = 1
 
 
 def build_trial(
@@ -180,7 +184,19 @@ def build_trial(
         by_peer[ledger.event_peer] = resources(int(weak[1]))
     histories = {peer: ((-math.inf, peer_resources),) for peer, peer_resources in by_peer.items()}
     channel = Channel(ledger=ledger, resources=histories, fitted=costs)
-    return BenchmarkTrial(channel=channel, phase=row.phase, rate=row.submitted_tps, open=open_requests)
+    return BenchmarkTrial(
+        channel=channel, phase=row.phase, rate=row.submitted_tps, open=open_requests, burst=_burst_size(row)
+    )
+
+
+def _burst_size(row: PublishedMeasurement) -> int:
+    """Return the number of transactions that the load generator sends at once.
+
+    At a fixed rate, all of Caliper's workers follow the same schedule from the start of the round, with no offset
+    (caliper-core/lib/worker/rate-control/fixedRate.js in Caliper 0.5.0).
+    """
+    workers = row.search_note(r"\b([1-9][0-9]{0,3}) workers")
+    return int(workers[1]) if workers and row.submitted_tps and not row.in_flight else 1
 
 
 def _build_ledger(row: PublishedMeasurement, channels: int, open_requests: float | None) -> Ledger:

@@ -46,10 +46,10 @@ def simulate_trial(trial: BenchmarkTrial) -> TrialOutcome:
         return TrialOutcome(rate, pace.peers[channel.ledger.event_peer].latency_s(channel.full_block))
     size = min(channel.full_block, channel.max_in_flight or math.inf)
     block_s = max(min(size / rate, channel.ledger.batch_timeout_s), 1 / rate)
-    latency_s = max(open_s, commit_latency_s(channel, pace, rate * block_s))
+    latency_s = max(open_s, trial.burst / rate, commit_latency_s(channel, pace, rate * block_s))
     offered = min(trial.rate or math.inf, CLOSED_LOOP_FACTOR * capacity)
     duration_s = min(max(BLOCKS * block_s, LATENCIES * latency_s), MAX_BLOCKS * block_s, MAX_COMMANDS / offered)
-    point = run_load_test(channel, offered, min(duration_s, MAX_DURATION_S))
+    point = run_load_test(channel, offered, min(duration_s, MAX_DURATION_S), burst=trial.burst)
     return TrialOutcome(point.committed_per_s, point.latency_s)
 
 
