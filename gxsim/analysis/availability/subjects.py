@@ -144,8 +144,8 @@ class SubjectSelection:
     def _has_availability(self, vertex: Vertex) -> bool:
         """Return True if *vertex* is a subject, with its own availability.
 
-        A Service is not one if it is unused, its pods are unknown or run to completion, or it only names something
-        external. An entry point is not one if all users share it and use request paths, which already fail with it.
+        A Service is not one if it is unused or planned, its pods are unknown or run to completion, or it only names
+        something external. An entry point is not one if all users share it and use request paths, which fail with it.
         """
         members, graph = self._points.members, self._points.graph
         if vertex.kind == ENTRY:
@@ -153,7 +153,11 @@ class SubjectSelection:
         if vertex.kind != SERVICE:
             return True
         if vertex in members:
-            return self._statuses.get(vertex.key) not in (ServiceStatus.UNUSED, ServiceStatus.UNKNOWN)
+            return self._statuses.get(vertex.key) not in (
+                ServiceStatus.UNUSED,
+                ServiceStatus.UNKNOWN,
+                ServiceStatus.PLANNED,
+            )
         return any(
             dependency.target.kind == SERVICE and dependency.target in members
             for dependency in graph.direct_dependencies(vertex)

@@ -1,4 +1,4 @@
-"""Decide once for all commands whether each Service starts out serving, down, unused or unknown."""
+"""Decide once for all commands whether each Service starts out serving, down, unused, unknown or planned."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -25,7 +25,7 @@ from gxsim.loader.objects.ingresses import find_backends
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.dependencies.graph import Vertex, service_vertex
+from gxsim.simulation.dependencies.graph import PATH, Vertex, service_vertex
 
 SYSTEM_NAMESPACE = "kube-system"
 # Suffixes of API groups whose objects are built in or only configure a running controller. No operator creates pods for
@@ -46,6 +46,7 @@ class ServiceStatus(Enum):
     DOWN = "down"  # it has none, although a workload wants pods for it or something sends requests to it
     UNUSED = "unused"  # it has no workload that wants pods, no route and no caller
     UNKNOWN = "unknown"  # the input does not show its pods
+    PLANNED = "planned"  # the Model says that it has no workload yet, and only the Model's request paths lead to it
 
 
 def find_service_statuses(case: Case, state: ClusterState) -> dict[str, ServiceStatus]:
@@ -108,6 +109,8 @@ class _UnreadyServices:
         workloads = [owner for owner in owners if service.selects(owner.template)]
         if any(map(self._wants_pods, workloads)):
             return ServiceStatus.DOWN
+        if not workloads and self._is_planned(service):
+            return ServiceStatus.PLANNED
         if not workloads and self._may_lack_pods(service):
             return ServiceStatus.UNKNOWN
         return ServiceStatus.DOWN if self._is_needed(service) else ServiceStatus.UNUSED
@@ -130,14 +133,23 @@ class _UnreadyServices:
             return True
         return namespace in self._operated_namespaces
 
-    def _is_needed(self, service: Service) -> bool:
+    def _is_planned(self, service: Service) -> bool:
+        """Return True if the Model lists *service* as planned, and neither real users nor manifests rely on it."""
+        planned, cluster = self._case.model.planned_services, self._state.cluster
+        if planned is None or service.key not in planned.services:
+            return False
+        is_snapshot = cluster.taken_unix_s is not None or any(pod.uid for pod in cluster.pods)
+        return not is_snapshot and not self._is_needed(service, counts_paths=False)
+
+    def _is_needed(self, service: Service, *, counts_paths: bool = True) -> bool:
         """Return True if *service* gets requests, or has the name of a running workload that it fails to select."""
         if service.type == "LoadBalancer" or service.key in self._routed:
             return True
         if any(owner.name == service.name and self._wants_pods(owner) for owner in self._workloads[service.namespace]):
             return True
         graph = get_graph(self._state, self._case.model)
-        return any(map(self._is_calling, graph.direct_dependents(service_vertex(service.key))))
+        callers = graph.direct_dependents(service_vertex(service.key))
+        return any(self._is_calling(caller) for caller in callers if counts_paths or caller.kind != PATH)
 
     def _is_calling(self, caller: Vertex) -> bool:
         """Return False if *caller* is a workload that is scaled to zero."""

@@ -36,7 +36,7 @@ from gxsim.simulation.results import ranges
 from gxsim.simulation.results.scope import is_in_scope
 
 ROUTED_EFFECTS = (Effect.DOWN, Effect.DOWN_AS_PLACED, Effect.MAY_GO_DOWN, Effect.AT_RISK)  # pass on to hosts
-WITHOUT_OUTAGE = (ServiceStatus.UNUSED, ServiceStatus.UNKNOWN)
+WITHOUT_OUTAGE = (ServiceStatus.UNUSED, ServiceStatus.UNKNOWN, ServiceStatus.PLANNED)
 # What another seed may add to the first run, by measure of the table ``ranges``.
 OTHER_RUN_VERDICTS = {
     **dict.fromkeys((ranges.UNAVAILABLE, ranges.NO_ENDPOINT, ranges.NO_POD, ranges.NO_MAJORITY), Verdict.OUTAGE),
@@ -104,7 +104,7 @@ def outage_impacts(outages: Iterable[Outage], health: Health) -> Iterator[Impact
 def judge_preexisting(
     impacts: Iterable[Impact], statuses: Mapping[str, ServiceStatus], cluster: Cluster, from_s: float
 ) -> Iterator[Impact]:
-    """Yield *impacts* without those on Services that were unused or unknown all along, according to *statuses*.
+    """Yield *impacts* without those on Services that *statuses* shows as unused, unknown or planned all along.
 
     A *cluster* with NotReady nodes is in an incident. Its outages that are under way at *from_s* then count towards the
     verdict, even if the simulated failure adds nothing.

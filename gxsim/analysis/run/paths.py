@@ -7,6 +7,7 @@ from dataclasses import replace
 from gxsim.analysis.core.case import Input, load
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
+from gxsim.analysis.run.local_routing import try_local_routing
 from gxsim.analysis.run.run import scenario_advice
 from gxsim.analysis.scenario.paths import PathsAnswer
 from gxsim.analysis.scenario.paths import paths as follow
@@ -49,7 +50,8 @@ def paths(
     progress : callable, optional
         Called with the fraction that is done.
     changes, advise
-        As for ``run``. Advice covers only the outages that make requests fail.
+        As for ``run``. Advice covers only the outages that make requests fail. Without faults, it also tries
+        ``externalTrafficPolicy: Local``. If that is faster, it adds ``local_routing`` and ``local_services``.
     namespace : str, optional
         Report only the paths with a step in this namespace.
     autoscaling : bool, default True
@@ -87,7 +89,8 @@ def paths(
         complete_request_model(case, rate) if fixes else result.case, fixes, result.health, advise=is_failing and advise
     )
     advice = replace(advice, left_out=_find_harmless(result))
-    return replace(result, tables=ChainMap(advice, result.tables))  # type: ignore[arg-type]  # never written to
+    routing = {} if advise is False else try_local_routing(result)
+    return replace(result, tables=ChainMap(advice, result.tables, routing))  # type: ignore[arg-type]  # never written to
 
 
 def _find_harmless(result: PathsAnswer) -> set[str]:

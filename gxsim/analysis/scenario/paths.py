@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import partial
@@ -15,6 +15,7 @@ import numpy as np
 from gxsim.analysis.core.case import Input, load
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.seeds import simulate_with_ranges
+from gxsim.analysis.core.service_status import ServiceStatus
 from gxsim.analysis.core.verdict import Verdict, derive_verdict, qualify_verdict
 from gxsim.analysis.remediation.request_remedies import remedy_table
 from gxsim.analysis.scenario.request_model import complete_request_model
@@ -23,7 +24,7 @@ from gxsim.analysis.scenario.simulate import simulate
 from gxsim.analysis.scenario.traffic_problems import Problem, Row, find_problems, table_rows
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.notes import NoteCode
-from gxsim.model.base.table import Table
+from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import MAY_FAIL, STATES
@@ -49,6 +50,18 @@ DELAYS = ("distance", "links")
 OUTAGE_SHARE = 0.5  # a path that fails this share of its requests is down, not degraded
 MIN_OUTAGE_FAILURES = 10  # per path and time slot; fewer do not show that a path is down
 
+PLANNED_PATHS = TableSchema(
+    "planned_paths",
+    "Request paths that enter at one of the Model's `plannedServices`. Their requests fail, and the tables by path "
+    "leave them out",
+    (
+        Column("path", str, "Name of the request path", "Path"),
+        Column("service", str, "The planned Service", "Service"),
+        Column("sent", int, "Requests sent", "Requests"),
+    ),
+    given_by=("gxsim paths",),
+)
+
 
 class PathConcern(Enum):
     """A subject on which ``paths`` passes a verdict, besides its ``problems``."""
@@ -58,6 +71,7 @@ class PathConcern(Enum):
     INFERRED_DEPENDENCIES = auto()
     OTHER_RUNS = auto()
     NO_REQUESTS = auto()
+    PLANNED_SERVICES = auto()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,6 +106,7 @@ class PathsAnswer(CommandResult):
             PathConcern.INFERRED_DEPENDENCIES: derive_verdict(is_at_risk=bool(self.at_risk_s)),
             PathConcern.OTHER_RUNS: derive_verdict(is_degraded=self.failures_in_other_runs is not None),
             PathConcern.NO_REQUESTS: derive_verdict(is_uncertain=not self.traffic.tally.sent.sum()),
+            PathConcern.PLANNED_SERVICES: derive_verdict(has_warnings=PLANNED_PATHS.name in self.tables),
         }
 
     @property
@@ -103,6 +118,17 @@ class PathsAnswer(CommandResult):
     def assumed_steps(self) -> list[str]:
         """The names of the steps whose service time is assumed rather than configured."""
         return [stop.name for stop in self.traffic.plan.visited_stops if stop.station.assumed]
+
+    @property
+    def compares_regions(self) -> bool:
+        """True if the Model has several populations, network delays and all service times."""
+        model = self.case.model
+        return len(model.populations) > 1 and model.network is not None and not self.assumed_steps
+
+    @property
+    def is_baseline_up(self) -> bool:
+        """True if no fault is simulated and no path is down."""
+        return not self.case.scenario.faults and not self.down_paths
 
     @property
     def empty_services(self) -> list[str]:
@@ -218,7 +244,10 @@ def _simulate_seed(
                 clock_s=case.scenario.clock_s,
                 progress=_run_progress(progress, len(runs), len(models), timeline.horizon_s),
             )
-    unscoped, runs = runs[names[0]], {name: _scoped_traffic(run, scope) for name, run in runs.items()}
+    unscoped = runs[names[0]]
+    planned_services = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
+    planned = _planned_path_table(_select_paths(unscoped, scope), planned_services)
+    runs = {name: _select_paths(run, scope, left_out=planned.columns["path"]) for name, run in runs.items()}
     traffic = runs[names[0]]
     scope = dataclasses.replace(scope, visited={stop.name for stop in traffic.plan.visited_stops})
     tables = traffic_tables(unscoped, result.state, shown=traffic)
@@ -227,6 +256,8 @@ def _simulate_seed(
     failures = RequestFailures(traffic)
     failed = failures.table()
     tables += [failed, remedy_table(failed, traffic.plan, health)]
+    if len(planned):
+        tables.append(planned)
     if len(runs) > 1:
         tables.append(delay_comparison_table(runs))
     if load_sweep:
@@ -243,9 +274,21 @@ def _simulate_seed(
     )
 
 
-def _scoped_traffic(traffic: Traffic, scope: NamespaceScope) -> Traffic:
-    """Limit *traffic* to the request paths in *scope*."""
-    numbers = [number for number, route in enumerate(traffic.plan.routes) if scope.has(route.path.name, PATH)]
+def _planned_path_table(traffic: Traffic, planned_services: Collection[str]) -> Table:
+    """Tabulate the paths whose first Service is planned and never gets a pod. Empty if no other path would remain."""
+    plan, rows = traffic.plan, []
+    for route, sent in zip(plan.routes, traffic.tally.sent, strict=True):
+        stops = (plan.stops[index] for index in route.stops)
+        first = next((stop for stop in stops if stop.service is not None), None)
+        if first and first.name in planned_services and not len(first.endpoints.replicas.node):
+            rows.append({"path": route.path.name, "service": first.name, "sent": int(sent.sum())})
+    return PLANNED_PATHS.table(rows if len(rows) < len(plan.routes) else [])
+
+
+def _select_paths(traffic: Traffic, scope: NamespaceScope, *, left_out: Collection[str] = ()) -> Traffic:
+    """Limit *traffic* to the request paths in *scope*, without those named in *left_out*."""
+    names = [route.path.name for route in traffic.plan.routes]
+    numbers = [number for number, name in enumerate(names) if scope.has(name, PATH) and name not in left_out]
     return traffic if len(numbers) == len(traffic.plan.routes) else traffic.select_routes(numbers)
 
 

@@ -1,4 +1,4 @@
-"""The importance of an object's outage, as listed under ``impactClasses`` in a Model."""
+"""The importance of an object's outage, as listed under ``impactClasses`` and ``plannedServices`` in a Model."""
 
 from dataclasses import dataclass
 
@@ -20,3 +20,14 @@ class ClassOverride:
         choices=IMPACT_CLASSES,
     )
     source: str = spec("", doc="Source of these values")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlannedServices:
+    """Services whose workloads are not written yet. They and the request paths to them do not count as down.
+
+    This does not apply in a snapshot, or to a Service that has a workload, a route, a load balancer or a calling pod.
+    """
+
+    services: tuple[str, ...] = spec(doc="Services, as namespace/name", names="Service")
+    source: str = spec(doc="Source of these values")

@@ -11,7 +11,7 @@ from gxsim.model.k8s.metrics import HostUsage, Usage
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.release import Release
 from gxsim.model.spec.dependencies import Need
-from gxsim.model.spec.impact_class import ClassOverride
+from gxsim.model.spec.impact_class import ClassOverride, PlannedServices
 from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.node_pools import DeclaredPool
 from gxsim.model.spec.request_paths import Callers, Path, Station
@@ -273,6 +273,7 @@ class Model:
         (), doc="Dependencies of workloads. A Model that contains only these extends another Model"
     )
     impact_classes: tuple[ClassOverride, ...] = spec((), doc="Impact classes that replace the detected ones")
+    planned_services: PlannedServices | None = spec(None, doc="Services that have no workload on purpose")
     dns: Dns | None = spec(None, doc="Public DNS name")
     edges: tuple[Edge, ...] = spec((), doc="Reverse proxies outside Kubernetes")
     populations: tuple[Population, ...] = spec((), doc="Users by region")

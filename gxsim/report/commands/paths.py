@@ -9,11 +9,12 @@ import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.remediation.request_remedies import REMEDIES, SEE_ADVICE
-from gxsim.analysis.scenario.paths import PathConcern, PathsAnswer
+from gxsim.analysis.scenario.paths import PLANNED_PATHS, PathConcern, PathsAnswer
 from gxsim.analysis.scenario.traffic_problems import Problem, format_rate, step_name, table_rows
 from gxsim.model.base.notes import ABOUT_PATHS, ABOUT_SERVICES
 from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, as_sentence
 from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.caveats import describe_planned
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
 from gxsim.report.sections.beyond_horizon import requests_outside
@@ -23,6 +24,13 @@ from gxsim.report.sections.scalings import scalings_grid
 from gxsim.report.text.formatting import approximate_duration, duration, latency, listed
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.report.traffic import request_grids
+from gxsim.report.traffic.regions import (
+    REGIONS,
+    describe_regions,
+    local_routing_fixes,
+    local_routing_grids,
+    regions_grid,
+)
 from gxsim.report.traffic.request_failures import (
     FailureGroup,
     describe_cause,
@@ -57,13 +65,18 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
         place = f" at {step_name(failures[0].step)}" if failures[0].step else ""
         facts.insert(0, f"Main cause: {describe_cause(result, failures[0])}{place}.")
     if not assumed:
-        facts += [*_describe_bottleneck(result), *_describe_latency(result)]
+        facts += _describe_bottleneck(result)
+    if not assumed and main.name != REGIONS:
+        facts += _describe_latency(result)
+    if result.compares_regions and main.name != REGIONS:
+        facts += describe_regions(tables)
     facts += _describe_single_pods(result)
+    planned = [*describe_planned(result.beginning)] if result.beginning and PLANNED_PATHS.name in tables else []
     return Answer(
         verdict=result.verdict,
         headline=headline,
         table=main,
-        facts=facts[:MAX_FACTS],
+        facts=[*facts[: MAX_FACTS - len(planned)], *planned],
         fixes=list({fix.text: fix for fix in _fixes(result, failures, problems, command)}.values()),
         caveats=list(_caveats(result, failures)),
         details=lambda: [*others, problems_grid(problems), *_details(result)],
@@ -149,12 +162,17 @@ def _describe_single_pods(result: PathsAnswer) -> Iterator[str]:
 
 
 def _main_grids(result: PathsAnswer, failures: Sequence[FailureGroup]) -> list[Grid]:
-    """Return the candidates for the default table: comparisons that the user asked for, failures, then all paths."""
+    """Return the candidates for the default table: comparisons that the user asked for, failures, then all paths.
+
+    Latency by region precedes failures if no fault is simulated and no path is down.
+    """
     tables, grids = result.tables, []
     if "load_latency" in tables:
         grids.append(request_grids.sweep_grid(tables["load_latency"]))
     if "delays" in tables:
         grids.append(request_grids.delays_grid(tables["delays"]))
+    if result.compares_regions and result.is_baseline_up:
+        grids.append(regions_grid(tables))
     if failures:
         grids.append(failures_grid(result, failures))
     paths = request_grids.paths_grid(tables["paths"])
@@ -175,6 +193,13 @@ def _details(result: PathsAnswer) -> Iterator[Grid]:
     columns = headings(REMEDIES, "step", "failed", "finding")
     yield Grid(name=REMEDIES.name, title="Weaknesses of failing Services", columns=columns, rows=findings)
     yield from advice_grids(tables)
+    yield from local_routing_grids(tables)
+    if PLANNED_PATHS.name in tables:
+        planned = (
+            row(path["path"], path["service"], f"{path['sent']:,}") for path in tables[PLANNED_PATHS.name].rows()
+        )
+        columns = headings(PLANNED_PATHS, "path", "service", "sent")
+        yield Grid(name=PLANNED_PATHS.name, title="Paths to planned Services", columns=columns, rows=tuple(planned))
     if "denied_calls" in tables:
         yield denied_calls_grid(tables["denied_calls"])
     if "connections" in tables:
@@ -217,6 +242,7 @@ def _fixes(
             steps[remedy["finding"], remedy["remedy"]].append(remedy["step"])
     for (finding, action), names in steps.items():
         yield Fix(f"For {listed(names, 2)} ({finding}), {action}.")
+    yield from local_routing_fixes(result.tables)
     yield from (Fix(problem.fix) for problem in problems if problem.fix)
 
 

@@ -57,10 +57,18 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         *input_gaps(beginning, answer.about),
         *answer.caveats,
         *note_caveats([note for note in beginning.notes if note.category != LEFT_OUT]),
+        *describe_planned(beginning),
         *([] if answer.reports_baseline else _baseline_problems(beginning)),
         *_uncertainties(beginning, answer.about),
     ]
-    return list(dict.fromkeys(caveats))
+    return [caveat for caveat in dict.fromkeys(caveats) if caveat not in answer.facts]
+
+
+def describe_planned(beginning: InputSummary) -> Iterator[str]:
+    """Yield a sentence on the planned Services, if there are any."""
+    if planned := beginning.services_with(ServiceStatus.PLANNED):
+        names = [key.partition("/")[2] for key in planned]
+        yield f"Not counted: {listed(names, 2)} (planned, no workload)."
 
 
 def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator[str]:
@@ -218,6 +226,8 @@ def _initial_state_rows(beginning: InputSummary) -> Iterator[tuple[str, str, str
             yield "Already down", listed(names, len(names)), detail
     if unused := beginning.services_with(ServiceStatus.UNUSED):
         yield "Unused", listed(unused, MAX_SUBJECTS), "no pods, route or caller"
+    if planned := beginning.services_with(ServiceStatus.PLANNED):
+        yield "Planned", listed(planned, len(planned)), "no workload yet (plannedServices in the Model)"
     yield from (("Denied", "connection", need.why) for need in beginning.refused_needs)
     yield from (("Split data", databases.service, databases.sentences) for databases in beginning.separate_databases)
     unknown, workloads = beginning.unknown_needs

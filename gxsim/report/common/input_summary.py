@@ -30,6 +30,8 @@ def input_summary_document(beginning: InputSummary, *, about: Collection[str] = 
         "takenDown": list(beginning.taken_down),
         "unknownNeeds": beginning.unknown_needs[0],
     }
+    if planned := beginning.services_with(ServiceStatus.PLANNED):
+        initial_state["plannedServices"] = planned
     if beginning.refused_needs:
         initial_state["refusedNeeds"] = [need.why for need in beginning.refused_needs]
     if beginning.separate_databases:

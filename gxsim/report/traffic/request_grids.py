@@ -113,10 +113,11 @@ def _outcome_headings() -> tuple[Heading, ...]:
 
 def _outcome(phase: Row) -> tuple[Cell, ...]:
     """Return the cells for the success rate, main latency quantiles and failures of *phase*."""
-    return _success(phase), *(_quantile(phase, name) for name in MAIN_QUANTILES), Cell(_failures(phase))
+    return success_cell(phase), *(quantile_cell(phase, name) for name in MAIN_QUANTILES), Cell(_failures(phase))
 
 
-def _success(phase: Row) -> Cell:
+def success_cell(phase: Row) -> Cell:
+    """Format the success rate of *phase* without rounding it up to 100%."""
     success = phase["answered_percent"]
     if success is None:
         return NO_VALUE
@@ -132,7 +133,7 @@ def _failures(phase: Row) -> str:
     return listed(shares, 3) if shares else "–"
 
 
-def _quantile(phase: Row, name: str, *, with_interval: bool = False) -> Cell:
+def quantile_cell(phase: Row, name: str, *, with_interval: bool = False) -> Cell:
     """Format the latency quantile *name* of *phase*. *with_interval* adds its margin of error if that exceeds 1%."""
     if not phase["answered"]:
         return NO_VALUE
@@ -156,7 +157,9 @@ def _percent(value: float | None) -> Cell:
 
 def _latency_grid(table: Table) -> Grid:
     rows = tuple(
-        row(phase["population"], phase["phase"], *(_quantile(phase, name, with_interval=True) for name in QUANTILES))
+        row(
+            phase["population"], phase["phase"], *(quantile_cell(phase, name, with_interval=True) for name in QUANTILES)
+        )
         for phase in table.rows()
         if phase["path"] == ALL and phase["answered"]
     )

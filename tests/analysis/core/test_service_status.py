@@ -9,7 +9,7 @@ from gxsim.analysis.review.findings import ERROR, NO_ENDPOINT
 from tests.support import builders as b
 from tests.support.paths import SHARED
 
-SERVING, DOWN, UNUSED, UNKNOWN = ServiceStatus
+SERVING, DOWN, UNUSED, UNKNOWN, PLANNED = ServiceStatus
 FLAGS = b.service("shop/flags")
 ROUTE = b.resource(
     "Ingress", "shop/flags", spec={"defaultBackend": {"service": {"name": "flags", "port": {"number": 80}}}}

@@ -134,6 +134,7 @@ spec:
   dns: null
   edges: []
   meanWrites: null
+  plannedServices: null
   populations:
     - {name: asia, latitude: 1.35, longitude: 103.82, edge: srv1089618, rate: 0.2, clients: 10,
        source: "B docs/reports/2025-11-17-ssl-ingress-deployment.md, 17 Nov: the load balancer's address; chosen: that it holds on 13 Dec; a few testers, in Asia"}
