@@ -376,7 +376,7 @@ def python_reference() -> str:
         ("Results of its methods", "result", type(cluster.place())),
     ):
         parts.append(f"## {title}\n\n{docstring_markdown(cls)}")
-        members = {name: getattr(cls, name) for name in vars(cls) if not name.startswith("_")}
+        members = {name: getattr(cls, name) for name in dir(cls) if not name.startswith("_")}
         parts += [api_entry(f"{prefix}.{name}", member) for name, member in sorted(members.items())]
     return "\n".join(parts)
 

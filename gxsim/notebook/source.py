@@ -12,6 +12,7 @@ from gxsim.analysis.edits.revisions import Revision
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.cache import shared_load_cache
+from gxsim.loader.files.in_memory import InMemoryInputs
 from gxsim.loader.render.options import RenderOptions, use_render_options
 from gxsim.util.memory_files import MemoryFile, mounted
 from gxsim.util.shell_command import command_words
@@ -106,6 +107,12 @@ class Source:
         """
         with mounted(*self.in_memory):
             return revision.apply_edits(parse_edits({step.change: step.texts}, self.variables))
+
+    def with_inputs(self, inputs: Any) -> tuple["Source", Any]:
+        """Return a copy with the dicts among *inputs* as files in memory, and *inputs* with their names."""
+        memory = InMemoryInputs(self.in_memory)
+        paths = memory.to_paths(inputs)
+        return replace(self, in_memory=memory.files), paths
 
     def with_step(self, step: Step) -> "Source":
         """Return a copy that records *step* as the latest change to the cluster."""

@@ -28,6 +28,10 @@ def mounted(*files: MemoryFile) -> Iterator[None]:
         _mounted.reset(token)
 
 
+def count_mounted() -> int:
+    return len(_mounted.get())
+
+
 def find_memory_file(path: object) -> MemoryFile | None:
     """Return the mounted file that *path* names, if any."""
     return next((file for file in _mounted.get() if file.name == str(path)), None)

@@ -5,8 +5,11 @@ import inspect
 import pytest
 
 import gxsim
+from gxsim.notebook.commands import ClusterCommands
+from gxsim.notebook.names import LOADING_KEYWORDS
 
 GIB = 2**30
+COMMANDS = sorted(set(vars(ClusterCommands)) & set(gxsim.__all__) - {"place", "explain", "whatif"})
 
 
 def node(name, price="1", **extended):
@@ -80,7 +83,27 @@ def test_signatures_list_each_keyword(cluster):
     methods = [method for name, method in inspect.getmembers(type(cluster), inspect.isfunction) if name[0] != "_"]
     parameters = [entry for method in methods for entry in inspect.signature(method).parameters.values()]
     assert not [entry for entry in parameters if entry.kind == entry.VAR_KEYWORD]
-    assert inspect.signature(cluster.headroom).parameters["max_limit"].default == 1000
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("function", [*COMMANDS, "upgrade"])
+def test_a_method_has_the_keywords_and_defaults_of_its_function(function):
+    method = inspect.signature(getattr(ClusterCommands, function.replace("upgrade", "drain"))).parameters
+    expected = {
+        name: entry.default
+        for name, entry in inspect.signature(getattr(gxsim, function)).parameters.items()
+        if entry.kind == entry.KEYWORD_ONLY and name not in (*LOADING_KEYWORDS, "timeout_s")
+    }
+    assert {name: method[name].default for name in expected if name in method} == expected
+
+
+def test_a_misplaced_keyword_is_explained(cluster):
+    with pytest.raises(TypeError, match="shapes as positional"):
+        cluster.size(shapes=["m6i.large"])
+    with pytest.raises(gxsim.ScenarioError, match=r"pass it to gxsim\.cluster"):
+        cluster.graph(strict=True)
+    with pytest.raises(TypeError, match="only with all=True"):
+        cluster.drain("gpu", surge=1)
 
 
 @pytest.mark.slow

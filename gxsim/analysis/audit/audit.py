@@ -23,6 +23,7 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list, suggest_name
+from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.scenario.kinds import CLUSTER, bundled_folder
 from gxsim.model.base.notes import ABOUT_SIMULATION, ASSUMED, NO_EFFECT, Note
 from gxsim.model.base.table import Table
@@ -105,6 +106,7 @@ class Audit(CommandResult):
         )
 
 
+@accepts_in_memory("paths", "claims", "record")
 def audit(
     paths: Paths = (),
     *,

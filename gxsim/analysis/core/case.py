@@ -9,7 +9,7 @@ from gxsim.loader import case as reading
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import STDIN
-from gxsim.loader.files.in_memory import InMemoryInputs
+from gxsim.loader.files.in_memory import InMemoryInputs, accepts_in_memory
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.objects.hpa import with_replicas_for_demand
 from gxsim.loader.render.options import use_render_options
@@ -102,6 +102,7 @@ def complete_case(case: Case, variables: Mapping[str, str], *, strict: bool, rol
     return _roll_out_if_changed(case) if rolls_out else case
 
 
+@accepts_in_memory("values")
 def load(
     path: Input,
     node_shapes: str | Sequence[str] = (),
@@ -119,22 +120,22 @@ def load(
 
     Parameters
     ----------
-    path : str, Path or sequence of these
+    path : str, Path, dict or sequence of these
         Files, folders, archives or the name of a bundled scenario such as ``gx/node-loss``. They may hold any mix of
         a snapshot, manifests, a Scenario and a Model. Charts, kustomizations and the objects of Flux and Argo CD are
         rendered.
     node_shapes : str or sequence of str, optional
         Nodes to add, such as ``count=4,cpu=16,memory=64Gi``.
-    scheduler : str or Path, optional
-        A KubeSchedulerConfiguration file.
+    scheduler : str, Path or dict, optional
+        A KubeSchedulerConfiguration.
     variables : mapping, optional
         Values for ``${NAME}`` placeholders in manifests.
     strict : bool, default False
         Raise an error for an object that would otherwise be left out with a note.
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size in every function.
-    values : str, Path or sequence of these, optional
-        Helm values files for the charts in `path`.
+    values : str, Path, dict or sequence of these, optional
+        Helm values for the charts in `path`.
     release : str or sequence of str, optional
         What each chart in `path` is installed as: ``[CHART=]NAMESPACE[/NAME]``.
     fetch_charts : bool, default False

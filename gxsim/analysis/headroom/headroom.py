@@ -78,6 +78,7 @@ from gxsim.loader.apply.storage_classes import NO_CLASS
 from gxsim.loader.case import Case
 from gxsim.loader.cost_warnings import ADMITTED_POD_S, LONG_S, warn_of_cost
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.model.base.notes import ASSUMED, Action, Note
 from gxsim.model.spec.model import Model
@@ -89,6 +90,7 @@ CLOUD_HAS_CAPACITY = Note(category=ASSUMED, subject="new nodes", reason="the clo
 
 
 @accept_case_keyword
+@accepts_in_memory("podspec", "mix")
 def headroom(
     paths: Input,
     *,

@@ -31,6 +31,7 @@ from gxsim.analysis.review.suite.suite import (
 )
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.files.reader import read_one
 from gxsim.model.base.notes import Gap, Note
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -149,6 +150,7 @@ class BenchResult(CommandResult):
         return tables_by_name(*gate, metrics, *exceptions)
 
 
+@accepts_in_memory("suite", "baseline")
 def bench(
     suite: str | Path, *, baseline: str | Path | None = None, only: Sequence[str] = (), speed: bool = True
 ) -> BenchResult:

@@ -67,6 +67,7 @@ from gxsim.analysis.review.suite.suite import read_suite_file
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
+from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.snapshot.missing_nodes import MISSING_NODES, MissingNodes
@@ -195,6 +196,7 @@ class CheckResult(CommandResult):
 
 
 @collector_paused()
+@accepts_in_memory("suite")
 def check(
     paths: Input,
     *,

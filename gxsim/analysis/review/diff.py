@@ -83,6 +83,7 @@ from gxsim.analysis.review.suite.suite import SuiteFile, read_suite_file
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.model.base.notes import NO_EFFECT, Note, NoteCode
@@ -172,6 +173,7 @@ class DiffResult(Difference):
 
 
 @collector_paused()
+@accepts_in_memory("old", "new", "suite")
 def diff(
     old: Input,
     new: Input | None = None,

@@ -18,10 +18,12 @@ from gxsim.analysis.size.result import Sizing
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.util.gc_tuning import collector_paused
 
 
 @collector_paused()
+@accepts_in_memory("apply", tables=("shapes_file",))
 def size(
     paths: Input,
     shapes: str | Sequence[str] = (),

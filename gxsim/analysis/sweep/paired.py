@@ -39,6 +39,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state.rng_keys import get_draw_keys
 from gxsim.loader.case import Case
 from gxsim.loader.files.cache import shared_load_cache
+from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.files.size_limits import check_schedules
 from gxsim.model.base.notes import LEFT_OUT
 from gxsim.model.base.table import Table
@@ -112,6 +113,7 @@ class _SideResult(NamedTuple):
     exposure: FaultExposure
 
 
+@accepts_in_memory("old", "new")
 def paired(
     old: Input,
     new: Input,

@@ -13,10 +13,12 @@ from gxsim.analysis.sweep.store import RunStore
 from gxsim.analysis.sweep.tasks import TaskFactory
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.scenario.inputs import Input
 from gxsim.util.progress import LOAD, step
 
 
+@accepts_in_memory("inputs")
 def sweep(
     inputs: Input | Sequence[Input],
     *,

@@ -45,6 +45,7 @@ from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.model.base.notes import Action, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.model import Model
@@ -228,6 +229,7 @@ class WhatIf(CommandResult):
 
 
 @accept_case_keyword
+@accepts_in_memory("paths", "apply")
 def whatif(
     paths: Input,
     shapes: str | Sequence[str] = (),

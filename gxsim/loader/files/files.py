@@ -181,6 +181,8 @@ def _standard_input() -> bytes:
 
 
 def _read_bytes(file: Path) -> bytes:
+    if in_memory := find_memory_file(file):
+        return in_memory.read()
     try:
         return file.read_bytes()
     except OSError as error:

@@ -1,18 +1,25 @@
 """Accept dicts and DataFrames in place of files, by serialising each as a file in memory."""
 
+import inspect
 import json
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import date
-from typing import TYPE_CHECKING, Any, TypeGuard
+from functools import wraps
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeGuard, TypeVar
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.usage_formats.tables import is_csv
-from gxsim.util.memory_files import MemoryFile
+from gxsim.util.memory_files import MemoryFile, count_mounted, mounted
 
 if TYPE_CHECKING:
     import pandas
 
+P = ParamSpec("P")
+R = TypeVar("R")
+File = str | Path
+Document = File | Mapping[str, Any]
 USAGE_COLUMNS = "workload or pod, cpu or memory, and optionally time and namespace, with one sample per row"
 
 
@@ -39,10 +46,14 @@ class InMemoryInputs:
         """
         if not is_in_memory(value):
             return value
-        name = f"<{'DataFrame' if is_frame(value) else 'dict'} {len(self.files) + 1}>"
-        content = _usage_csv(name, value) if is_frame(value) else _json(name, value)
-        self.files = (*self.files, MemoryFile(name, content.__bytes__, ("-f", name)))
-        return name
+        name = self._next_name(value)
+        return self._add(name, _usage_csv(name, value) if is_frame(value) else _json(name, value))
+
+    def table_to_path(self, value: Any) -> Any:
+        """Return the name of a new CSV file with a copy of the DataFrame *value*. Other values pass unchanged."""
+        if not is_frame(value):
+            return value
+        return self._add(self._next_name(value), _csv(value))
 
     def to_paths(self, values: Any) -> Any:
         """Apply ``to_path`` to *values*, which is one input or a list of them."""
@@ -50,16 +61,54 @@ class InMemoryInputs:
             return [*map(self.to_path, values)]
         return self.to_path(values)
 
+    def _next_name(self, value: object) -> str:
+        """Return a name that differs from those of ``files`` and of the files that are mounted."""
+        number = count_mounted() + len(self.files) + 1
+        return f"<{'DataFrame' if is_frame(value) else 'dict'} {number}>"
 
-def _usage_csv(name: str, frame: "pandas.DataFrame") -> bytes:
-    """Write *frame* as usage CSV. Named index levels count as columns, and an unnamed DatetimeIndex is the time."""
-    if frame.index.name is None and frame.index.inferred_type == "datetime64":
-        frame = frame.rename_axis("time")
+    def _add(self, name: str, content: bytes) -> str:
+        self.files = (*self.files, MemoryFile(name, content.__bytes__, ("-f", name)))
+        return name
+
+
+def accepts_in_memory(*documents: str, tables: tuple[str, ...] = ()) -> Callable[[Callable[P, R]], Callable[P, R]]:
+    """Let a function take dicts for its file arguments *documents*, and DataFrames for the CSV files *tables*."""
+
+    def decorate(function: Callable[P, R]) -> Callable[P, R]:
+        @wraps(function)
+        def with_files(*args: P.args, **kwargs: P.kwargs) -> R:
+            memory = InMemoryInputs()
+
+            def convert(name: str, value: object) -> Any:
+                if name in tables:
+                    return memory.table_to_path(value)
+                return memory.to_paths(value) if name in documents else value
+
+            names = [*inspect.signature(function).parameters]
+            positional: Any = [*map(convert, names, args), *args[len(names) :]]
+            keywords: Any = {name: convert(name, value) for name, value in kwargs.items()}
+            with mounted(*memory.files):
+                return function(*positional, **keywords)
+
+        return with_files
+
+    return decorate
+
+
+def _csv(frame: "pandas.DataFrame") -> bytes:
+    """Write *frame* as CSV. Named index levels count as columns."""
     if levels := [level for level in frame.index.names if level is not None and level not in frame.columns]:
         frame = frame.reset_index(levels)
-    content = frame.to_csv(index=False, lineterminator="\n").encode()
+    return frame.to_csv(index=False, lineterminator="\n").encode()
+
+
+def _usage_csv(name: str, frame: "pandas.DataFrame") -> bytes:
+    """Write *frame* as usage CSV. An unnamed DatetimeIndex is the time."""
+    if frame.index.name is None and frame.index.inferred_type == "datetime64":
+        frame = frame.rename_axis("time")
+    content = _csv(frame)
     if not is_csv(content.partition(b"\n")[0]):
-        columns = ", ".join(map(str, frame.columns)) or "none"
+        columns = ", ".join(map(str, [*filter(None, frame.index.names), *frame.columns])) or "none"
         raise ScenarioError(name, f"expected usage with the columns {USAGE_COLUMNS}; got {columns}")
     if frame.empty:
         raise ScenarioError(name, "the usage has no rows")

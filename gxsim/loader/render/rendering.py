@@ -8,6 +8,7 @@ import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import takewhile
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
@@ -64,6 +65,7 @@ from gxsim.loader.render.tools import (
 from gxsim.loader.render.unrendered import Gap
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.model.k8s.release import LATEST_PATCH
+from gxsim.util.memory_files import find_memory_file
 
 _ONCE_PER_CLUSTER = ("Deployment", "StatefulSet", "DaemonSet", "HelmRelease", "Kustomization", "Application")
 _LOOKUP = re.compile(r'\blookup\s+"')
@@ -252,9 +254,12 @@ def prepare_rendering(
             rendering.notes.append(Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,)))
             rendering.is_deployable = False
         return rendering
-    if missing := next((path for path in values if not path.is_file()), None):
+    if missing := next((path for path in values if not (path.is_file() or find_memory_file(path))), None):
         raise ScenarioError(Argument("values", str(missing)), "no such file" + nearest_file(missing))
-    rendering.files, rendering.values = [*chart_files(folder), *values], values
+    # Helm cannot open a file in memory. Later files are inlined too, because their order decides.
+    on_disk = [*takewhile(Path.is_file, values)]
+    rendering.files, rendering.values = [*chart_files(folder), *on_disk], on_disk
+    rendering.inline_values = [*map(read_mapping, values[len(on_disk) :])]
     metadata = read_mapping(folder / CHART)
     rendering.chart, rendering.is_deployable = (
         str(metadata.get("name") or folder.name),

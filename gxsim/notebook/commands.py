@@ -1,0 +1,922 @@
+"""The commands of gxsim as methods of a cluster."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
+from datetime import date
+from typing import TYPE_CHECKING, Any
+
+from gxsim.analysis.edits.edits import parse_edits
+from gxsim.analysis.edits.revisions import Revision
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.case import Case, with_scheduler
+from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.in_memory import Document, File, InMemoryInputs, is_in_memory
+from gxsim.notebook.names import checks_keywords
+from gxsim.notebook.reply import Reply
+from gxsim.notebook.source import Source
+from gxsim.util.gc_tuning import collector_paused
+from gxsim.util.memory_files import mounted
+
+if TYPE_CHECKING:
+    import pandas
+
+    from gxsim.analysis.placement.place import Placed
+    from gxsim.analysis.survive.result import Survival
+    from gxsim.notebook.replay import ReplayReply
+
+Names = str | Sequence[str]
+Progress = Callable[[float], None]
+MAX_GROWTH_FACTOR = 5  # a larger number is more likely meant as a percentage
+
+
+class ClusterCommands:
+    """The methods of a ``Cluster`` that run a command. Each imports its analysis on use, to keep start-up fast."""
+
+    __slots__ = ("_revision", "_source")
+
+    def __init__(self, source: Source, revision: Revision):
+        self._source, self._revision = source, revision
+
+    def place(self, *, seed: int | None = None) -> Reply:
+        """Show the node of each pod.
+
+        Parameters
+        ----------
+        seed
+            Break the scheduler's ties at random.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").place().placement)
+        61
+        """
+        from gxsim.analysis.placement.place import place
+
+        return Reply(self._placed if seed is None else place(self._case_requiring_nodes, seed=seed))
+
+    def explain(self, name: str, node: str = "", *, at: str | float = "") -> Reply:
+        """Explain a pod's placement or a Service's outage.
+
+        Parameters
+        ----------
+        name
+            A pod, a workload, or a Service as ``"svc/NAME"``.
+        node
+            Consider only this node.
+        at
+            The time in the Scenario at which the Service fails.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").explain("backend-mainnet/api-gateway").explain)
+        4
+        """
+        from gxsim.analysis.explain.explain import explain
+
+        return Reply(explain(self._case_requiring_nodes, name, node, at=at))
+
+    @checks_keywords
+    @collector_paused()
+    def lose(
+        self,
+        *targets: Names,
+        hours: float = 0,
+        minutes: float = 0,
+        selector: str = "",
+        duration_s: float | str | None = None,
+        at: str = "",
+        namespace: str = "",
+        seed: int | None = None,
+        runs: int = 1,
+        progress: Progress | None = None,
+        changes: Names = (),
+        advise: bool | None = None,
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Simulate the failure of nodes, zones or workloads.
+
+        Parameters
+        ----------
+        *targets
+            Names such as ``"worker-2"``, ``"zone/a"`` or ``"deploy/web"``. They fail together.
+        hours, minutes
+            How long the failure lasts. By default, until repair.
+        selector, duration_s, at, namespace, seed, runs, progress, changes, advise, autoscaling
+            As for ``gxsim.lose``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").lose("srv1089624", minutes=10, advise=False).is_outage
+        True
+        """
+        from gxsim.analysis.lose.lose import lose
+
+        if length_s := 3600 * hours + 60 * minutes:
+            if duration_s not in (None, length_s):
+                raise ScenarioError(Argument("duration_s"), "conflicts with hours and minutes; give only one of them")
+            duration_s = length_s
+        result = lose(
+            self._revision_with_nodes.start,
+            flatten_names(targets),
+            selector=selector,
+            duration_s=duration_s,
+            at=at,
+            namespace=namespace,
+            seed=seed,
+            runs=runs,
+            progress=progress,
+            changes=changes,
+            advise=advise,
+            autoscaling=autoscaling,
+        )
+        return Reply(result)
+
+    @checks_keywords
+    def run(
+        self,
+        scenario: Document = "",
+        *,
+        seed: int | None = None,
+        runs: int = 1,
+        progress: Progress | None = None,
+        changes: Names = (),
+        advise: bool | None = None,
+        namespace: str = "",
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Run a Scenario and check its expectations.
+
+        Parameters
+        ----------
+        scenario
+            A Scenario, as a file or a dict. By default, the Scenario of the input.
+        seed, runs, progress, changes, advise, namespace, autoscaling
+            As for ``gxsim.run``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx/node-loss").run(advise=False).passed
+        True
+        """
+        from gxsim.analysis.run.run import run
+
+        case = self._case_with_scenario(scenario)
+        if case.document is None:
+            raise ScenarioError("run", "the input has no Scenario; pass a Scenario file, or use lose()")
+        result = run(
+            case,
+            seed=seed,
+            runs=runs,
+            progress=progress,
+            changes=changes,
+            advise=advise,
+            namespace=namespace,
+            autoscaling=autoscaling,
+        )
+        return Reply(result)
+
+    def replay(self, scenario: Document = "", *, seed: int | None = None) -> ReplayReply:
+        """Replay the usage series with HPAs and node autoscalers, and report cost, overload and Pending pods.
+
+        The result's ``compare`` tabulates it beside the replays of other settings.
+
+        Parameters
+        ----------
+        scenario
+            A Scenario that adds faults and expectations, as a file or a dict.
+        seed
+            The random seed. By default, that of the Scenario.
+
+        Examples
+        --------
+        >>> import pandas
+        >>> time = pandas.date_range("2026-03-09", periods=12, freq="5min")
+        >>> usage = pandas.DataFrame({"time": time, "workload": "shop/web", "cpu": 0.25, "memory": 2**28})
+        >>> gxsim.cluster("cluster.json", usage=usage).replay().summary.node_hours.item()  # doctest: +SKIP
+        6.0
+        """
+        from gxsim.notebook.replay import replay_with_progress
+
+        return replay_with_progress(self._case_with_scenario(scenario), seed)
+
+    @checks_keywords
+    @collector_paused()
+    def headroom(
+        self,
+        workload: str = "",
+        *,
+        podspec: Document | None = None,
+        mix: Document | Sequence[Document] = (),
+        tenant: Names = (),
+        buy: Names = (),
+        namespace: str = "",
+        by: str = "",
+        max_limit: int = 1000,
+        ignore_quota: bool = False,
+        usage: bool = False,
+        variables: Mapping[str, str] | None = None,
+        strict: bool = False,
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Count how many more pods fit: now, during rollouts, and with one or two nodes down.
+
+        Parameters
+        ----------
+        workload
+            Count replicas of this workload.
+        podspec, mix, tenant, buy, namespace, by, max_limit, ignore_quota, usage, variables, strict, autoscaling
+            As for ``gxsim.headroom``.
+
+        Examples
+        --------
+        >>> fits = gxsim.cluster("gx").headroom("backend-mainnet/api-gateway", max_limit=20).fits
+        >>> fits.query("counting == 'requests' and situation == 'now'").fits.item()
+        4
+        """
+        from gxsim.analysis.headroom.headroom import headroom
+
+        with mounted(*self._source.in_memory):
+            result = headroom(
+                self._case_requiring_nodes,
+                workload=workload,
+                podspec=podspec,  # type: ignore[arg-type]
+                mix=mix,  # type: ignore[arg-type]
+                tenant=tenant,
+                buy=buy,
+                namespace=namespace,
+                by=by,
+                max_limit=max_limit,
+                ignore_quota=ignore_quota,
+                usage=usage,
+                variables=variables,
+                strict=strict,
+                autoscaling=autoscaling,
+            )
+        return Reply(result, by_domain=bool(by), buys=bool(buy))
+
+    @checks_keywords
+    def whatif(
+        self,
+        *,
+        apply: Document | Sequence[Document] = (),
+        set: Names = (),
+        scale: Names | Mapping[str, int] = (),
+        grow: Names = (),
+        load: Names = (),
+        add_node: Names = (),
+        remove_node: Names = (),
+        sets: Names = (),
+    ) -> Reply:
+        """Preview changes. Without any, review the changes that produced this cluster.
+
+        Parameters
+        ----------
+        apply, set, scale, grow, load, add_node, remove_node, sets
+            As for ``gxsim.whatif``. *scale* may also be a mapping, such as ``{"shop/web": 6}``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").whatif(scale={"backend-mainnet/api-gateway": 4}).moves.pods.tolist()
+        [1]
+        """
+        from gxsim.analysis.whatif.whatif import compare_revisions
+
+        if isinstance(scale, Mapping):
+            scale = [f"{name}={replicas}" for name, replicas in scale.items()]
+        source, paths = self._source.with_inputs(apply)
+        changes = {"apply": paths, "set": set, "scale": scale, "grow": grow, "load": load}
+        changes |= {"add_node": add_node, "remove_node": remove_node, "sets": sets}
+        edits = parse_edits(changes, self._source.variables)
+        with mounted(*source.in_memory):
+            after = self._revision.apply_edits(edits)
+        return Reply(compare_revisions(self._revision if edits else self._revision.origin, after))
+
+    @checks_keywords
+    def survive(
+        self,
+        *,
+        sizes: int | Sequence[int] = (1, 2),
+        label: str = "",
+        zones: bool | None = None,
+        horizon_s: float | str = 3600.0,
+        duration_s: float | str | None = None,
+        most: int = 0,
+        jobs: int = 0,
+        owner_label: str = "",
+        namespace: str = "",
+        score: bool | None = None,
+        advise: bool | None = None,
+        changes: Names = (),
+        progress: Callable[[int, int], None] | None = None,
+        after_singles: Callable[[Survival], None] | None = None,
+        on_verdict: Callable[[Survival], None] | None = None,
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Find the nodes, pairs of nodes and zones whose failure causes an outage.
+
+        Parameters
+        ----------
+        sizes, label, zones, horizon_s, duration_s, most, jobs, owner_label, namespace, score, advise, changes
+            As for ``gxsim.survive``. ``sizes=1`` fails single nodes only.
+        progress, after_singles, on_verdict, autoscaling
+            As for ``gxsim.survive``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").survive(sizes=1, score=False, advise=False).is_safe
+        False
+        """
+        from gxsim.analysis.survive.survive import survive
+
+        result = survive(
+            self.case,
+            sizes=sizes,
+            label=label,
+            zones=zones,
+            horizon_s=horizon_s,
+            duration_s=duration_s,
+            most=most,
+            jobs=jobs,
+            owner_label=owner_label,
+            namespace=namespace,
+            score=score,
+            advise=advise,
+            changes=changes,
+            progress=progress,
+            after_singles=after_singles,
+            on_verdict=on_verdict,
+            autoscaling=autoscaling,
+        )
+        return Reply(result)
+
+    @checks_keywords
+    def drain(
+        self,
+        *nodes: Names,
+        all: bool = False,
+        selector: str = "",
+        timeout_s: float | str | None = None,
+        with_range: bool = True,
+        surge: int = 0,
+        duration_s: float | str | None = None,
+        seed: int | None = None,
+        runs: int = 1,
+        progress: Progress | None = None,
+        changes: Names = (),
+        advise: bool | None = None,
+        namespace: str = "",
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Rehearse a drain or a rolling node upgrade.
+
+        Parameters
+        ----------
+        *nodes
+            The nodes to drain.
+        all
+            Drain and reboot every node in turn.
+        selector, timeout_s, with_range, surge, duration_s, seed, runs, progress, changes, advise, namespace
+            As for ``gxsim.drain``, or with *all* for ``gxsim.upgrade``.
+        autoscaling
+            As for ``gxsim.drain``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").drain("srv1117946", advise=False).verdict.name
+        'OK'
+        """
+        from gxsim.analysis.drain.drain import drain
+        from gxsim.analysis.drain.upgrade import upgrade
+
+        names = flatten_names(nodes)
+        if bool(names) == all:
+            raise ScenarioError("drain", "give either node names or all=True")
+        if all and (selector or not with_range):
+            raise TypeError("drain() takes selector and with_range only with node names")
+        if not all and (surge or duration_s is not None):
+            raise TypeError("drain() takes surge and duration_s only with all=True")
+        options: dict[str, Any] = {"seed": seed, "runs": runs, "progress": progress, "changes": changes}
+        options |= {"advise": advise, "namespace": namespace, "autoscaling": autoscaling}
+        if timeout_s is not None:
+            options["timeout_s"] = timeout_s
+        case = self._case_requiring_nodes
+        if all:
+            return Reply(upgrade(case, surge=surge, duration_s=duration_s, **options), namespace=namespace)
+        return Reply(drain(case, names, selector=selector, with_range=with_range, **options), namespace=namespace)
+
+    @checks_keywords
+    def forecast(
+        self,
+        *,
+        start: date | None = None,
+        horizon_days: float | str = 1096,
+        from_traffic: bool = False,
+        paths: int = 10_000,
+        seed: int | None = None,
+        namespace: str = "",
+        growth: str | None = None,
+        load: str | None = None,
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Estimate when disks, volumes and nodes fill up.
+
+        Parameters
+        ----------
+        start
+            Show dates from this day on, instead of durations.
+        horizon_days, from_traffic, paths, seed, namespace, growth, load, autoscaling
+            As for ``gxsim.forecast``.
+
+        Examples
+        --------
+        >>> len(gxsim.cluster("gx").forecast(horizon_days=90, paths=100).disks)
+        34
+        """
+        from gxsim.analysis.forecast.forecast import forecast
+
+        result = forecast(
+            self._case_requiring_nodes,
+            horizon_days=horizon_days,
+            from_traffic=from_traffic,
+            paths=paths,
+            seed=seed,
+            namespace=namespace,
+            growth=growth,
+            load=load,
+            autoscaling=autoscaling,
+        )
+        return Reply(result, first_day=start)
+
+    @checks_keywords
+    def size(
+        self,
+        *shapes: Names,
+        shapes_file: File | pandas.DataFrame | None = None,
+        survive: Names = (),
+        growth: Names | float = (),
+        scale: Names = (),
+        load: Names | float = (),
+        apply: Document | Sequence[Document] = (),
+        set: Names = (),
+        add_node: Names = (),
+        remove_node: Names = (),
+        usage: bool = False,
+        max_replicas: bool = False,
+        new_nodes: bool = False,
+        resilience: bool = False,
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Find the cheapest nodes to add, or the nodes that can be removed.
+
+        Parameters
+        ----------
+        *shapes
+            Machine types or node shapes to choose from.
+        shapes_file, survive, growth, scale, load, apply, set, add_node, remove_node, usage, max_replicas, new_nodes
+            As for ``gxsim.size``. ``survive="node"`` plans for N-1. *growth* and *load* may also be factors.
+        resilience, autoscaling
+            As for ``gxsim.size``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").size("m6i.4xlarge").mixes[["plan", "shape"]].values.tolist()
+        [['remove', 'srv1117946']]
+        """
+        from gxsim.analysis.size.size import size
+
+        if not isinstance(growth, str | Sequence):
+            growth = growth_text(growth, "growth")
+        if not isinstance(load, str | Sequence):
+            load = f"{load:g}x"
+        with mounted(*self._source.in_memory):
+            result = size(
+                self.case,
+                flatten_names(shapes),
+                shapes_file=shapes_file,  # type: ignore[arg-type]
+                survive=survive,
+                growth=growth,
+                scale=scale,
+                load=load,
+                apply=apply,  # type: ignore[arg-type]
+                set=set,
+                add_node=add_node,
+                remove_node=remove_node,
+                usage=usage,
+                max_replicas=max_replicas,
+                new_nodes=new_nodes,
+                resilience=resilience,
+                autoscaling=autoscaling,
+            )
+            return Reply(result)
+
+    def compare_schedulers(self, *configurations: Document) -> pandas.DataFrame:
+        """Place the pods again with the current scheduler configuration and with others, and count the nodes in use.
+
+        All pods with a controller are recreated at once, so this shows where each configuration leads in the long run.
+
+        Parameters
+        ----------
+        *configurations
+            KubeSchedulerConfigurations, as files or dicts.
+
+        Examples
+        --------
+        >>> fit = {"name": "NodeResourcesFit", "args": {"scoringStrategy": {"type": "MostAllocated"}}}
+        >>> packing = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+        >>> packing["profiles"] = [{"pluginConfig": [fit]}]
+        >>> gxsim.cluster("gx/busy-shop").compare_schedulers(packing).pending.tolist()
+        [0, 0]
+        """
+        from gxsim.analysis.placement.scheduler_comparison import compare_schedulers
+
+        memory, placed = InMemoryInputs(self._source.in_memory), self._placed
+        case, paths = placed.case, memory.to_paths(configurations)
+        profiles = {"current": case.profile}
+        with mounted(*memory.files):
+            for number, (configuration, path) in enumerate(zip(configurations, paths, strict=True), 1):
+                profile, configured = with_scheduler(path, case.cluster, {})
+                for part in configured.unmodelled[len(case.cluster.unmodelled) :]:
+                    warnings.warn(f"{path}: {part.name}: {part.reason}", stacklevel=2)
+                name = f"configuration {number}" if is_in_memory(configuration) else str(path)
+                profiles[name] = profile.with_version_settings(case.model.control_plane)
+        return compare_schedulers(placed.state, profiles).frame()
+
+    @checks_keywords
+    def availability(
+        self,
+        *,
+        seed: int | None = None,
+        all_cut_sets: bool = False,
+        namespace: str = "",
+        not_in_product: Collection[str] = (),
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Estimate the yearly downtime of each Service.
+
+        Parameters
+        ----------
+        seed, all_cut_sets, namespace, not_in_product, autoscaling
+            As for ``gxsim.availability``.
+
+        Examples
+        --------
+        >>> answer = gxsim.cluster("gx").availability(namespace="ingress-nginx")
+        >>> float(answer.availability.down_minutes.max()) > 0
+        True
+        """
+        from gxsim.analysis.availability.availability import availability
+
+        result = availability(
+            self._case_requiring_nodes,
+            seed=seed,
+            all_cut_sets=all_cut_sets,
+            namespace=namespace,
+            not_in_product=not_in_product,
+            autoscaling=autoscaling,
+        )
+        return Reply(result)
+
+    @checks_keywords
+    def optimise(self, *, goal: str = "", patches: bool = False) -> Reply:
+        """Find pod moves that improve the placement.
+
+        Parameters
+        ----------
+        goal, patches
+            As for ``gxsim.optimise``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").optimise(goal="pending").goals.set_index("goal").best["nodes"].item()
+        3
+        """
+        from gxsim.analysis.optimise.optimise import optimise
+
+        return Reply(optimise(self._case_requiring_nodes, goal=goal, patches=patches))
+
+    @checks_keywords
+    def advise(
+        self,
+        *shapes: Names,
+        usage: bool = False,
+        namespace: str = "",
+        most: int = 0,
+        tries: int = 0,
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Rank small changes by their effect on downtime, headroom and cost.
+
+        Parameters
+        ----------
+        *shapes
+            Machine types or node shapes to try.
+        usage, namespace, most, tries, autoscaling
+            As for ``gxsim.advise``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").advise(most=1, tries=1).gains.goal.tolist()
+        ['outage', 'price']
+        """
+        from gxsim.analysis.advise.advise import advise
+
+        result = advise(
+            self._case_requiring_nodes,
+            flatten_names(shapes),
+            usage=usage,
+            namespace=namespace,
+            most=most,
+            tries=tries,
+            autoscaling=autoscaling,
+        )
+        return Reply(result)
+
+    @checks_keywords
+    def check(
+        self,
+        *,
+        namespace: str = "",
+        fail_on: str = "error",
+        suite: Document | None = None,
+        fetch_charts: bool = False,
+        allow_unrendered: bool = False,
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Find outages, single points of failure and pods that cannot restart.
+
+        Parameters
+        ----------
+        namespace, fail_on, suite, fetch_charts, allow_unrendered, autoscaling
+            As for ``gxsim.check``.
+
+        Examples
+        --------
+        >>> "single-point" in set(gxsim.cluster("gx").check().findings.rule)
+        True
+        """
+        from gxsim.analysis.review.check import check
+
+        result = check(
+            self.case,
+            namespace=namespace,
+            fail_on=fail_on,
+            suite=suite,  # type: ignore[arg-type]
+            fetch_charts=fetch_charts,
+            allow_unrendered=allow_unrendered,
+            autoscaling=autoscaling,
+        )
+        return Reply(result)
+
+    @checks_keywords
+    def graph(self, *, namespace: str = "") -> Reply:
+        """Show the dependencies between workloads.
+
+        Parameters
+        ----------
+        namespace
+            As for ``gxsim.graph``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").graph().tables
+        ['dependencies', 'workloads']
+        """
+        from gxsim.analysis.explain.graph import graph
+
+        return Reply(graph(self.case, namespace=namespace))
+
+    @checks_keywords
+    def reach(
+        self,
+        source: str = "",
+        target: str = "",
+        port: int | str | None = None,
+        *,
+        namespace: str = "",
+        expect: File | None = None,
+    ) -> Reply:
+        """Check which connections NetworkPolicies allow.
+
+        Parameters
+        ----------
+        source, target
+            A workload, Service, pod, node, address or ``"outside"``. By default, all workloads.
+        port
+            A port such as ``443`` or ``"53/UDP"``. By default, any.
+        namespace, expect
+            As for ``gxsim.reach``.
+
+        Examples
+        --------
+        >>> bool(gxsim.cluster("gx").reach("backend-mainnet/api-gateway", "backend-mainnet/svc/postgres-primary", 5432))
+        True
+        """
+        from gxsim.analysis.access.reach import reach
+
+        return Reply(reach(self.case, source, target, port, namespace=namespace, expect=expect))
+
+    @checks_keywords
+    def can_i(
+        self,
+        verb: str = "",
+        resource: str = "",
+        *,
+        as_user: str = "",
+        as_groups: Names = (),
+        namespace: str = "",
+        all_namespaces: bool = False,
+        subresource: str | None = None,
+    ) -> Reply:
+        """Check an RBAC permission of ``as_user``, or list who has it.
+
+        Parameters
+        ----------
+        verb, resource
+            As for ``kubectl auth can-i``.
+        as_user, as_groups, namespace, all_namespaces, subresource
+            As for ``gxsim.can_i``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").can_i("delete", "nodes", as_user="backend-mainnet/api-gateway").allowed
+        False
+        """
+        from gxsim.analysis.access.can_i import can_i
+
+        result = can_i(
+            self.case,
+            verb,
+            resource,
+            as_user=as_user,
+            as_groups=as_groups,
+            namespace=namespace,
+            all_namespaces=all_namespaces,
+            subresource=subresource,
+        )
+        return Reply(result)
+
+    @checks_keywords
+    def paths(
+        self,
+        *,
+        rate: float | str | Sequence[float | str] | Mapping[str, float] | None = None,
+        delays: str = "",
+        load_sweep: bool = False,
+        seed: int | None = None,
+        runs: int = 1,
+        progress: Progress | None = None,
+        changes: Names = (),
+        advise: bool | None = None,
+        namespace: str = "",
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Show request errors, latency and bottlenecks.
+
+        Parameters
+        ----------
+        rate, delays, load_sweep, seed, runs, progress, changes, advise, namespace, autoscaling
+            As for ``gxsim.paths``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").paths(rate=1, advise=False).paths.path[0]
+        'identity'
+        """
+        from gxsim.analysis.run.paths import paths
+
+        result = paths(
+            self.case,
+            rate=rate,
+            delays=delays,
+            load_sweep=load_sweep,
+            seed=seed,
+            runs=runs,
+            progress=progress,
+            changes=changes,
+            advise=advise,
+            namespace=namespace,
+            autoscaling=autoscaling,
+        )
+        return Reply(result)
+
+    @checks_keywords
+    def quorum(self, *, seed: int | None = None, namespace: str = "", autoscaling: bool = True) -> Reply:
+        """Show how many failures each consensus group tolerates.
+
+        Parameters
+        ----------
+        seed, namespace, autoscaling
+            As for ``gxsim.quorum``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").quorum().consensus_groups[["group", "tolerates_nodes"]].values.tolist()
+        [['orderers', 1], ['etcd', 1]]
+        """
+        from gxsim.analysis.scenario.quorum import quorum
+
+        return Reply(quorum(self.case, seed=seed, namespace=namespace, autoscaling=autoscaling))
+
+    @checks_keywords
+    def ledger(
+        self,
+        *,
+        rates: float | Sequence[float] = (),
+        resubmission: str = "",
+        broadcast: str = "",
+        waits_for_commit: bool = False,
+        fit: File | None = None,
+        fit_round: str = "",
+        fit_channel: str = "",
+        seed: int | None = None,
+        runs: int = 1,
+        progress: Progress | None = None,
+        namespace: str = "",
+        autoscaling: bool = True,
+    ) -> Reply:
+        """Show commit latency and stalls of a Hyperledger Fabric ledger.
+
+        Parameters
+        ----------
+        rates, resubmission, broadcast, waits_for_commit, fit, fit_round, fit_channel, seed, runs, progress, namespace
+            As for ``gxsim.ledger``.
+        autoscaling
+            As for ``gxsim.ledger``.
+
+        Examples
+        --------
+        >>> gxsim.cluster("gx").ledger(rates=10).ledger_latency.channel.unique().tolist()
+        ['mainnet']
+        """
+        from gxsim.analysis.scenario.ledger import ledger
+
+        result = ledger(
+            self.case,
+            rates=rates,
+            resubmission=resubmission,
+            broadcast=broadcast,
+            waits_for_commit=waits_for_commit,
+            fit=fit,
+            fit_round=fit_round,
+            fit_channel=fit_channel,
+            seed=seed,
+            runs=runs,
+            progress=progress,
+            namespace=namespace,
+            autoscaling=autoscaling,
+        )
+        return Reply(result)
+
+    @property
+    def case(self) -> Case:
+        """This cluster as a Case, which every gxsim function accepts.
+
+        Examples
+        --------
+        >>> c = gxsim.cluster("gx")
+        >>> gxsim.allocation(c.case).frame().node.nunique()
+        4
+        """
+        with collector_paused():
+            return self._revision.case
+
+    @property
+    def _revision_with_nodes(self) -> Revision:
+        """The current revision of the cluster. Raises ScenarioError if it has no nodes."""
+        if not self._revision.has_nodes:
+            raise ScenarioError("cluster", 'the input has no nodes; add some, for example add_nodes("m6i.xlarge", 3)')
+        return self._revision
+
+    @property
+    def _case_requiring_nodes(self) -> Case:
+        """The current Case, for commands that need nodes. Raises ScenarioError if it has none."""
+        return self._revision_with_nodes.case
+
+    @property
+    def _placed(self) -> Placed:
+        """The current placement of the pods. Raises ScenarioError if the cluster has no nodes."""
+        case = self._case_requiring_nodes
+        return replace(self._revision.placed, case=case)
+
+    def _case_with_scenario(self, scenario: Document) -> Case:
+        """Return the current Case, reloaded with *scenario* if one is given."""
+        source, path = self._source.with_inputs(scenario)
+        return source.load(str(path)).case if path else self.case
+
+
+def growth_text(growth: str | float, where: str) -> str:
+    """Format *growth* as an argument of ``--grow``. Raises ScenarioError for a number that may be a percentage."""
+    if isinstance(growth, str):
+        return growth
+    if not 1 <= growth < MAX_GROWTH_FACTOR:
+        percent = f"{growth * 100 if growth < 1 else growth:g}%"
+        raise ScenarioError(where, f'{growth:g} is ambiguous; write "{percent}" or "{growth:g}x"')
+    return f"{growth:f}".rstrip("0").rstrip(".") + "x"
+
+
+def flatten_names(names: Sequence[Names]) -> list[str]:
+    """Flatten arguments that are each a name or a list of names into one list."""
+    return [str(name) for part in names for name in as_list(part)]
