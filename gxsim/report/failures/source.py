@@ -54,7 +54,9 @@ def source_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
     """Yield sentences on how to use the files of *change* in the output *folder*, and on what they lack."""
     for name, root in diff_roots(change).items():
         is_here = root == Path.cwd().resolve()
-        diff = str(folder / name) if is_here else os.path.relpath((folder / name).resolve(), root)
+        diff = str(folder / name)
+        if not (is_here or folder.is_absolute()):  # git resolves it from the root
+            diff = os.path.relpath(Path(diff).resolve(), root)
         command = ["git", *([] if is_here else ["-C", os.path.relpath(root)]), "apply", diff]
         files = sum(repository_of(file) == root for file in change.texts)
         yield f"Change {counted(files, 'file')} of the source: {shlex.join(command)}"
