@@ -15,7 +15,7 @@ from gxsim.analysis.edits.replica_growth import notes_on_growth
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.forecast.growth import PodGrowthForecast, forecast_pod_growth, parse_growth_rate
 from gxsim.analysis.forecast.load_growth import LoadForecast, forecast_load
-from gxsim.analysis.forecast.urgency import judge_storage
+from gxsim.analysis.forecast.urgency import find_filling, judge_storage
 from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.size_limits import check_forecast
@@ -27,6 +27,8 @@ from gxsim.simulation.storage import forecast as storage
 from gxsim.simulation.storage.assumptions import deciding_inputs, uncounted_data_caveats, workloads_without_store
 from gxsim.simulation.storage.failing_services import FullDiskOutage, find_full_disk_outages
 from gxsim.simulation.storage.forecast import (
+    FULL,
+    P50,
     QUANTILES,
     Forecast,
     ImageLimit,
@@ -36,7 +38,8 @@ from gxsim.simulation.storage.forecast import (
     VolumeMove,
     restart_times_by_pvc,
 )
-from gxsim.simulation.storage.growth_drivers import RandomDraws, TrafficGrowth, traffic_growths
+from gxsim.simulation.storage.growth_drivers import MONTH_DAYS, RandomDraws, TrafficGrowth, traffic_growths
+from gxsim.simulation.storage.retention import ShorterRetention, find_shorter_retentions
 from gxsim.simulation.storage.rpo_rto import (
     DoubleDiskFailure,
     Exposure,
@@ -107,6 +110,18 @@ LEVELS = TableSchema(
         Column("name", str, "Name of the disk or volume"),
         Column("day", float, "Day of the forecast"),
         *_quantile_columns("bytes", "What it holds then"),
+    ),
+    GIVEN_BY,
+)
+RETENTIONS = TableSchema(
+    "retentions",
+    "Shorter backup retentions that keep a disk or volume from filling up, or at least double the time until then",
+    (
+        *DISK_COLUMNS,
+        Column("backup", str, "Name of the backup in the Model"),
+        Column("keep", int, "Copies kept now"),
+        Column("proposed_keep", int, "Copies to keep"),
+        *_quantile_columns("full_days", "Days until it is full with that many"),
     ),
     GIVEN_BY,
 )
@@ -246,6 +261,8 @@ class StorageForecast(CommandResult):
         When growing load overloads a workload. Set only if a rate was given as ``load``.
     image_limit : ImageLimit or None
         When the kubelet starts image garbage collection on the disk that fills up first.
+    retentions : sequence of ShorterRetention
+        How many backups to keep where they fill a disk or volume, and when it is full then.
     """
 
     levels: Forecast
@@ -266,21 +283,29 @@ class StorageForecast(CommandResult):
     pod_growth: PodGrowthForecast | None = None
     load_growth: LoadForecast | None = None
     image_limit: ImageLimit | None = None
+    retentions: Sequence[ShorterRetention] = ()
 
     @property
     def verdict(self) -> Verdict:
-        """The urgency of the first shortage: that by growing pods or load, if asked for, unless storage is worse."""
-        growth = self.pod_growth or self.load_growth
-        verdict = judge_storage(self.levels) if growth is None or self.is_storage_worse else growth.verdict
+        """The highest urgency: of storage, and of growing pods or load if those were asked for."""
+        growth, verdict = self.pod_growth or self.load_growth, judge_storage(self.levels)
+        if growth is not None:
+            verdict = max(growth.verdict, verdict) if find_filling(self.levels) else growth.verdict
         return qualify_verdict(verdict, self.beginning.gaps)
 
     @property
-    def is_storage_worse(self) -> bool:
-        """True if growing pods or load were asked for, but storage that fills up is the larger risk."""
-        growth = self.pod_growth or self.load_growth
-        if growth is None or not self.levels.rows:
+    def is_storage_first(self) -> bool:
+        """True if a disk or volume is full before growing pods or load reach a limit, or they were not asked for.
+
+        If their limit is unknown, only storage that is at risk comes first.
+        """
+        growth, filling = self.pod_growth or self.load_growth, find_filling(self.levels)
+        if growth is None or not filling:
+            return growth is None
+        if growth.verdict is Verdict.UNKNOWN and judge_storage(self.levels) < Verdict.UNKNOWN:
             return False
-        return judge_storage(self.levels) > max(growth.verdict, Verdict.UNKNOWN)
+        full_days = float(self.levels.dates[FULL, filling[0], P50])
+        return growth.first_month is None or full_days < growth.first_month * MONTH_DAYS
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -290,6 +315,7 @@ class StorageForecast(CommandResult):
             _disks_table(self.levels, self.assumes),
             _levels_table(self.levels),
             _purchases_table(self.purchases),
+            _retentions_table(self.retentions),
             _moves_table(self.moves),
             _exposures_table(self.exposures),
             _second_losses_table(self.second_losses),
@@ -400,6 +426,7 @@ def forecast(
         image_limit=storage.forecast_image_gc(
             state, model, Streams(case.scenario.seed), levels, from_traffic=from_traffic
         ),
+        retentions=find_shorter_retentions(state, model, case.scenario.seed, levels, from_traffic=from_traffic),
         left_out=uncounted_data_caveats(state, model),
         without_store=workloads_without_store(state, model),
         pod_growth=pod_growth,
@@ -452,6 +479,7 @@ def _restrict_to_scope(answer: StorageForecast, scope: NamespaceScope) -> Storag
         answer,
         levels=levels,
         purchases=[purchase for purchase in answer.purchases if purchase.row.name in names],
+        retentions=[retention for retention in answer.retentions if retention.row.name in names],
         moves=[move for move in answer.moves if move.claim in names],
         exposures=[exposure for exposure in answer.exposures if exposure.namespace == scope.namespace],
         growth=[coupling for coupling in answer.growth if coupling.growth.namespace == scope.namespace],
@@ -538,6 +566,20 @@ def _purchases_table(purchases: Sequence[Purchase]) -> Table:
         for purchase in purchases
     ]
     return _table(PURCHASES, rows)
+
+
+def _retentions_table(retentions: Sequence[ShorterRetention]) -> Table:
+    rows = (
+        {
+            **_disk_cells(retention.row),
+            "backup": retention.backup.name,
+            "keep": retention.backup.keep,
+            "proposed_keep": retention.keep,
+            **_quantile_cells("full_days", retention.full_days),
+        }
+        for retention in retentions
+    )
+    return _table(RETENTIONS, rows)
 
 
 def _moves_table(moves: Sequence[VolumeMove]) -> Table:

@@ -129,12 +129,14 @@ class WorkloadShortage:
     """The number of Pending or rejected ``pods`` of one ``workload``, and what limits them.
 
     ``new_node`` says why its Pending pods get no new node, or that they still might. It is None if there are none.
+    ``denial`` says why admission rejects its pods, if it does.
     """
 
     workload: str
     pods: int
     limited_by: Reason | str
     new_node: NewNodePrediction | None = None
+    denial: Denial | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -188,6 +190,12 @@ class PodGrowthForecast:
             ),
             has_warnings=bool(shortages or len(self.caps)),
         )
+
+    @property
+    def first_month(self) -> int | None:
+        """The first month in which pods do not fit in any situation or an HPA caps them; None beyond the horizon."""
+        months = [shortage.month for shortage in self.shortages.values() if shortage.month is not None]
+        return min((*months, *self.caps.columns["month"]), default=None)
 
     @property
     def node_autoscaler(self) -> str:
@@ -449,7 +457,7 @@ def _current_shortages(placed: Placed) -> list[WorkloadShortage]:
         name, denial = owner.key, denials.get(row["workload"])
         count = row["missing"] + (shortages[name].pods if name in shortages else 0)
         shortages[name] = WorkloadShortage(
-            workload=name, pods=count, limited_by=_describe_denial(denial) if denial else row["why"]
+            workload=name, pods=count, limited_by=_describe_denial(denial) if denial else row["why"], denial=denial
         )
     return [*shortages.values()]
 

@@ -56,6 +56,11 @@ class LoadForecast:
         return {name: month for name, limit in limits.items() if (month := self.month_of(limit)) is not None}
 
     @property
+    def first_month(self) -> int | None:
+        """The first month in which any limit is passed; None beyond the horizon."""
+        return min(self.first_months.values(), default=None)
+
+    @property
     def verdict(self) -> Verdict:
         """DEGRADED for an overload today, AT_RISK for one within three months even at N-1, WARNING for any other."""
         months = self.first_months

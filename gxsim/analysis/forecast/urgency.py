@@ -3,12 +3,10 @@
 import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
-from gxsim.simulation.storage.forecast import Forecast, has_hard_limit
+from gxsim.simulation.storage.forecast import FULL, P10, P50, Forecast, has_hard_limit
 
 YEAR_DAYS = 365.25
 SOON_DAYS = 90.0
-P10, P50 = 0, 1
-FULL = 1  # in Forecast.dates, which has the day of the alert first
 REPORTED_KINDS = ("node", "volume", "copies", "etcd")
 
 

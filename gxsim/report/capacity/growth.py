@@ -53,7 +53,7 @@ def pod_growth_answer(growth: PodGrowthForecast, base: Answer, start: date | Non
         headline=headline,
         table=_shortages_grid(growth, start),
         facts=facts,
-        fixes=(),
+        fixes=[*_quota_fixes(growth)],
         next_command=("size", "--growth", grow, "--survive", "node"),
         caveats=[*_growth_caveats(growth)],
         details=lambda: [_hpa_caps_grid(growth.caps, start)],
@@ -173,6 +173,16 @@ def _growth_facts(growth: PodGrowthForecast, start: date | None) -> Iterator[str
     yield from _refusal_facts(growth)
     if N_MINUS_1 not in growth.shortages:
         yield f"With one node down, {growth.losses.why if growth.losses else 'no node is left'}."
+
+
+def _quota_fixes(growth: PodGrowthForecast) -> Iterator[Fix]:
+    """Yield a fix for each ResourceQuota that rejects the first pods, as more nodes would not help those."""
+    resources = defaultdict[str, list[str]](list)  # by quota
+    for lack in growth.shortages[NOW].lacks:
+        if lack.denial and lack.denial.exceeded_quota:
+            resources[f"{lack.workload.partition('/')[0]}/{lack.denial.exceeded_quota}"] += lack.denial.resources
+    for quota, names in resources.items():
+        yield Fix(f"Raise {listed(list(dict.fromkeys(names)), 3)} in the ResourceQuota {quota}.")
 
 
 def _growth_caveats(growth: PodGrowthForecast) -> Iterator[str]:

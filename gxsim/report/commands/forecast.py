@@ -7,7 +7,7 @@ from datetime import date
 import numpy as np
 
 from gxsim.analysis.forecast.forecast import StorageForecast
-from gxsim.analysis.forecast.urgency import FULL, P10, P50, find_filling, has_any_date, has_date
+from gxsim.analysis.forecast.urgency import find_filling, has_any_date, has_date
 from gxsim.model.base.notes import ABOUT_ETCD
 from gxsim.report.capacity.forecast import (
     describe_horizon,
@@ -25,14 +25,17 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.storage.byte_format import format_bytes_like, format_decimal_bytes, format_size
-from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast, has_hard_limit
+from gxsim.simulation.storage.forecast import ALERT_SHARE, FULL, P10, P50, Forecast, has_hard_limit
+from gxsim.simulation.storage.growth_drivers import DAY_S
 from gxsim.simulation.storage.plan import StorageRow as Disk
+from gxsim.simulation.storage.retention import ShorterRetention
+from gxsim.util.units import human_duration
 
 NOUNS = {"node": "disk of", "volume": "PVC", "copies": "PVC", "etcd": "quota of"}
 
 
 def forecast_answer(result: StorageForecast, first_day: date | None = None) -> Answer:
-    """Report what fills up when: as dates from *first_day* if it is given, otherwise as times from now."""
+    """Report the earliest limit, then the others: as dates from *first_day* if given, otherwise as times from now."""
     storage = _storage_answer(result, first_day)
     if result.pod_growth:
         growth = pod_growth_answer(result.pod_growth, storage, first_day)
@@ -48,10 +51,18 @@ def forecast_answer(result: StorageForecast, first_day: date | None = None) -> A
     )
     if not result.levels.rows:
         return replace(answer, about=())
-    answer = replace(answer, fixes=[*growth.fixes, *storage.fixes])
-    if result.is_storage_worse:
-        return replace(answer, headline=storage.headline, facts=[growth.headline, *growth.facts])
-    return replace(answer, facts=[*growth.facts, storage.headline])
+    if not result.is_storage_first:
+        return replace(answer, facts=[*growth.facts, storage.headline], fixes=[*growth.fixes, *storage.fixes])
+    growth_tables = [growth.table] if growth.table else []
+    return replace(
+        answer,
+        headline=storage.headline,
+        table=storage.table,
+        facts=[growth.headline, *growth.facts],
+        fixes=[*storage.fixes, *growth.fixes],
+        caveats=[*storage.caveats, *growth.caveats],
+        details=lambda: [*growth_tables, *answer.details()],
+    )
 
 
 def _storage_answer(result: StorageForecast, start: date | None) -> Answer:
@@ -161,21 +172,47 @@ def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]
 
 
 def _resize_fixes(result: StorageForecast, start: date | None) -> Iterator[Fix]:
-    """Yield the size needed, and by when, for each hard limit that fills up, or else for the first to need resizing."""
+    """Yield the size needed, and by when, for each hard limit that fills up, or else for the first to need resizing.
+
+    A shorter retention of its backups comes first.
+    """
     levels, purchases = result.levels, [purchase for purchase in result.purchases if has_hard_limit(purchase.row)]
     full = [levels.rows[index] for index in levels.first_full()]
     if purchases and purchases[0].row.unused_images:  # reaching 85% only triggers image garbage collection
         purchases.sort(key=lambda purchase: full.index(purchase.row) if purchase.row in full else len(full))
     for purchase in [purchase for purchase in purchases if purchase.row in full] or purchases[:1]:
         disk, deadline = purchase.row, _when(purchase.by_days, start, is_deadline=True)
+        retention = next((retention for retention in result.retentions if retention.row == disk), None)
+        if retention:
+            yield _retention_fix(retention, levels, start)
         if disk.unused_images and disk.unused_images.limit == ALERT_SHARE:
             deadline = "before it is full"
         size = f"{format_bytes_like(purchase.needed_bytes, disk.size_bytes)} {deadline}"
         if disk.kind == "etcd":
             yield Fix(f"Compact and defragment etcd, or raise --quota-backend-bytes to {size}.")
         else:
-            fix = f"Resize the {_name(disk)} to {size}"
+            fix = f"{'Or resize' if retention else 'Resize'} the {_name(disk)} to {size}"
             yield Fix(first_that_fits(f"{fix} (lasts {describe_horizon(levels)}).", f"{fix}.", max_length=95))
+
+
+def _retention_fix(retention: ShorterRetention, levels: Forecast, start: date | None) -> Fix:
+    """Say how many backups to keep, how far back they then reach, and when the disk or volume is full."""
+    backup, (early_days, median_days) = retention.backup, retention.full_days[[P10, P50]]
+    new_reach, old_reach = (_format_reach(keep * backup.every_days) for keep in (retention.keep, backup.keep))
+    if np.isfinite(median_days):
+        outcome = f"is full {_when(median_days, start)}"
+    else:
+        outcome = f"lasts beyond {describe_horizon(levels)}"
+    if np.isfinite(early_days) and _when(early_days, start) not in outcome:
+        outcome += f" (10% chance: full {_when(early_days, start)})"
+    return Fix(
+        f"Keep {retention.keep} copies of {backup.name} on the {_name(retention.row)} instead of {backup.keep}, and it "
+        f"{outcome}. They cover {new_reach} instead of {old_reach}; store older ones elsewhere."
+    )
+
+
+def _format_reach(days: float) -> str:
+    return f"{days:.4g} days" if days > 1 else human_duration(days * DAY_S)
 
 
 def _input_fixes(levels: Forecast) -> list[Fix]:
@@ -200,4 +237,5 @@ def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[st
     if hosts := [disk.name for disk in disks if disk.kind == "node" and disk.has_unknown_host]:
         yield f"Not counted: OS, images and logs on {counted(len(hosts), 'node')} (no hostGrowth in the Model)."
     if filling and (assumptions := result.assumes.get(filling[0])):
-        yield f"The first date assumes {', '.join(assumptions)}."
+        subject = "The first date" if result.is_storage_first else "The storage forecast"
+        yield f"{subject} assumes {', '.join(assumptions)}."

@@ -61,6 +61,8 @@ def restart_times_by_pvc(state: ClusterState, model: Model) -> dict[str, float]:
 
 
 QUANTILES = (0.1, 0.5, 0.9)
+P10, P50 = 0, 1
+FULL = 1  # in Forecast.dates, which has the day of the alert first
 ALERT_SHARE, FULL_SHARE = 0.85, 1.0  # fractions of the size: the usual alert threshold, and full
 PATHS_AT_ONCE = 128  # fits the second-level cache; benchmarks/test_growth.py
 BLOCK_BYTES = 64 << 20  # limit for the daily driver levels in memory; a block of rows may keep twice this

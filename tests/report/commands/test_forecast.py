@@ -3,6 +3,9 @@
 from datetime import date
 from pathlib import Path
 
+import numpy as np
+import pytest
+
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.forecast.forecast import StorageForecast
@@ -84,3 +87,66 @@ def test_replica_growth(request, tmp_path: Path) -> None:
 def test_the_suggested_growth_is_a_whole_percentage():
     forecast = gxsim.forecast(TESTS.parent / "docs/example/shop.yaml", growth="10%/month")
     assert render(forecast).next_command[:3] == ("size", "--growth", "186%")
+
+
+WEB = """
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  replicas: 4
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: nginx, resources: {requests: {cpu: 100m}}}]}
+---
+apiVersion: v1
+kind: ResourceQuota
+metadata: {name: team}
+spec: {hard: {pods: "8"}}
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("per_day", "growth", "is_storage_first", "verdict"),
+    [
+        ("500Mi", "15%/month", False, Verdict.AT_RISK),  # the quota after 5 months, the disk after 7
+        ("500Mi", "5%/month", True, Verdict.AT_RISK),
+        ("200Mi", "1%/year", True, Verdict.WARNING),
+    ],
+)
+def test_the_earliest_limit_leads(per_day, growth, is_storage_first, verdict, tmp_path: Path) -> None:
+    (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("[2Gi, 2Gi]", f"[{per_day}, {per_day}]") + WEB)
+    answer = render(gxsim.forecast([tmp_path / "cluster.yaml"], paths=100, growth=growth))
+    assert answer.verdict is verdict
+    assert ("disk of box" in answer.headline, answer.table.name == "disks") == (is_storage_first, is_storage_first)
+    assert ("disk of box" if is_storage_first else "ResourceQuota default/team") in answer.fixes[0].text
+
+
+def forecast_with_backups(folder: Path, data: str, backup: str = "") -> StorageForecast:
+    model = f"{data}, source: measured}}]\n  backups: [{{name: dump, namespace: default, workload: queue, every: 1d, "
+    model += f"keep: 30, restore: [1m, 2m], {backup}source: measured}}]"
+    (folder / "cluster.yaml").write_text(CLUSTER.replace("perDay: [2Gi, 2Gi], source: measured}]", model))
+    return gxsim.forecast([folder / "cluster.yaml"], horizon_days=365, paths=100)
+
+
+def test_retention_is_the_most_backups_that_fit(request, tmp_path: Path) -> None:
+    """9Gi of data and 10 copies take 99Gi of the 100Gi."""
+    result = forecast_with_backups(tmp_path, "perDay: [300Mi, 300Mi], retention: 30d")
+    (retention,) = result.tables["retentions"].rows()
+    assert (retention["backup"], retention["proposed_keep"], retention["p10_full_days"]) == ("dump", 10, np.inf)
+    assert_transcript(request, "forecast-retention", screen(result))
+
+
+def test_a_retention_that_only_delays_the_full_disk_gives_its_date(tmp_path: Path) -> None:
+    """The data and two copies fill 100Gi after 100 / (3 * 0.25) days."""
+    (retention,) = forecast_with_backups(tmp_path, "perDay: [256Mi, 256Mi]").tables["retentions"].rows()
+    assert (retention["proposed_keep"], retention["p50_full_days"]) == (2, 134)
+
+
+@pytest.mark.parametrize("backup", ["offNode: true, ", "sizeRatio: [0.01, 0.01], "])
+def test_backups_that_do_not_fill_the_disk_are_kept(backup: str, tmp_path: Path) -> None:
+    result = forecast_with_backups(tmp_path, "perDay: [1Gi, 1Gi]", backup)
+    assert (result.verdict, result.retentions) == (Verdict.AT_RISK, [])

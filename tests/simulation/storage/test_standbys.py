@@ -117,7 +117,7 @@ def test_services_fail_with_a_full_disk_and_may_fail_with_a_full_claim(tmp_path:
 
 @pytest.mark.slow
 def test_the_headline_names_the_writes_that_decide_it() -> None:
-    answer = gxsim.forecast("gx/node-loss", horizon_days=30, paths=100, from_traffic=True)
+    answer = gxsim.forecast("gx/node-loss", horizon_days=730, paths=100, from_traffic=True)
     assert "0.25 writes/s" in screen(answer, verbose=True)
 
 
