@@ -4,7 +4,8 @@ from collections.abc import Collection, Mapping
 from functools import cached_property
 from typing import NamedTuple
 
-from gxsim.analysis.core.service_status import ServiceStatus
+from gxsim.analysis.core.service_status import ServiceStatus, find_planned_paths
+from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.ingress_paths import BlockedIngress, IngressPaths
 from gxsim.errors import ScenarioError
@@ -60,6 +61,7 @@ class SubjectSelection:
     ):
         self._points, self._scope, self.ways, entries = points, scope, ways, ways.entries
         self._statuses = statuses
+        self._planned_paths = find_planned_paths(points.model, statuses)
         self._used_paths = {path.name for path in points.model.paths if path.share > 0}
         self.all = {
             vertex: AvailabilitySubject(kind, vertex.key)
@@ -146,18 +148,15 @@ class SubjectSelection:
 
         A Service is not one if it is unused or planned, its pods are unknown or run to completion, or it only names
         something external. An entry point is not one if all users share it and use request paths, which fail with it.
+        Nor is a path to a planned Service.
         """
         members, graph = self._points.members, self._points.graph
         if vertex.kind == ENTRY:
             return len(active_populations(self._points.model)) > 1 or not self._used_paths
         if vertex.kind != SERVICE:
-            return True
+            return vertex.kind != PATH or vertex.name not in self._planned_paths
         if vertex in members:
-            return self._statuses.get(vertex.key) not in (
-                ServiceStatus.UNUSED,
-                ServiceStatus.UNKNOWN,
-                ServiceStatus.PLANNED,
-            )
+            return self._statuses.get(vertex.key) not in WITHOUT_OUTAGE
         return any(
             dependency.target.kind == SERVICE and dependency.target in members
             for dependency in graph.direct_dependencies(vertex)

@@ -1,7 +1,7 @@
 """Decide once for all commands whether each Service starts out serving, down, unused, unknown or planned."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from enum import Enum
 from functools import cached_property
 
@@ -24,6 +24,7 @@ from gxsim.loader.files.monitoring_files import OPERATOR_KINDS
 from gxsim.loader.objects.ingresses import find_backends
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Service
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import PATH, Vertex, service_vertex
 
@@ -59,6 +60,17 @@ def find_service_statuses(case: Case, state: ClusterState) -> dict[str, ServiceS
         else:
             statuses[service.key] = ServiceStatus.UNKNOWN if service.key in unknown else ServiceStatus.SERVING
     return statuses
+
+
+def find_planned_paths(model: Model, statuses: Mapping[str, ServiceStatus]) -> dict[str, str]:
+    """Map the name of each request path that enters at a planned Service to that Service.
+
+    The result is empty if no other path has requests, because nothing would be left to judge.
+    """
+    edges, used = {edge.name for edge in model.edges}, [path for path in model.paths if path.share]
+    entries = {path.name: next((step for step in path.steps if step not in edges), "") for path in used}
+    planned = {name: service for name, service in entries.items() if statuses.get(service) is ServiceStatus.PLANNED}
+    return planned if len(planned) < len(used) else {}
 
 
 def find_unready_services(state: ClusterState) -> Iterator[str]:

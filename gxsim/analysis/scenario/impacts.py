@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.core.result import tables_by_name
-from gxsim.analysis.core.service_status import ServiceStatus
+from gxsim.analysis.core.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE, find_impacts, judge_preexisting, outage_impacts
 from gxsim.analysis.outage.impact import Effect, Impact, impacts_table
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
@@ -57,17 +57,20 @@ class _OutageImpacts:
         }
 
     def find(self) -> Iterator[Impact]:
-        """Yield one impact per object that is down or at risk, unless it is scaled to 0 on purpose."""
+        """Yield one impact per object that is down or at risk, unless it is scaled to 0 on purpose or planned."""
         outages = find_outages(self.health, include_at_risk=True, include_preexisting=True)
         switched_off, without_pods = self._find_switched_off(outages), set(services_without_pods(self.result.tables))
+        planned_paths = find_planned_paths(self.result.case.model, self.statuses)
         for impact in outage_impacts(outages, self.health):
             outage = impact.outage
             assert outage is not None
             if outage.kind is OutageKind.WORKLOAD and outage.name in switched_off:
                 continue
+            if impact.object.kind == PATH and planned_paths.get(outage.name) in without_pods:
+                continue
             status = self.statuses.get(outage.name) if outage.kind is OutageKind.SERVICE else None
             if status in WITHOUT_OUTAGE and outage.name in without_pods:
-                if status is ServiceStatus.UNUSED and not self._backends(outage):
+                if status is not ServiceStatus.UNKNOWN and not self._backends(outage):
                     reason = Reason(ReasonCode.SELECTS_NO_POD)
                     yield Impact(impact.object, Effect.NO_PODS, reason, is_preexisting=self.result.has_baseline)
                 continue

@@ -15,7 +15,7 @@ import numpy as np
 from gxsim.analysis.core.case import Input, load
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.seeds import simulate_with_ranges
-from gxsim.analysis.core.service_status import ServiceStatus
+from gxsim.analysis.core.service_status import find_planned_paths
 from gxsim.analysis.core.verdict import Verdict, derive_verdict, qualify_verdict
 from gxsim.analysis.remediation.request_remedies import remedy_table
 from gxsim.analysis.scenario.request_model import complete_request_model
@@ -245,7 +245,7 @@ def _simulate_seed(
                 progress=_run_progress(progress, len(runs), len(models), timeline.horizon_s),
             )
     unscoped = runs[names[0]]
-    planned_services = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
+    planned_services = find_planned_paths(case.model, result.beginning.services if result.beginning else {})
     planned = _planned_path_table(_select_paths(unscoped, scope), planned_services)
     runs = {name: _select_paths(run, scope, left_out=planned.columns["path"]) for name, run in runs.items()}
     traffic = runs[names[0]]
@@ -274,15 +274,14 @@ def _simulate_seed(
     )
 
 
-def _planned_path_table(traffic: Traffic, planned_services: Collection[str]) -> Table:
-    """Tabulate the paths whose first Service is planned and never gets a pod. Empty if no other path would remain."""
+def _planned_path_table(traffic: Traffic, planned_services: Mapping[str, str]) -> Table:
+    """Tabulate the paths that enter at *planned_services* (by path name), unless those get a pod during the run."""
     plan, rows = traffic.plan, []
+    without_pods = {stop.name for stop in plan.stops if not len(stop.endpoints.replicas.node)}
     for route, sent in zip(plan.routes, traffic.tally.sent, strict=True):
-        stops = (plan.stops[index] for index in route.stops)
-        first = next((stop for stop in stops if stop.service is not None), None)
-        if first and first.name in planned_services and not len(first.endpoints.replicas.node):
-            rows.append({"path": route.path.name, "service": first.name, "sent": int(sent.sum())})
-    return PLANNED_PATHS.table(rows if len(rows) < len(plan.routes) else [])
+        if (service := planned_services.get(route.path.name)) in without_pods:
+            rows.append({"path": route.path.name, "service": service, "sent": int(sent.sum())})
+    return PLANNED_PATHS.table(rows if len(rows) < len(plan.routes) else [])  # -n may select only such paths
 
 
 def _select_paths(traffic: Traffic, scope: NamespaceScope, *, left_out: Collection[str] = ()) -> Traffic:

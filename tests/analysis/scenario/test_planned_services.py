@@ -32,6 +32,7 @@ def test_a_planned_service_is_a_warning_that_names_it(tmp_path):
     assert result.beginning.services["shop/tax"] is ServiceStatus.PLANNED
     assert result.tables["planned_paths"].columns["service"] == ["shop/tax"]
     assert not len(result.tables["request_failures"])
+    assert gxsim.run(result.case, advise=False).verdict is Verdict.WARNING
     assert screen(render(result)).count("Not counted: tax") == 1
 
 
@@ -51,4 +52,5 @@ def test_a_planned_service_is_a_warning_that_names_it(tmp_path):
 def test_a_broken_path_stays_an_outage(objects, options, tmp_path):
     result = simulate_paths(tmp_path, objects, **options)
     assert result.verdict >= Verdict.OUTAGE
+    assert gxsim.run(result.case, advise=False).verdict >= Verdict.OUTAGE
     assert "planned_paths" not in result.tables
