@@ -45,6 +45,14 @@ def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays
         return intersect_windows(windows, allowed[route]) if route in allowed else windows
 
     databases = {peer: _writable_windows(ledger.state_databases.get(peer, ""), health) for peer in ledger.peers}
+    peers = {
+        peer: intersect_windows(_writable_windows(peer, health), if_allowed(f"state/{peer}", databases[peer]))
+        for peer in ledger.peers
+    }
+    peers[ledger.event_peer] = intersect_windows(
+        peers[ledger.event_peer], _connected_windows(pods[ledger.event_peer], timeline)
+    )
+    selected = (org for peer, org in ledger.peers.items() if org and (pods[peer] & pods[ledger.event_peer]).any())
     resources = resource_histories(health.model, timeline, ledger, delays_s)
     has_couchdb = ledger.state_databases or any(
         peer_resources.uses_couchdb for peer_history in resources.values() for _, peer_resources in peer_history
@@ -56,15 +64,13 @@ def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays
         outbox=_writable_windows(ledger.outbox, health),
         submitter=_workload_windows(ledger.submitter, health),
         chaincode=health.up_windows(service_vertex(ledger.chaincode)),
-        peers={
-            peer: intersect_windows(_writable_windows(peer, health), if_allowed(f"state/{peer}", databases[peer]))
-            for peer in ledger.peers
-        },
+        peers=peers,
         vanished_s={peer: _node_failure_times_s(pods[peer], timeline) for peer in ledger.peers},
         projector=if_allowed("event", _workload_windows(ledger.projector, health)),
         delays=network.delays,
         open={route: if_allowed(route, windows) for route, windows in network.open.items()},
         resources=resources,
+        selected_organisation=next(selected, ""),
         sent_to_old_leader=sent_to_old_leader(history, pods[SUBMITTER], timeline),
     )
 
@@ -98,6 +104,22 @@ def _writable_windows(service: str, health: Health) -> Windows:
     nodes = np.unique(placed.values[_pod_mask([vertex], health)[placed.rows] & (placed.values >= 0)])
     disks = [health.up_windows(Vertex(DISK, "", timeline.node_names[node])) for node in nodes]
     return intersect_windows(health.up_windows(vertex), union_windows(disks) if disks else ALWAYS)
+
+
+def _connected_windows(pods: NDArray, timeline: Timeline) -> Windows:
+    """Return the windows in which none of the *pods* of a Service is a Ready endpoint that does not answer.
+
+    A client keeps one gRPC connection to a Service that selects several peers (HIGH_AVAILABILITY.md in fabric-samples'
+    test-network-k8s). In the worst case that leads to the failed peer, and so does each new one until the endpoint is
+    removed.
+    """
+    changes = (timeline.changes(quantity) for quantity in ("pod_ready", "pod_serving"))
+    times_s = np.unique(np.concatenate([[0.0], *(change.times_s[pods[change.rows]] for change in changes)]))
+    has_dead_endpoint = [
+        (pods & (timeline.at("pod_ready", time_s) > timeline.at("pod_serving", time_s))).any()
+        for time_s in times_s.tolist()
+    ]
+    return windows_from_steps(times_s, ~np.array(has_dead_endpoint))
 
 
 def _node_failure_times_s(pods: NDArray, timeline: Timeline) -> NDArray:

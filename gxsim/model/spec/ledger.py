@@ -207,7 +207,8 @@ class Ledger:
         doc="Whether a peer fetches missed blocks from other peers (peer.gossip.state.enabled; off since Fabric 2.2)",
     )
     event_peer: str = spec(
-        doc="Service of the peer that the projector follows. A command is committed once this peer commits it",
+        doc="Service of the peer that the projector follows. A command is committed once this peer commits it. If it "
+        "selects several peers, clients wait until a failed one is no longer an endpoint",
         names="Service",
     )
     projector: str = spec("", doc="Workload that builds the projection (namespace/name)", names="workload")
