@@ -32,6 +32,7 @@ ACTIONS = {
     ObjectionCode.OPERATOR_OWNED: "set at least 2 replicas, on different nodes, through {object}",
     ObjectionCode.PINNED: "widen its nodeSelector or node affinity to a second node, then run 2 replicas",
     ObjectionCode.VOLUMES_TOGETHER: "recreate one of its pods, with a new volume, in another place",
+    ObjectionCode.ONE_MEMBER: "check that clients can use the other members, which hold the same data",
     ObjectionCode.ONE_PRIMARY: "set up failover, so that its Service follows the primary",
     ObjectionCode.FEW_SERVERS: "run 3 control-plane nodes, in different zones if there are any",
     ObjectionCode.SHORT_OF_CPU: "{object}",

@@ -54,6 +54,8 @@ class ObjectionCode(Enum):
     PINNED = "its node constraints allow no other node"
     VOLUMES_TOGETHER = "the volumes of its pods are in one place"
     PREEMPTED = "its pods are preempted"
+    FAILS_OVER = "it already fails over to a standby"
+    ONE_MEMBER = "it is one of several members that hold the same data"
     ONE_PRIMARY = "its Service selects one pod"
     FEW_SERVERS = "too few control-plane nodes remain"
     SHORT_OF_CPU = "it gets too little CPU"

@@ -4,12 +4,12 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from math import ceil
 
-from gxsim.analysis.outage.outages import API, OutageSubject, RunOutages
+from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject, RunOutages
 from gxsim.analysis.remediation.candidates import FixCandidates
 from gxsim.analysis.remediation.fixes import Fix, Fixes, FixKind, Objection, ObjectionCode
 from gxsim.analysis.remediation.plan import Advice
 from gxsim.analysis.remediation.propose import propose_fix
-from gxsim.analysis.remediation.safety import check_fixes, check_scale_up
+from gxsim.analysis.remediation.safety import check_fixes, check_single_pod
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
 from gxsim.kube.state import NO_OWNER, pod_top_owner
 from gxsim.kube.state.ownership import is_bare
@@ -59,12 +59,14 @@ class Problem:
             remedy = str(propose_fix(self.overload.cause, candidates.run.state, candidates.run.health.model))
             return Objection(ObjectionCode.SHORT_OF_CPU, remedy[0].lower() + remedy[1:])
         state, workload = candidates.run.state, candidates.workloads[target]
+        if candidates.has_standby(subject):
+            return Objection(ObjectionCode.FAILS_OVER)
         if candidates.is_preempted(subject, target):
             return Objection(ObjectionCode.PREEMPTED)
         if candidates.selects_primary(subject, workload):
             return Objection(ObjectionCode.ONE_PRIMARY)
         if workload.replicas < 2:
-            hazard = check_scale_up(state, self.pod)
+            hazard = check_single_pod(state, candidates.run.health.model, self.pod, is_quorum=subject.kind == QUORUM)
         else:
             hazard = check_fixes(state, candidates.run.health.model, [Fix(candidates.spread, target)], self.pod)
         if hazard:

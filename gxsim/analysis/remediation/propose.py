@@ -22,7 +22,7 @@ from gxsim.analysis.remediation.causes import (
 from gxsim.analysis.remediation.decisions import describe_decision
 from gxsim.analysis.remediation.fixes import Fix, FixKind, Objection, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
-from gxsim.analysis.remediation.safety import check_edit, check_fixes, check_growth, check_scale_up
+from gxsim.analysis.remediation.safety import check_edit, check_fixes, check_growth, check_scale_up, check_single_pod
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
@@ -133,7 +133,7 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
     spread = Fix(FixKind.ZONE_SPREAD if cause.is_zonal else FixKind.SPREAD, target)
     details = {"domain": "zone" if cause.is_zonal else "node"}
-    if workload.replicas < 2 and (objection := check_scale_up(state, pod)):
+    if workload.replicas < 2 and (objection := check_single_pod(state, model, pod, is_quorum=cause.is_quorum)):
         return _decision(state, name, workload, objection)
     if sum(bool(pinning_volumes(state, failed)) for failed in cause.failed) > 1:
         return _decision(state, name, workload, Objection(ObjectionCode.VOLUMES_TOGETHER))

@@ -30,7 +30,7 @@ from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.model.spec.model import Model
-from gxsim.model.spec.storage import Backup
+from gxsim.model.spec.storage import Backup, find_deployed_store
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
 if TYPE_CHECKING:  # commands that only propose fixes do not load the simulator
@@ -86,6 +86,18 @@ def check_scale_up(state: ClusterState, pod: int, *, allow_standby: bool = False
     if not hazard and is_single and workload.update_strategy == "Recreate":
         return Objection(ObjectionCode.SINGLETON)
     return hazard
+
+
+def check_single_pod(state: ClusterState, model: Model, pod: int, *, is_quorum: bool) -> Objection | None:
+    """Like ``check_scale_up``, for a workload of one pod whose data other workloads may hold too, as Fabric's peers do.
+
+    Those do not help if their quorum is what fails.
+    """
+    workload = state.owners[pod_top_owner(state, pod)].workload
+    store = find_deployed_store(model.stores, workload.namespace, workload.name)
+    if store and store.replicas and not is_quorum:
+        return Objection(ObjectionCode.ONE_MEMBER)
+    return check_scale_up(state, pod)
 
 
 def check_growth(state: ClusterState, pod: int) -> Objection | None:
