@@ -25,11 +25,12 @@ from gxsim.report.failures.overloads import overload_cause, overload_label
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.text.short_names import fit_names
-from gxsim.simulation.dependencies.entry_nodes import active_populations
+from gxsim.simulation.dependencies.entry_nodes import active_populations, max_cached_s
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, ENTRY, GROUP, PROVIDER_NAMES, SERVICE, Vertex
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder, immediate_reason
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
+from gxsim.util.units import human_duration
 
 ABOUT_LOSSES = (*ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_CONTROL_PLANE_NODES)  # the assumptions that a failure depends on
 TABLE_WIDTH = 96  # 100 columns less the gaps
@@ -353,9 +354,14 @@ class _OutageRows:
             case OutageKind.DNS:
                 dns = self._dependent(impact, outage, "cluster DNS")
                 return replace(dns, cause=f"{dns.cause}; name lookups fail")
-        rates = {users.name: users.rate for users in active_populations(self.result.case.model)}
-        share = f" ({rates[outage.name] / sum(rates.values()):.0%} of requests)" if all(rates.values()) else ""
-        return self._row(impact, f"users in {outage.name}{share}", f"their entry point is {self.here}")
+        case = self.result.case
+        populations = {users.name: users for users in active_populations(case.model)}
+        users, rates = populations[outage.name], [users.rate for users in populations.values()]
+        share = f" ({users.rate / sum(rates):.0%} of requests)" if all(rates) else ""
+        cause = f"their entry point is {self.here}"
+        if cached_s := max_cached_s(case.model, case.cluster, users):
+            cause = f"DNS failover; caches add up to {human_duration(cached_s)}"
+        return self._row(impact, f"users in {outage.name}{share}", cause)
 
     def _paths(self, impacts: Sequence[Impact]) -> Iterator[ImpactRow]:
         """Yield one row per group of request paths with a similar downtime, named by its share of requests."""

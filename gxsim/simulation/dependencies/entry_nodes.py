@@ -103,6 +103,13 @@ def mean_cached_s(model: Model, cluster: Cluster, users: Population) -> float:
     return (dns.ttl_s + dns.overstaying * max(dns.overstay_s - dns.ttl_s, 0.0)) / 2
 
 
+def max_cached_s(model: Model, cluster: Cluster, users: Population) -> float:
+    """Return how long the last of *users* keeps a stale answer after a DNS failover; 0 without such a failover."""
+    if (dns := model.dns) is None or not has_dns_failover(dns) or _find_load_balancer(model, cluster, users):
+        return 0.0
+    return max(dns.ttl_s, dns.overstay_s if dns.overstaying else 0.0)
+
+
 def _find_load_balancer(model: Model, cluster: Cluster, users: Population) -> tuple[HealthCheck, Sequence[str]] | None:
     """Return the health check and node names (empty: all) of the load balancer of *users*, or None.
 
@@ -156,7 +163,7 @@ class EntryNodes:
         They hold when the decision takes effect, the row of the chosen node, and when the last user stops using it
         because DNS caches have expired.
         """
-        state, dns, cached_s = self.state, self.model.dns, 0.0
+        state = self.state
         home_node, delays_s = state.node_index[users.edge], user_delays(self.model.network, (users,), state.nodes)[0]
         if balancer := _find_load_balancer(self.model, state.cluster, users):
             check, names = balancer
@@ -172,8 +179,7 @@ class EntryNodes:
                 down_s=self._times_s,
                 down=self._unreachable,
             )
-            cached_s = max(dns.ttl_s, dns.overstay_s if dns.overstaying else 0.0) if dns else 0.0
-        return from_s, nodes, np.append(from_s[1:] + cached_s, np.inf)
+        return from_s, nodes, np.append(from_s[1:] + max_cached_s(self.model, state.cluster, users), np.inf)
 
     def _checks_local_pods(self, users: Population) -> bool:
         """Return True if the load balancer's checks also require a local pod, so *users* may be on another node."""
