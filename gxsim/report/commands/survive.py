@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any
 
+from gxsim.analysis.core.service_status import ServiceStatus
 from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.damage import AREAS, ONE_NODE, REGIONS, TWO_NODES, ZONES, EvaluationMethod
 from gxsim.analysis.outage.impact import Impact
@@ -218,8 +219,10 @@ def _facts(result: Survival) -> Iterator[str]:
         yield " ".join(larger)
     if paused := background_names(impact for damage in result.unsafe() for impact in damage.down):
         yield f"Only paused (background): {fit_names(paused, MAX_PAUSED_WIDTH)}."
-    if not result.already_down and len(result.failing_before):
-        yield f"Services that select no pods: {listed(result.failing_before.columns['service'], 2)}."
+    planned = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
+    without_pods = [name for name in result.failing_before.columns["service"] if name not in planned]
+    if without_pods and not result.already_down:
+        yield f"Services that select no pods: {listed(without_pods, 2)}."
     if result.never_replaced:
         yield f"Pods of {listed(list(result.never_replaced), 2)} cannot restart; see gxsim check."
     if webhooks := sorted({name for names in result.matrix.columns["lost_webhooks"] for name in names}):
