@@ -6,6 +6,16 @@ spec:
   speedPercent: 150          # runners share their cores; a change of algorithm shows as a multiple
   cases:
     - {name: documented, files: [../scenarios/node-loss.yaml], clock: true}
+    - name: improved
+      files: [../scenarios/improved.yaml]
+      clock: true
+      expect:
+        - unavailable(backend-mainnet/svc-identity) < 2m
+        - unavailable(backend-mainnet/svc-wallet) < 2m
+        - unavailable(backend-mainnet/svc-tokenomics) < 2m
+        - unavailable(fabric/gateway-org1) < 2m
+        - unavailable(fabric/chaincode) < 2m
+        - tolerates_nodes(orderers) >= 1
     - {name: from scratch, files: [../scenarios/from-scratch.yaml], clock: true}
     - {name: without srv1089618, files: [../scenarios/from-scratch.yaml], removeNodes: [srv1089618]}
     - {name: without srv1089624, files: [../scenarios/from-scratch.yaml], removeNodes: [srv1089624]}

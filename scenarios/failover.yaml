@@ -6,8 +6,8 @@ metadata: {name: failover}
 spec:
   question: What would PostgreSQL failover and replicated volumes change when srv1089618 is down for six hours?
   base: gx
-  overlays: [gx/overlays/failover/objects.yaml]
-  patches: [gx/overlays/failover/patches.yaml]
+  overlays: [gx/overlays/failover/patroni-profile.yaml, gx/overlays/failover/objects.yaml]
+  patches: [gx/overlays/failover/patroni-patches.yaml, gx/overlays/failover/patches.yaml]
   horizon: 24h
   faults:
     - name: loss

@@ -112,3 +112,15 @@ def test_a_leader_that_is_cut_off_still_takes_what_clients_beside_it_send() -> N
     assert set(share[taken]) == {0.5}
     assert times_s[taken[0]] == found.leader_terms.to_s[0] == 300.0
     assert 301.0 <= times_s[taken[-1] + 1] <= 302.0, "one to two election timeouts of 1 s"
+
+
+@pytest.mark.slow
+def test_a_gateway_service_over_two_peers_is_down_until_the_failed_one_is_no_endpoint(lost: Result) -> None:
+    case = gxsim.load("gx/improved")
+    result = simulate(replace(case, scenario=lost.case.scenario))
+    ready_s, is_ready = result.timeline.changes("pod_ready").for_row(result.state.pod_names.index("peer0-org1-0"))
+    removed_s = ready_s[(ready_s > 300.0) & (is_ready == 0)][0]
+    assert 340.0 < removed_s < 380.0
+    found = channel(result)
+    assert found.peers["fabric/gateway-org1"].ravel()[1:3].tolist() == [300.0, removed_s]
+    assert found.gateway_organisation == "org1"

@@ -20,7 +20,7 @@ def scenarios_answer(result: BundledScenarios) -> Answer:
     return Answer(
         headline=f"{len(scenarios)} scenarios are bundled. The {incidents} with a date replay recorded incidents.",
         table=table,
-        facts=["As input, -f gx is the GX cluster as documented, and -f gx/operated as it actually ran."],
+        facts=["-f gx is the GX cluster as documented, gx/operated as it ran, and gx/improved a redesign."],
         next_command=("run", "gx/node-loss"),
         document=lambda: tables_document("ScenariosResult", result.tables.values(), scenarios=questions),
     )

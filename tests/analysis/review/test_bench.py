@@ -187,7 +187,7 @@ def test_a_case_is_measured_the_same_twice() -> None:
 
 @pytest.mark.slow
 def test_the_suite_of_this_project_agrees_with_its_baseline() -> None:
-    names = ("documented", "from scratch", "without srv1089618", "microservices", "open-simulator")
+    names = ("documented", "improved", "from scratch", "without srv1089618", "microservices", "open-simulator")
     suite, now = run_suite(SUITE, only=names, speed=False)
     before = read_baseline(SUITE.parent / "baseline.json")
     worse = [f for f in compare(suite, before, now) if f.verdict in ("worse", "gone")]

@@ -1,18 +1,4 @@
-# What the scenario gx/failover changes in the documented cluster. Not for kubectl.
----
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: postgres, namespace: backend-mainnet}
-spec:
-  template:
-    metadata: {labels: {application: patroni}}
----
-# The Service follows the leader instead of postgres-0.
-apiVersion: v1
-kind: Service
-metadata: {name: postgres-primary, namespace: backend-mainnet}
-spec:
-  selector: {statefulset.kubernetes.io/pod-name: null, role: primary}
+# The volumes that the scenario gx/failover moves to Longhorn. Not for kubectl.
 ---
 # Redis, the CAs and their database move to Longhorn. Orderers, peers, PostgreSQL and the monitoring keep their local disks.
 apiVersion: apps/v1
