@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import numpy as np
 from msgspec import Struct
 
-from gxsim.kube.state import ClusterState
+from gxsim.kube.state import PHASE_RUNNING, ClusterState
 from gxsim.model.k8s.image_names import full_image_name
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
@@ -48,9 +48,9 @@ def explain_disk_shortage(
         return ""  # they have a filesystem of their own, or share most of their layers
     if not any(name in sizes.by_name for name in _image_names([template])):
         return ""
-    pods = [
-        pod for pod in np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist() if pod not in ignored_pods
-    ]
+    rows = np.flatnonzero(state.pod_node == node)
+    is_active = state.pod_exists[rows] & ~state.pod_terminating[rows] & (state.pod_phase[rows] <= PHASE_RUNNING)
+    pods = [pod for pod in rows[is_active].tolist() if pod not in ignored_pods]
     in_use = _image_names(state.templates[row] for row in set(state.pod_template[pods].tolist()))
     added = _image_names([template]) - in_use
     added_bytes, used_bytes = (sum(sizes.by_name.get(name, 0) for name in names) for names in (added, in_use))

@@ -117,6 +117,20 @@ class PreemptionCandidate(Struct, frozen=True):
     violations: int  # Number of victims whose PDB would be violated.
 
 
+class VictimsByNode(Struct, frozen=True):
+    """The candidates of one preemption. The victims on ``nodes[i]`` are ``pods[bounds[i]:bounds[i + 1]]``."""
+
+    nodes: NDArray[np.int64]
+    pods: NDArray[np.intp]
+    bounds: NDArray[np.intp]
+    violations: NDArray[np.int64]
+
+    def candidate(self, position: int) -> PreemptionCandidate:
+        """Return the candidate for the node at *position*."""
+        victims = self.pods[self.bounds[position] : self.bounds[position + 1]]
+        return PreemptionCandidate(self.nodes.item(position), tuple(victims.tolist()), self.violations.item(position))
+
+
 @dataclass(frozen=True, slots=True)
 class Nomination:
     """The result of preemption: the nominated node and the victims to preempt. ``tied`` nodes are equally good.
@@ -127,10 +141,15 @@ class Nomination:
 
     node: int
     victims: tuple[int, ...] = ()
-    candidates: tuple[PreemptionCandidate, ...] = ()
+    by_node: VictimsByNode | None = field(default=None, compare=False, repr=False)
     tied: tuple[int, ...] = ()
     message: str = ""
     keeps_earlier: bool = False
+
+    @property
+    def candidates(self) -> tuple[PreemptionCandidate, ...]:
+        """Every node on which preemption would make the pod fit."""
+        return tuple(map(self.by_node.candidate, range(len(self.by_node.nodes)))) if self.by_node else ()
 
 
 @dataclass(slots=True)

@@ -1,15 +1,14 @@
 """DefaultPreemption: choose a node and the lower-priority pods to preempt there, respecting PDBs where possible."""
 
-import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.decision import NO_VICTIMS, NOT_HELPFUL, Diagnosis, Nomination, PreemptionCandidate
+from gxsim.kube.scheduler.decision import NO_VICTIMS, NOT_HELPFUL, Diagnosis, Nomination, VictimsByNode
 from gxsim.kube.scheduler.status import UNRESOLVABLE, Rejection
-from gxsim.kube.scheduler.trial import FitTrial
+from gxsim.kube.scheduler.trial import FitTrial, rank_in_runs
 from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState
 from gxsim.kube.state.label_index import LabelIndex, build_selector_index, pod_index_keys
 from gxsim.model.k8s.cluster import PodDisruptionBudget
@@ -19,48 +18,65 @@ from gxsim.model.k8s.selectors import LabelSelector
 from gxsim.util.rng import Streams
 
 NAME = "DefaultPreemption"
+_NO_PDB, _UNSEEN = -1, -2
 _NEVER = "not eligible due to preemptionPolicy=Never."
 _WAITING = "not eligible due to terminating pod on the nominated node."
 
 
 class PreemptionPDBs:
-    """Looks up the PDBs that cover a pod. As in kube-scheduler, a PDB with an empty selector covers none."""
+    """Finds the preemptions that violate a PDB. As in kube-scheduler, a PDB with an empty selector covers no pod."""
 
     def __init__(self, state: ClusterState):
         self._state = state
-        self.allowed: list[int] = []
+        self._pdbs: Sequence[PodDisruptionBudget] = ()
+        self._allowed = np.zeros(0, np.int64)
         self._selectors: list[tuple[str, LabelSelector | None]] = []  # (namespace, selector) of each PDB
         self._index = LabelIndex()
-        self._covering: dict[int, list[int]] = {}
-        self._unread: Callable[[], Sequence[PodDisruptionBudget]] | None = None
+        self._covering = np.zeros((0, 1), np.intp)  # By template row: the indices of its PDBs, padded with _NO_PDB.
 
-    def invalidate(self, get_pdbs: Callable[[], Sequence[PodDisruptionBudget]]) -> None:
-        """Invalidate the PDB statuses. *get_pdbs* is called lazily because it examines every pod."""
-        self._unread = get_pdbs
+    def find_violations(self, pods: NDArray[np.intp], pdbs: Sequence[PodDisruptionBudget]) -> NDArray[np.bool_]:
+        """Return a mask of the *pods* whose eviction violates one of *pdbs* if each node's are evicted in order."""
+        self._read(pdbs)
+        covering = self._look_up(self._state.pod_template[pods])
+        positions, columns = np.nonzero(covering >= 0)
+        indices = covering[positions, columns]
+        keys = indices * len(self._state.nodes) + self._state.pod_node[pods[positions]]
+        order = np.argsort(keys, kind="stable")
+        earlier = rank_in_runs(keys[order])  # The evictions that count against the same PDB on the same node.
+        violates = np.zeros(len(pods), bool)
+        violates[positions[order][earlier >= self._allowed[indices[order]]]] = True
+        return violates
 
-    def refresh(self) -> None:
-        """Load the allowed disruptions if they are stale. Selector matches stay cached unless the selectors changed."""
-        if self._unread is None:
+    def _read(self, pdbs: Sequence[PodDisruptionBudget]) -> None:
+        """Load the allowed disruptions. Selector matches stay cached unless the selectors changed."""
+        if pdbs is self._pdbs:
             return
-        pdbs, self._unread = self._unread(), None
-        self.allowed = [pdb.disruptions_allowed for pdb in pdbs]
+        self._pdbs, self._allowed = pdbs, np.array([pdb.disruptions_allowed for pdb in pdbs], np.int64)
         selectors = [(pdb.namespace, pdb.selector) for pdb in pdbs]
         if selectors != self._selectors:
-            self._selectors, self._index, self._covering = selectors, build_selector_index(selectors), {}
+            self._selectors, self._index = selectors, build_selector_index(selectors)
+            self._covering = self._covering[:0]
 
-    def covering(self, pod: int) -> list[int]:
-        """Return the indices of the PDBs that cover *pod*."""
-        number = self._state.pod_template.item(pod)
-        if number not in self._covering:
-            namespace, labels = self._state.templates[number].namespace, self._state.templates[number].labels
-            candidates = self._index.lookup(pod_index_keys(namespace, labels)) if labels else []
-            selectors = ((index, self._selectors[index][1]) for index in candidates)
-            self._covering[number] = [
-                index
-                for index, selector in selectors
-                if selector and selector.requirements and selector.matches(labels)
-            ]
-        return self._covering[number]
+    def _look_up(self, templates: NDArray[np.int64]) -> NDArray[np.intp]:
+        """Return the rows of ``_covering`` for *templates*, and fill in those that are new."""
+        if added := len(self._state.templates) - len(self._covering):
+            self._covering = np.pad(self._covering, ((0, added), (0, 0)), constant_values=_UNSEEN)
+        for row in set(templates[self._covering[templates, 0] == _UNSEEN].tolist()):
+            indices = self._match(self._state.templates[row])
+            if (wider := len(indices) - self._covering.shape[1]) > 0:
+                self._covering = np.pad(self._covering, ((0, 0), (0, wider)), constant_values=_NO_PDB)
+            self._covering[row] = _NO_PDB
+            self._covering[row, : len(indices)] = indices
+        return self._covering[templates]
+
+    def _match(self, template: PodTemplate) -> list[int]:
+        """Return the indices of the PDBs that cover the pods of *template*."""
+        labels = template.labels
+        candidates = self._index.lookup(pod_index_keys(template.namespace, labels)) if labels else []
+        selectors = ((index, self._selectors[index][1]) for index in candidates)
+        return [
+            index for index, selector in selectors if selector and selector.requirements and selector.matches(labels)
+        ]
 
 
 class DefaultPreemption:
@@ -88,24 +104,21 @@ class DefaultPreemption:
         problem = self._ineligible(template, diagnosis, nominated)
         if problem:
             return Nomination(PENDING, message=f"preemption: {problem}", keeps_earlier=True)
-        promising, rejection_counts = self._find_potential_nodes(trial, diagnosis)
-        candidates: list[PreemptionCandidate] = []
-        self._pdbs.invalidate(get_pdbs)
-        for node, lower_priority in promising.items():
-            selected = self._select_victims(trial, node, lower_priority)
-            if isinstance(selected, PreemptionCandidate):
-                candidates.append(selected)
-            else:
-                rejection_counts[selected] += 1
-        if not candidates:
+        pods, rejection_counts = self._find_potential_victims(trial, diagnosis)
+        victims = None
+        if len(pods):
+            victims, rejections = self._select_victims(trial, pods, get_pdbs())
+            rejection_counts.update(rejections)
+        if victims is None or not len(victims.nodes):
             reported = count_violations((rejection.violations, count) for rejection, count in rejection_counts.items())
             return Nomination(PENDING, message=f"preemption: {FitError(diagnosis.node_count, reported).message}")
-        tied = self._cheapest(candidates)
+        tied = self._cheapest(victims)
         best = tied[0]
         if self._ties:  # pickOneNodeForPreemption takes the first of them in the order of a Go map
-            keys = self._state.node_draw_key[[candidate.node for candidate in tied]]
+            keys = self._state.node_draw_key[victims.nodes[tied]]
             best = tied[int(self._ties.draw("scheduler/preemption-node", keys, len(self._state.journal)).argmin())]
-        return Nomination(best.node, best.victims, tuple(candidates), tuple(c.node for c in tied))
+        chosen = victims.candidate(best)
+        return Nomination(chosen.node, chosen.victims, victims, tuple(victims.nodes[tied].tolist()))
 
     def _ineligible(self, template: PodTemplate, diagnosis: Diagnosis, nominated: int) -> str:
         """Return why the pod may not preempt others, or an empty string if it may.
@@ -120,19 +133,18 @@ class DefaultPreemption:
         rejection = diagnosis.rejection_for(nominated)
         if rejection is not None and rejection.code == UNRESOLVABLE:
             return ""
-        lower_priority = self._lower_priority_pods(template.priority)
-        return (
-            _WAITING
-            if self._state.pod_terminating[lower_priority[self._state.pod_node[lower_priority] == nominated]].any()
-            else ""
-        )
+        state = self._state
+        pods = np.flatnonzero(state.pod_node == nominated)
+        pods = pods[state.pod_terminating[pods] & state.pod_exists[pods] & (state.pod_phase[pods] <= PHASE_RUNNING)]
+        is_waiting = any(state.templates[row].priority < template.priority for row in state.pod_template[pods].tolist())
+        return _WAITING if is_waiting else ""
 
-    def _find_potential_nodes(
+    def _find_potential_victims(
         self, trial: FitTrial, diagnosis: Diagnosis
-    ) -> tuple[dict[int, list[int]], Counter[Rejection]]:
-        """Return the lower-priority pods of each node where preemption may help, and counts of the other rejections.
+    ) -> tuple[NDArray[np.intp], Counter[Rejection]]:
+        """Return the lower-priority pods on the nodes where preemption may help, and counts of the other rejections.
 
-        Each node's pods are sorted by importance: descending priority, then earliest start.
+        The pods are sorted by node, and then by importance: descending priority, then earliest start.
         """
         pod_node, lower_priority = self._state.pod_node, self._lower_priority_pods(trial.demand.template.priority)
         is_resolvable = diagnosis.resolvable()
@@ -140,27 +152,24 @@ class DefaultPreemption:
             int(np.count_nonzero(is_resolvable)),
             lower_priority[is_resolvable[pod_node[lower_priority]]],
         )
-        nodes = np.unique(pod_node[lower_priority]) if len(lower_priority) else lower_priority
+        nodes = np.flatnonzero(np.bincount(pod_node[lower_priority]))
         rejection_counts = Counter(
             {NOT_HELPFUL: diagnosis.node_count - resolvable, NO_VICTIMS: resolvable - len(nodes)}
         )
         if not len(nodes):
-            return {}, rejection_counts
+            return lower_priority, rejection_counts
         without = trial.diagnose_without(lower_priority)
         for rejection, count in zip(without.rejections, np.bincount(without.codes[nodes])[1:].tolist(), strict=False):
             rejection_counts[rejection] += count
-        promising: dict[int, list[int]] = {node: [] for node in nodes[without.codes[nodes] == 0].tolist()}
         lower_priority = lower_priority[without.codes[pod_node[lower_priority]] == 0]
         started_s, priorities = (
             self._state.pod_started_s[lower_priority],
             self._priorities[self._state.pod_template[lower_priority]],
         )
-        sort_keys = [np.where(np.isnan(started_s), np.inf, started_s), -priorities]
+        sort_keys = [np.where(np.isnan(started_s), np.inf, started_s), -priorities, pod_node[lower_priority]]
         if self._ties:  # status.startTime has whole seconds, so pods often tie
             sort_keys.insert(0, self._ties.draw("scheduler/victims", self._state.pod_draw_key[lower_priority]))
-        for pod in lower_priority[np.lexsort(sort_keys)].tolist():
-            promising[pod_node.item(pod)].append(pod)
-        return promising, rejection_counts
+        return lower_priority[np.lexsort(sort_keys)], rejection_counts
 
     def _lower_priority_pods(self, priority: int) -> NDArray[np.intp]:
         """Return the rows of the bound, unfinished pods whose priority is below *priority*."""
@@ -174,59 +183,36 @@ class DefaultPreemption:
         is_bound = (state.pod_node >= 0) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
         return np.flatnonzero(is_bound & lower_priority[state.pod_template])
 
-    def _select_victims(self, trial: FitTrial, node: int, lower_priority: list[int]) -> PreemptionCandidate | Rejection:
-        """Choose the pods to preempt on *node*, or return why the pod would not fit there even so.
+    def _select_victims(
+        self, trial: FitTrial, pods: NDArray[np.intp], pdbs: Sequence[PodDisruptionBudget]
+    ) -> tuple[VictimsByNode, list[Rejection]]:
+        """Choose which of *pods* to preempt on each node. Also return the rejection of each node where none helps.
 
-        All lower-priority pods are removed and as many as possible are then reprieved, starting with those that would
-        violate a PDB.
+        All of them are removed and as many as possible are then reprieved, starting with those that would violate a
+        PDB.
         """
-        violating = self._filter_pdb_violations(lower_priority)
-        victims = trial.victims(node, [*dict.fromkeys((*violating, *lower_priority))] if violating else lower_priority)
-        if isinstance(victims, Rejection):
-            return victims
-        if not victims:
-            return NO_VICTIMS
-        return PreemptionCandidate(
-            node, tuple(sorted(victims, key=lower_priority.index)), len(set(victims).intersection(violating))
+        nodes, violates = self._state.pod_node[pods], self._pdbs.find_violations(pods, pdbs)
+        order, is_victim = np.argsort(2 * nodes + ~violates, kind="stable"), np.zeros(len(pods), bool)
+        is_victim[order], rejections = trial.find_victims(pods[order])
+        starts = np.flatnonzero(np.diff(nodes[is_victim], prepend=-1))
+        violations = np.add.reduceat(violates[is_victim].astype(np.int64), starts)
+        without_victims = np.count_nonzero(np.diff(nodes, prepend=-1)) - len(starts) - len(rejections)
+        victims = VictimsByNode(
+            nodes[is_victim][starts], pods[is_victim], np.append(starts, is_victim.sum()), violations
         )
+        return victims, rejections + [NO_VICTIMS] * without_victims
 
-    def _filter_pdb_violations(self, pods: Iterable[int]) -> list[int]:
-        """Return the *pods* whose eviction would violate a PDB if they are evicted in the given order."""
-        self._pdbs.refresh()
-        if not self._pdbs.allowed:
-            return []
-        remaining: dict[int, int] = {}
-        violating = []
-        for pod in pods:
-            if not (indices := self._pdbs.covering(pod)):
-                continue
-            for index in indices:
-                remaining[index] = remaining.get(index, self._pdbs.allowed[index]) - 1
-            if any(remaining[index] < 0 for index in indices):
-                violating.append(pod)
-        return violating
-
-    def _cheapest(self, candidates: list[PreemptionCandidate]) -> list[PreemptionCandidate]:
-        """Return the candidates with the lowest cost, sorted by node name."""
-        costs = [self._cost(candidate) for candidate in candidates]
-        best = min(costs)
-        tied = [candidate for candidate, cost in zip(candidates, costs, strict=True) if cost == best]
-        return sorted(tied, key=lambda c: self._state.nodes[c.node].name.encode())
-
-    def _cost(self, candidate: PreemptionCandidate) -> tuple[float, ...]:
-        """Return the sort key of a candidate (pickOneNodeForPreemption).
+    def _cheapest(self, victims: VictimsByNode) -> list[int]:
+        """Return the positions of the nodes with the lowest cost, sorted by name (pickOneNodeForPreemption).
 
         It compares PDB violations, the highest victim priority, the sum of priorities and the number of victims, and
         finally prefers the latest start of the top victim.
         """
-        priorities = [self._priority(pod) for pod in candidate.victims]
-        total, earliest_s = sum(priorities) + 2**31 * len(priorities), self._started_s(candidate.victims[0])
-        return (candidate.violations, priorities[0], total, len(priorities), -earliest_s)
-
-    def _priority(self, pod: int) -> int:
-        return self._priorities.item(self._state.pod_template.item(pod))
-
-    def _started_s(self, pod: int) -> float:
-        """Return the pod's start time, or inf if it has not started."""
-        started = self._state.pod_started_s.item(pod)
-        return math.inf if math.isnan(started) else started
+        state, starts, counts = self._state, victims.bounds[:-1], np.diff(victims.bounds)
+        priorities = self._priorities[state.pod_template[victims.pods]]
+        started_s = np.nan_to_num(state.pod_started_s[victims.pods[starts]], nan=np.inf, neginf=-np.inf)
+        total = np.add.reduceat(priorities, starts) + 2**31 * counts
+        tied = np.arange(len(starts))
+        for cost in (victims.violations, priorities[starts], total, counts, -started_s):
+            tied = tied[cost[tied] == cost[tied].min()]
+        return sorted(tied.tolist(), key=lambda position: state.nodes[victims.nodes[position]].name.encode())

@@ -2,7 +2,7 @@
 
 from collections.abc import Container, Mapping, Sequence
 from functools import cached_property
-from operator import sub
+from itertools import groupby
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,6 +14,14 @@ from gxsim.kube.scheduler.plugin import Demand, FilterContext
 from gxsim.kube.scheduler.status import ALL, Rejection
 
 _FEW_NODES = 2  # Up to this many nodes are faster to check one by one.
+
+
+def rank_in_runs(values: NDArray[np.int64]) -> NDArray[np.intp]:
+    """Return how many equal values precede each of the sorted *values*."""
+    positions = np.arange(len(values))
+    is_first = np.ones(len(values), bool)
+    is_first[1:] = values[1:] != values[:-1]
+    return positions - np.maximum.accumulate(positions * is_first)
 
 
 class FitTrial:
@@ -113,48 +121,59 @@ class FitTrial:
         np.add.at(requested, nodes, state.template_requests[templates])
         return requested
 
-    def victims(self, node: int, pods: list[int]) -> list[int] | Rejection:
-        """Return which of *pods* must be preempted from *node*, or the rejection if removing all is not enough.
+    def find_victims(self, pods: NDArray[np.intp]) -> tuple[NDArray[np.bool_], list[Rejection]]:
+        """Return a mask of the *pods* that must be preempted, and the rejection of each node where all are too few.
 
-        All *pods* are removed, then each is reprieved in order if the demand still fits. The trial is left unchanged.
+        *pods* are sorted by node. All are removed, then each is reprieved in order if the demand still fits on its
+        node. The trial is left unchanged.
         """
-        if self._resources_only and (victims := self._victims_by_requests(node, pods)) is not None:
-            return victims
+        nodes, rejections = self._state.pod_node[pods], []
+        is_victim, is_decided = self._victims_by_requests(pods, nodes)
+        for node, group in groupby(np.flatnonzero(~is_decided).tolist(), nodes.item):
+            positions = list(group)
+            victims = self._victims_by_filters(node, pods[positions].tolist())
+            if isinstance(victims, Rejection):
+                rejections.append(victims)
+            else:
+                is_victim[positions] = victims
+        return is_victim, rejections
+
+    def _victims_by_filters(self, node: int, pods: list[int]) -> list[bool] | Rejection:
+        """Return whether each of the *pods* on *node* is a victim, or the rejection if removing all is not enough."""
         for pod in pods:
             self.remove(pod, node)
-        rejection, victims = self.rejection_for(node), []
+        rejection, is_victim = self.rejection_for(node), []
         for pod in pods if rejection is None else ():
             self.add(pod, node)
-            if not self.admits(node):
+            is_victim.append(not self.admits(node))
+            if is_victim[-1]:
                 self.remove(pod, node)
-                victims.append(pod)
         self.undo()
-        return rejection or victims
+        return rejection or is_victim
 
-    def _victims_by_requests(self, node: int, pods: list[int]) -> list[int] | None:
-        """Return which of *pods* must be preempted from *node*, judging by resource requests alone.
+    def _victims_by_requests(
+        self, pods: NDArray[np.intp], nodes: NDArray[np.int64]
+    ) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
+        """Find the victims on all *nodes* at once, judging by the resource requests of their *pods* alone.
 
-        Pods are reprieved in the given order while the incoming pod still fits. Return None if the full filters must
-        decide, for example because removing all *pods* is not enough.
+        Return a mask of the victims, and one of the pods for which it holds. The full filters must decide on the
+        others, for example because removing all pods of their node is not enough.
         """
-        state, spare = self._state, self._plugins.fit.spare(self.demand, node, self._requested_with_reserved)
-        if spare is None or not self._passing.item(node):
-            return None
-        requests = self._amounts[state.pod_template[pods]].tolist()
-        spare, victims = [*map(sum, zip(spare, *requests, strict=True))], []
-        if min(spare) < 0:
-            return None
-        for pod, amounts in zip(pods, requests, strict=True):
-            if min(left := [*map(sub, spare, amounts)]) < 0:
-                victims.append(pod)
-            else:
-                spare = left
-        return victims
-
-    @cached_property
-    def _amounts(self) -> NDArray[np.int64]:
-        """The requests of every template for the resources that the demand requests."""
-        return self._state.template_requests[:, self.demand.requested]
+        state, fit = self._state, self._plugins.fit
+        spare = fit.spare(self.demand, self._requested_with_reserved) if self._resources_only else None
+        if spare is None:
+            return np.zeros(len(pods), bool), np.zeros(len(pods), bool)
+        ranks = rank_in_runs(nodes)
+        hosts, columns = nodes[ranks == 0], np.cumsum(ranks == 0) - 1
+        amounts = np.zeros((ranks.max() + 1, spare.shape[1], len(hosts)), np.int64)  # (rank, resource, node)
+        for position, resource in enumerate(self.demand.requested):
+            amounts[ranks, position, columns] = state.template_requests[state.pod_template[pods], resource]
+        spare = spare[hosts].T + amounts.sum(axis=0)
+        can_fit, is_reprieved = (spare >= 0).all(axis=0) & self._passing[hosts], []
+        for requests in amounts:
+            is_reprieved.append((requests <= spare).all(axis=0))
+            spare -= requests * is_reprieved[-1]
+        return can_fit[columns] & ~np.array(is_reprieved)[ranks, columns], can_fit[columns]
 
     def diagnose_without(self, pods: NDArray[np.intp]) -> Diagnosis:
         """Find the first rejection of every node at once as if *pods* were removed, to narrow down preemption.

@@ -96,18 +96,14 @@ class NodeResourcesFit(PodFilter, ResourceScore):
                 return False
         return True
 
-    def spare(self, demand: Demand, node: int, requested: NDArray[np.int64]) -> list[int] | None:
-        """Return what *node* would have left of each resource in *demand* after taking the pod; negative if short.
+    def spare(self, demand: Demand, requested: NDArray[np.int64]) -> NDArray[np.int64] | None:
+        """Return what each node would have left of each resource in *demand* after taking the pod; negative if short.
 
         Return None if the filter is disabled, or the pod requests nothing or a resource that no node offers.
         """
         if not self._filters or demand.unknown or not demand.requested:
             return None
-        allocatable, pod_requests = self._state.allocatable, demand.requests
-        return [
-            allocatable.item(node, resource) - requested.item(node, resource) - pod_requests.item(resource)
-            for resource in demand.requested
-        ]
+        return (self._state.allocatable - requested - demand.requests)[:, list(demand.requested)]
 
     def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
         """Report every insufficient resource per node. A request above the node's allocatable is unresolvable."""
