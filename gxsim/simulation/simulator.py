@@ -232,7 +232,7 @@ class Simulation:
                 self._wakeups.wake_all()  # their timers have moved
             else:
                 if self._setup.counts_routine_jobs:
-                    self._fast_forward.count_routine_jobs(self.env)
+                    self._fast_forward.count_routine_jobs(self.env, omit_from_s=self._setup.routine_jobs_until_s)
                 self.settle(is_disturbed=component_due_s <= instant + TOLERANCE_S)
                 self._rejections.check(instant, until_s)
 

@@ -46,10 +46,14 @@ HALF_EQUATOR_KM = 20_038  # WGS 84: no two regions are farther apart
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunSpec:
-    """The faults to inject into one run, and the simulated time at which the run ends."""
+    """The faults to inject into one run, and the simulated time at which the run ends.
+
+    ``routine_jobs_until_s`` is that of ``Setup``.
+    """
 
     faults: tuple[Fault, ...]
     horizon_s: float
+    routine_jobs_until_s: float = math.inf
 
 
 def node_stop_fault(nodes: Sequence[str], at_s: float, duration_s: float | None) -> Fault:
@@ -222,7 +226,7 @@ def simulate_failures(
         If a fault's target does not exist, or the runs would create too many Jobs.
     """
     cluster = case.case.cluster if isinstance(case, SimulationStart) else case.cluster
-    horizon_s = max((spec.horizon_s for spec in specs), default=0.0)
+    horizon_s = max((min(spec.horizon_s, spec.routine_jobs_until_s) for spec in specs), default=0.0)
     check_jobs(cluster, horizon_s)
     warn_of_run(cluster, horizon_s)
     start = case if isinstance(case, SimulationStart) else SimulationStart(case)
@@ -231,7 +235,9 @@ def simulate_failures(
         warn_of_crash_loops(spec.faults, spec.horizon_s)
         state, streams = start.settled.copy(), Streams(start.seed)
         faults = (*changes, *spec.faults, *_etcd_quota_faults(start, spec.horizon_s))
-        run = create_simulation(start, state, streams, faults, every_job=every_job)
+        run = create_simulation(
+            start, state, streams, faults, every_job=every_job, routine_jobs_until_s=spec.routine_jobs_until_s
+        )
         timeline = run.run(spec.horizon_s, progress)
         run.close()
         _simulate_elections(start, timeline)
@@ -284,11 +290,13 @@ def create_simulation(
     *,
     follows_load: bool = True,
     every_job: bool = False,
+    routine_jobs_until_s: float = math.inf,
 ) -> Simulation:
     """Set up a simulation of *faults* on *state*, a copy of the initial state, without running it.
 
     With ``follows_load=False``, HPAs ignore the Model's load. Routine CronJob runs may be only counted, so that they
-    appear in the Job tables but have no pods or Events. Pass *every_job* if these are needed.
+    appear in the Job tables but have no pods or Events. Pass *every_job* if these are needed. For
+    *routine_jobs_until_s*, see ``Setup``.
     """
     case = start.case
     return Simulation(
@@ -313,6 +321,7 @@ def create_simulation(
             follows_load=follows_load,
             # A load that changes by itself can meet a Job on a busy node.
             counts_routine_jobs=has_only_node_faults(faults) and not (every_job or case.model.populations),
+            routine_jobs_until_s=routine_jobs_until_s,
         ),
         faults=faults,
     )

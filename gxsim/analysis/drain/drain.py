@@ -233,7 +233,9 @@ def _simulate_plan(
     if build_advice:
         plan = replace(plan, observed=replace(plan.observed, classifier=ImpactClassifier(case, state)))
         fix_budget = budget.reserve(FIX_WORK)
-        advice = build_advice(loss=drains.run.spec, health=health, from_s=BEGIN_S, replay=replay, budget=fix_budget)
+        advice = build_advice(
+            start=start, loss=drains.run.spec, health=health, from_s=BEGIN_S, replay=replay, budget=fix_budget
+        )
         plan = replace(plan, advice=advice)
     if with_range:
         is_decided = is_only_run and plan.is_decided(plan.away, namespace)

@@ -1,13 +1,17 @@
 """Find the Jobs that fail permanently because of a drain or an upgrade."""
 
+import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from typing import Any
 
 from gxsim.analysis.core.runner import CompletedRun, SimulationStart, simulate_failures
+from gxsim.analysis.core.work_budget import DEFAULT_WORK, WORK_PER_JOB
 from gxsim.analysis.drain.ranges import pair_rows
+from gxsim.kube.apiserver.cron import starts_per_day
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.cluster import Cluster
 from gxsim.simulation.results.job_pods import JobPods
 from gxsim.simulation.results.jobs import ASSUMED_RUN, assumed_run_s, has_failed, job_rows
 
@@ -25,7 +29,15 @@ DRAIN_JOBS = TableSchema(
     ),
     given_by=("gxsim drain", "gxsim drain --all"),
 )
+HOUR_S = 3600.0
 NO_FAILURES = dict.fromkeys(("failed", "fewest_failed", "most_failed", "runs_failed"), 0)
+
+
+def affordable_jobs_s(cluster: Cluster) -> float:
+    """Return how long the CronJobs of *cluster* take to start the Jobs that the work budget allows, in whole hours."""
+    crons = (workload.cron for workload in cluster.workloads if workload.cron and not workload.cron.suspend)
+    daily_work = WORK_PER_JOB * sum(starts_per_day(cron.schedule) for cron in crons)
+    return HOUR_S * math.ceil(24 * DEFAULT_WORK / daily_work) if daily_work else math.inf
 
 
 def find_failed_jobs(start: SimulationStart, run: CompletedRun) -> Table:

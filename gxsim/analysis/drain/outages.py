@@ -1,5 +1,6 @@
 """Report the outages and affected pods of a drain or an upgrade, as result tables."""
 
+import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -72,11 +73,13 @@ QUORUMS = TableSchema(
 )
 
 
-def find_drain_outages(start: SimulationStart, health: Health) -> list[Outage]:
+def find_drain_outages(start: SimulationStart, health: Health, routine_jobs_until_s: float = math.inf) -> list[Outage]:
     """Return the certain and possible outages that the drains in *health* add to an undisturbed run from *start*."""
 
     def simulate_baseline() -> Health:
-        run = create_simulation(start, start.settled.copy(), Streams(start.seed), ())
+        run = create_simulation(
+            start, start.settled.copy(), Streams(start.seed), (), routine_jobs_until_s=routine_jobs_until_s
+        )
         return Health(run.run(health.timeline.horizon_s), health.model)
 
     return find_outages(health, simulate_baseline, from_s=BEGIN_S, include_at_risk=True)

@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from gxsim.analysis.core.arguments import parse_seconds
 from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
@@ -18,7 +19,7 @@ from gxsim.analysis.core.work_budget import DEFAULT_WORK, SWEEP_WORK, WorkBudget
 from gxsim.analysis.drain.blockers import OBSTACLES
 from gxsim.analysis.drain.evictions import find_evicted_pods
 from gxsim.analysis.drain.impacts import observe_drains
-from gxsim.analysis.drain.jobs import add_long_running_jobs, find_failed_jobs
+from gxsim.analysis.drain.jobs import add_long_running_jobs, affordable_jobs_s, find_failed_jobs
 from gxsim.analysis.drain.outages import (
     QUORUMS,
     SERVICES_AWAY,
@@ -52,6 +53,7 @@ from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.node_pools.upgrades import DrainPolicy, find_drain_policy
+from gxsim.kube.state.workloads import Jobs
 from gxsim.loader.case import Case
 from gxsim.loader.files.size_limits import check_jobs
 from gxsim.loader.nodes.node_shape import EXAMPLE
@@ -61,11 +63,15 @@ from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.ranges import MetricKey
 from gxsim.simulation.upgrade import TIMEOUT_S
-from gxsim.util.units import human_duration
+from gxsim.util.units import counted, human_duration
 
 
 class _Default(float):
     """A default argument that can be told from an equal value that the caller passes."""
+
+
+class _NeedsEveryJobError(Exception):
+    """An upgrade that left out Jobs shows no certain damage, so those Jobs may change the verdict."""
 
 
 DEFAULT_TIMEOUT_S = _Default(TIMEOUT_S)
@@ -152,13 +158,18 @@ def upgrade(
         policies=policies,
     )
     with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
-        plan = simulate_run(
+        simulate_first = partial(
+            simulate_run,
             None,
             progress=lambda fraction: advance(fraction / runs),
             build_advice=build_advice,
             namespace=namespace,
             is_only_run=runs == 1,
         )
+        try:
+            plan = simulate_first(routine_jobs_until_s=affordable_jobs_s(case.cluster) if runs == 1 else math.inf)
+        except _NeedsEveryJobError:
+            plan = simulate_first()
         by_seed = {plan.seed: _collect_metrics(plan)}
         for other_seed, other in others:
             by_seed[other_seed] = _collect_metrics(other)
@@ -198,13 +209,15 @@ def _simulate_plan(
     build_advice: Callable[..., AdviceTables] | None = None,
     namespace: str = "",
     is_only_run: bool = False,
+    routine_jobs_until_s: float = math.inf,
 ) -> UpgradePlan:
     """Simulate the upgrade with one *seed* (None for that of *case*), including the fastest and slowest pod timings.
 
     *surge* workers are replaced at a time, or 0 to reboot in place. *away_s* is the time for a node to reboot or join,
     and *is_away_assumed* says that it is the default. *policies* are those of the managed nodes, by name.
     *build_advice* creates the advice tables, if they are wanted. If this *is_only_run* and it decides the verdict on
-    *namespace*, other timings are simulated only within the budget.
+    *namespace*, other timings are simulated only within the budget. If it does not, and Jobs were left out after
+    *routine_jobs_until_s*, raise _NeedsEveryJobError.
     """
     start = SimulationStart(case.with_seed(seed))
     if not start.state.nodes:
@@ -212,7 +225,13 @@ def _simulate_plan(
     get_graph(start.state, start.case.model)  # cached for all runs
     order = plan_upgrade_order(start, surge)
     check_jobs(start.case.cluster, SIMULATED_JOB_SHARE * len(order.batches) * away_s + SETTLE_S)
-    simulate = partial(simulate_upgrade, order=order, away_s=away_s, timeout_s=timeout_s, policies=policies)
+    options: dict[str, Any] = {
+        "away_s": away_s,
+        "timeout_s": timeout_s,
+        "policies": policies,
+        "routine_jobs_until_s": routine_jobs_until_s,
+    }
+    simulate = partial(simulate_upgrade, order=order, **options)
     simulated = simulate(order.start, progress=lambda fraction: progress(fraction / 3), with_details=True)
     evicted, rebooted = find_evicted_pods(simulated.run), order.start.state.pod_active.nonzero()[0].tolist()
     timings = find_extreme_timings(
@@ -222,7 +241,7 @@ def _simulate_plan(
     obstacles = collect_obstacles(order, simulated, pods)
 
     def build_plan(start: SimulationStart, simulated: UpgradeRun) -> UpgradePlan:
-        outages = find_drain_outages(start, simulated.health)
+        outages = find_drain_outages(start, simulated.health, routine_jobs_until_s)
         plan = UpgradePlan(
             nodes=UPGRADES.table(build_node_rows(order, simulated, pods, obstacles)),
             services=SERVICES_AWAY.table(build_service_rows(simulated.health, outages, simulated.turns)),
@@ -249,6 +268,13 @@ def _simulate_plan(
     budget = WorkBudget(SWEEP_WORK, spent=run_work)
     fix_budget = budget.reserve(DEFAULT_WORK)  # each trial is a whole upgrade
     is_decided = is_only_run and plan.is_decided(plan.services, namespace)
+    if omitted := simulated.run.state.records.read(Jobs).omitted:
+        if not is_decided:
+            raise _NeedsEveryJobError
+        skipped = (
+            f"the Jobs of {counted(len(omitted), 'CronJob')} delay no pod after {human_duration(routine_jobs_until_s)}"
+        )
+        budget.note_skipped(skipped, "--runs 2 simulates them")
     timings = timings.limit_to(budget, run_work, is_required=not is_decided)
     plan = replace(plan, assumed=timings.assumed, is_drawn=bool(timings.sampled))
     for number, extreme_start in enumerate(timings.starts):
@@ -269,11 +295,16 @@ def _simulate_plan(
         plan.jobs, order.start, lambda variant: simulate(variant, progress=lambda fraction: None).run
     )
     if build_advice:
-        replay = partial(rerun_upgrade, surge=surge, away_s=away_s, timeout_s=timeout_s, policies=policies)
+        replay = partial(rerun_upgrade, surge=surge, **options)
         plan = replace(
             plan,
             advice=build_advice(
-                loss=simulated.run.spec, health=simulated.health, from_s=0.0, replay=replay, budget=fix_budget
+                start=start,
+                loss=simulated.run.spec,
+                health=simulated.health,
+                from_s=0.0,
+                replay=replay,
+                budget=fix_budget,
             ),
         )
         if not is_decided and not plan.with_impacts(plan.services).verdict.is_error:

@@ -134,14 +134,15 @@ def simulate_upgrade(
     policies: Mapping[str, DrainPolicy],
     progress: Callable[[float], None],
     with_details: bool = False,
+    routine_jobs_until_s: float = math.inf,
 ) -> UpgradeRun:
     """Simulate the whole upgrade once. A node takes *away_s* to reboot or join, and a drain may take *timeout_s*.
 
     *policies* replace that timeout for the nodes that they name. With *with_details*, also record the blocking pods and
-    build the ``pods`` and ``services`` tables.
+    build the ``pods`` and ``services`` tables. For *routine_jobs_until_s*, see ``Setup``.
     """
     state, streams, profile, obstacles = start.state.copy(), Streams(start.seed), start.case.profile, list[Obstacle]()
-    engine = create_simulation(start, state, streams, ())
+    engine = create_simulation(start, state, streams, (), routine_jobs_until_s=routine_jobs_until_s)
     operator = RollingUpgrade(
         run=engine, batches=order.batches, replacements=order.replacements, away_s=away_s, timeout_s=timeout_s
     )
@@ -164,7 +165,7 @@ def simulate_upgrade(
     timeline = engine.run(math.inf, is_over=is_over)
     tables = RunTables(start.case, timeline)
     run = CompletedRun(
-        spec=RunSpec(faults=(), horizon_s=timeline.horizon_s),
+        spec=RunSpec(faults=(), horizon_s=timeline.horizon_s, routine_jobs_until_s=routine_jobs_until_s),
         state=state,
         timeline=timeline,
         tables={name: tables[name] for name in ("pods", "services") if with_details},

@@ -151,13 +151,22 @@ class RunOutages:
         if subject.kind == QUORUM:
             direct = (other for other, outage in self.by_subject.items() if outage.is_direct)
             return any(subject_pods <= set(self.pods[other]) for other in direct if other.kind != QUORUM)
+        quorums = {quorum for pod in subject_pods for quorum in self._quorums_by_pod.get(pod, ())}
         if subject in self.by_subject and not self.by_subject[subject].is_direct:
-            return any(subject_pods & set(self.pods[other]) for other in self.by_subject if other.kind == QUORUM)
+            return any(quorum in self.by_subject for quorum in quorums)
         workloads = {pod_top_owner(self.state, pod) for pod in subject_pods}
-        groups = (pods for other, pods in self.pods.items() if other.kind == QUORUM)
+        groups = (self.pods[quorum] for quorum in quorums)
         return any(
             subject_pods < set(pods) and workloads < {pod_top_owner(self.state, pod) for pod in pods} for pods in groups
         )
+
+    @cached_property
+    def _quorums_by_pod(self) -> dict[int, list[OutageSubject]]:
+        quorums: dict[int, list[OutageSubject]] = {}
+        for quorum in (subject for subject in self.pods if subject.kind == QUORUM):
+            for pod in self.pods[quorum]:
+                quorums.setdefault(pod, []).append(quorum)
+        return quorums
 
     def find_root_causes(self, subjects: Sequence[OutageSubject]) -> dict[OutageSubject, OutageSubject]:
         """Map each of *subjects* that is down only because another of them is down to that root cause.
@@ -277,11 +286,15 @@ class RunOutages:
 
     def unready_pods(self, workload: ObjectTarget) -> list[int]:
         """Return the rows of the pods of *workload* that are not serving just before ``from_s``."""
-        before_s, state = float(np.nextafter(self.from_s, 0.0)), self.state
+        return self._unready_pods.get((workload.kind, workload.namespace, workload.name), [])
+
+    @cached_property
+    def _unready_pods(self) -> dict[tuple[str, str, str], list[int]]:
+        before_s, owners = float(np.nextafter(self.from_s, 0.0)), pod_top_owners(self.state)
         exists, terminating, serving = (
             self.timeline.at(name, before_s) > 0 for name in ("pod_exists", "pod_terminating", "pod_serving")
         )
-        key = workload.kind, workload.namespace, workload.name
-        rows = [row for row, owner in enumerate(state.owners) if owner.workload.full_key == key]
-        in_workload = np.isin(pod_top_owners(state), rows)
-        return np.flatnonzero(in_workload & exists & ~terminating & ~serving).tolist()
+        pods: dict[tuple[str, str, str], list[int]] = {}
+        for pod in np.flatnonzero((owners != NO_OWNER) & exists & ~terminating & ~serving).tolist():
+            pods.setdefault(self.state.owners[owners[pod]].workload.full_key, []).append(pod)
+        return pods

@@ -18,7 +18,7 @@ from gxsim.analysis.outage.outages import API, WORKLOAD, OutageSubject, RunOutag
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, failure_horizon_s
 from gxsim.analysis.remediation.candidates import STOPPING_EFFECTS
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout
-from gxsim.analysis.remediation.fixes import Fix, FixKind, Objection, ObjectionCode, format_options
+from gxsim.analysis.remediation.fixes import Fix, FixKind, Objection, ObjectionCode, ambiguous_workloads, format_options
 from gxsim.analysis.remediation.plan import Advice, Plan
 from gxsim.analysis.remediation.planner import Planner
 from gxsim.analysis.remediation.recovery_actions import (
@@ -43,15 +43,17 @@ MIN_FIX_COST = 3  # runs: the rollout of the fixes, a baseline, and the faults a
 RECOVERY_COST = 40  # in runs; far more than they take, since the default output omits those of a simulated failure
 ADVICE = TableSchema(
     "advice",
-    "For each outage, the smallest change that avoids or shortens it. All changes are simulated together",
+    "For each outage, the smallest change that avoids or shortens it. All tried changes are simulated together",
     (
         *SUBJECT_COLUMNS,
-        Column("is_tried", bool, "Whether changes were tried; --advise tries them for all outages"),
+        Column("is_tried", bool, "Whether changes were simulated; --advise does so for all outages"),
         Column("workload", str, "The workload to change; empty if there is none"),
-        Column("change", str, "The fix; empty if no candidate helps"),
+        Column("change", str, "The fix, only proposed unless is_tried; empty if no candidate helps"),
         Column("none_s", float, "Downtime; empty if permanent"),
         Column(
-            "none_with_change_s", float, "Downtime with the fix; empty if there is no fix, or if it is still permanent"
+            "none_with_change_s",
+            float,
+            "Downtime with the fix; empty if none was simulated, or if it is still permanent",
         ),
         Column("options", str, "The options that simulate the fix"),
         Column("caveat", str, "Preconditions and side effects of the fix, or why none was tried"),
@@ -80,8 +82,8 @@ class AdviceTables(Mapping[str, Table]):
     from_s, namespace, left_out
         Only outages from this time on, in this namespace and not named in ``left_out`` get advice.
     advise
-        False plans nothing. None simulates the fixes against the same faults, within ``budget``. True has no limit, and
-        also checks them against every node and zone failure and drain.
+        False plans nothing. None simulates the fixes against the same faults within ``budget``, and proposes the rest.
+        True has no limit, and also checks them against every node and zone failure and drain.
     start
         The initial state of the run, if it is at hand.
     shortens
@@ -197,8 +199,9 @@ class AdviceTables(Mapping[str, Table]):
     def _advice(self) -> Table:
         ongoing, rows = self._ongoing, []
         failed_nodes = Joined(tuple(fix.target.name for fix in ongoing.repairs))
+        ambiguous = ambiguous_workloads(self.case.cluster)
         for advice in ongoing.advice:
-            options = format_options([*ongoing.repairs, *advice.fixes], self.case.cluster) if advice.fixes else ""
+            options = format_options([*ongoing.repairs, *advice.fixes], ambiguous) if advice.fixes else ""
             rows.append(advice_row(advice) | {"lost_before": failed_nodes, "options": options})
         return ADVICE.table([*rows, *map(advice_row, self.plan.advice if self.plan else ())])
 

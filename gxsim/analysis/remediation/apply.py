@@ -17,6 +17,7 @@ from gxsim.analysis.remediation.fixes import (
     TOPOLOGY_KEYS,
     Fix,
     FixKind,
+    ambiguous_workloads,
     format_fix,
     group_by_workload,
     replicated_workloads,
@@ -109,7 +110,7 @@ def _add_capacity(case: Case, fix: Fix) -> Case:
 
 def _resize_control_plane(case: Case, fix: Fix) -> Case:
     """Run the control plane on ``fix.size`` nodes. Raise ScenarioError if that is not possible."""
-    start, where = SimulationStart(case), Argument("changes", format_fix(fix, case.cluster))
+    start, where = SimulationStart(case), Argument("changes", format_fix(fix, ()))
     old = ControlPlaneLayout.from_start(start)
     if not old.api:
         raise ScenarioError(where, "the control plane runs on none of the nodes")
@@ -126,7 +127,7 @@ def _resize_control_plane(case: Case, fix: Fix) -> Case:
 
 def _move_volume(case: Case, fix: Fix) -> Case:
     """Move a pod and its node-bound PVs to the node ``fix.argument``. Raise ScenarioError if it does not fit."""
-    state, where = SimulationStart(case).state, Argument("changes", format_fix(fix, case.cluster))
+    state, where = SimulationStart(case).state, Argument("changes", format_fix(fix, ()))
     pod = find_pods(state, fix.target.key)[0]
     node, key = state.nodes[find_node(state, fix.argument)], state.pod_key(pod)
     if not pinning_volumes(state, pod):
@@ -165,7 +166,7 @@ def _fix_workloads(case: Case, fixes: Mapping[ObjectTarget, Sequence[Fix]]) -> C
         target = ObjectTarget(kind=patch.kind, name=patch.name, namespace=patch.namespace)
         if target in fixes and target not in loaded:
             reasons = "; ".join(note.reason for note in patched.notes)
-            where = Argument("changes", format_fix(fixes[target][0], cluster))
+            where = Argument("changes", format_fix(fixes[target][0], ambiguous_workloads(cluster)))
             raise ScenarioError(where, f"the result is invalid: {reasons}")
     fixed = replace(case, cluster=_merge(cluster, patched, kinds))
     if any(other.live or other.added for other in fixed.cluster.workloads):

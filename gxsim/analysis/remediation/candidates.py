@@ -233,10 +233,13 @@ class FixCandidates:
 
     def is_pinned(self, template: PodTemplate) -> bool:
         """Return True if selectors allow only one node or only affected nodes, although the platform has others."""
-        allowed, excluded = allowed_nodes(template, self.nodes), other_platforms(template, self.nodes)
+        allowed = allowed_nodes(template, self.nodes)
+        is_confined = len(allowed) == 1 or (len(self.affected) < len(self.nodes) and allowed <= self.affected)
+        if not is_confined:
+            return False
+        excluded = other_platforms(template, self.nodes)
         usable = sum(all(node.labels.get(key) not in excluded[key] for key in excluded) for node in self.nodes)
-        is_confined = len(allowed) == 1 or (allowed <= self.affected and len(self.affected) < len(self.nodes))
-        return is_confined and len(allowed) < usable
+        return len(allowed) < usable
 
     def _volume_moves(self, subject: OutageSubject) -> Fixes:
         """Return fixes that move pods of *subject* off the affected nodes, together with the volumes that pin them.

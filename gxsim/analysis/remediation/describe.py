@@ -20,12 +20,13 @@ from gxsim.analysis.remediation.fixes import (
     FixKind,
     Objection,
     ObjectionCode,
+    ambiguous_workloads,
     format_options,
     group_by_workload,
     replicated_workloads,
 )
 from gxsim.analysis.remediation.patches import build_patches, has_unsafe_surge, hpa_patches
-from gxsim.analysis.remediation.plan import Advice, Decision, FixCell, Plan, Step, Verification
+from gxsim.analysis.remediation.plan import NOT_SIMULATED, Advice, Decision, FixCell, Plan, Step, Verification
 from gxsim.analysis.remediation.problems import Problem
 from gxsim.analysis.remediation.scopes import OneRun, Scope
 from gxsim.analysis.remediation.second_replica import (
@@ -82,6 +83,10 @@ class FixDescriber:
         return frozenset(name for name, count in Counter(name for _, name in objects).items() if count > 1)
 
     @cached_property
+    def _ambiguous(self) -> frozenset[str]:
+        return ambiguous_workloads(self.cluster)
+
+    @cached_property
     def _origins(self) -> Origins:
         return Origins(self.base.case)
 
@@ -102,16 +107,18 @@ class FixDescriber:
         return not any(fix.kind in WITHOUT_PATCH or self.is_standby(fix) for fix in fixes)
 
     def describe(self, problem: Problem, trial: Trial, scope: Scope) -> None:
-        """Fill in the words of the advice for *problem*, whose fixes *scope* has simulated in *trial*."""
+        """Fill in the words of the advice for *problem*, whose fixes *scope* has simulated in *trial* if at all."""
         advice = problem.advice
         shown = tuple(fix._replace(kind=FixKind.STANDBY) if self.is_standby(fix) else fix for fix in advice.fixes)
         action = self._find_action(problem)[1] if any(fix.kind == FixKind.STANDBY for fix in shown) else ""
         advice.change = FixCell(shown, tuple(map(self._label, advice.fixes)), self.shared_names, action)
         nodes = (fix for fix in trial.fixes[len(self.base.fixes) :] if fix.kind == FixKind.ADD_NODE)
-        advice.options = format_options(dict.fromkeys((*nodes, *advice.fixes)), self.cluster) if advice.fixes else ""
+        advice.options = format_options(dict.fromkeys((*nodes, *advice.fixes)), self._ambiguous) if advice.fixes else ""
         advice.tried = "; ".join(f"{self.phrase(fixes)} ({objection})" for fixes, objection in advice.rejected.items())
-        after = scope.simulate(trial) if advice.fixes and isinstance(scope, OneRun) else None
-        if advice.is_tried and advice.target:
+        after = scope.simulate(trial) if advice.is_tried and advice.fixes and isinstance(scope, OneRun) else None
+        if advice.is_proposed and advice.target:
+            advice.caveats = (NOT_SIMULATED, *self._workload_caveats(problem, advice.target, None))
+        elif advice.is_tried and advice.target:
             advice.caveats = tuple(self._workload_caveats(problem, advice.target, after))
         elif advice.is_tried:
             advice.caveats = tuple(self._control_plane_caveats(problem, trial, after))
@@ -168,7 +175,7 @@ class FixDescriber:
             advice = problem.advice
             is_dependent = advice.obstacle is not None and advice.obstacle.code is ObjectionCode.DEPENDENT
             is_ended = advice in helped or (advice.after_s == 0 and set(advice.fixes) <= set(plan.fixes))
-            if not (is_dependent or is_ended or advice.impact_class is ImpactClass.BACKGROUND):
+            if not (is_dependent or is_ended or advice.is_proposed or advice.impact_class is ImpactClass.BACKGROUND):
                 groups.setdefault(advice.target.key if advice.target else advice.subject.name, []).append(problem)
         decisions = []
         for name, group in groups.items():
@@ -219,7 +226,7 @@ class FixDescriber:
         if FixKind.REPLICA in kinds and any(hpa_patches(state.cluster, workload, 2)):
             yield "the replica count is minReplicas of its HPA"
         is_patch = any(fix.target == target for fix in advice.fixes) and self.has_patches(advice.fixes)
-        if after and is_patch and (release := self._find_release(target)):
+        if (after or advice.is_proposed) and is_patch and (release := self._find_release(target)):
             yield f"set it in {release.label}, not with kubectl"
         if kinds & {FixKind.FAST_EVICTION, *ROLLOUT_FIELDS}:
             if workload.kind in KINDS_WITHOUT_ROLLOUT:

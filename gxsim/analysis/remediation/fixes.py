@@ -1,6 +1,7 @@
 """The fixes that advice proposes, the objections to them, and their syntax: ``--with spread=shop/cart``."""
 
 import shlex
+from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from enum import Enum, StrEnum
 from itertools import count
@@ -159,20 +160,25 @@ def group_by_workload(fixes: Iterable[Fix]) -> dict[ObjectTarget, list[Fix]]:
     return groups
 
 
-def format_fix(fix: Fix, cluster: Cluster) -> str:
-    """Return *fix* as a value of ``--with``. It names the workload's kind only if the name is ambiguous."""
+def ambiguous_workloads(cluster: Cluster) -> frozenset[str]:
+    """Return the keys that replicated workloads of different kinds share."""
+    counts = Counter(workload.key for workload in cluster.workloads if _is_replicated(workload))
+    return frozenset(key for key, workloads in counts.items() if workloads > 1)
+
+
+def format_fix(fix: Fix, ambiguous: Collection[str]) -> str:
+    """Return *fix* as a value of ``--with``. It names the workload's kind only if its key is *ambiguous*."""
     target = fix.target
     if fix.kind in (*CONTROL_PLANE_FIXES, *NODE_FIXES):
         return f"{fix.kind}={target.name or fix.size}"
-    namesakes = (other for other in cluster.workloads if other.name == target.name and other.key == target.key)
-    kind = f"{target.kind.lower()}/" if sum(map(_is_replicated, namesakes)) > 1 else ""
+    kind = f"{target.kind.lower()}/" if target.key in ambiguous else ""
     argument = f":{fix.argument or fix.size}" if fix.argument or fix.size else ""
     return f"{fix.kind}={target.namespace}/{kind}{target.name}{argument}"
 
 
-def format_options(fixes: Iterable[Fix], cluster: Cluster) -> str:
-    """Return the shell-quoted options that apply *fixes*."""
-    return shlex.join(word for fix in fixes for word in ("--with", format_fix(fix, cluster)))
+def format_options(fixes: Iterable[Fix], ambiguous: Collection[str]) -> str:
+    """Return the shell-quoted options that apply *fixes*. See ``format_fix``."""
+    return shlex.join(word for fix in fixes for word in ("--with", format_fix(fix, ambiguous)))
 
 
 def parse_fixes(texts: str | Sequence[str], cluster: Cluster, namespace: str = "") -> list[Fix]:

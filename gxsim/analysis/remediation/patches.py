@@ -63,8 +63,9 @@ def has_unsafe_surge(workload: Workload) -> bool:
 
 def hpa_patches(cluster: Cluster, workload: Workload, replicas: int) -> Iterator[Patch]:
     """Yield the patches that keep an HPA from scaling *workload* below *replicas*."""
+    full_key = workload.full_key
     for hpa in cluster.autoscalers:
-        if hpa.target == workload.full_key and hpa.min_replicas < replicas:
+        if hpa.target == full_key and hpa.min_replicas < replicas:
             spec = {"minReplicas": replicas} | ({"maxReplicas": replicas} if hpa.max_replicas < replicas else {})
             yield Patch("HorizontalPodAutoscaler", workload.namespace, hpa.name, spec, FixKind.REPLICA)
 

@@ -15,6 +15,8 @@ from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node import Node
 
+NOT_SIMULATED = "not simulated"  # the caveat of a fix that is only proposed
+
 
 @dataclass(frozen=True, slots=True)
 class FixCell(TypedCell):
@@ -50,6 +52,8 @@ class Advice:
         it is permanent, and None if the failure was only screened.
     target
         The workload to change. None for the control plane, or if there is none.
+    is_tried
+        Whether candidates were simulated. If not, any *fixes* are only proposed, and are no step of the Plan.
     fixes, rejected, obstacle
         What helps, the other candidates with the reason against each, and why none could be tried.
     change, options
@@ -72,6 +76,11 @@ class Advice:
     options: str = ""
     tried: str = ""  # ``rejected`` in words
     caveats: tuple[str, ...] = ()
+
+    @property
+    def is_proposed(self) -> bool:
+        """True if it has fixes that were not simulated."""
+        return bool(self.fixes) and not self.is_tried
 
 
 class Step(NamedTuple):

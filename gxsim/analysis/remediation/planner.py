@@ -3,6 +3,8 @@
 Each workload has a queue of safe candidates. All current candidates are tried at once. One that fails a check gives way
 to the next, unless a new node removes the objection. This repeats until the whole set passes, so the number of
 simulations depends on the length of the queues and not on the number of workloads.
+
+If a single trial exceeds the work budget, as after a zone failure in a large cluster, the fixes are only proposed.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from itertools import chain, dropwhile, takewhile
 from math import inf
 from typing import NamedTuple
 
-from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
+from gxsim.analysis.core.work_budget import DEFAULT_WORK, WorkBudget, estimate_work
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, QUORUM
 from gxsim.analysis.remediation.describe import FixDescriber
@@ -39,6 +41,8 @@ from gxsim.loader.scenario.targets import ObjectTarget
 
 REDUNDANCY_FIXES = frozenset({FixKind.REPLICA, *TOPOLOGY_KEYS})
 ROLLOUT_RUNS = 2  # a rollout and its new initial state cost about as much as this many node failures
+# After these objections to a candidate, a stronger one may be proposed without a simulation.
+TOO_WEAK = frozenset({ObjectionCode.MOVES_RISK, ObjectionCode.NO_GAIN})
 
 
 class Candidate(NamedTuple):
@@ -119,7 +123,8 @@ class Planner:
     Parameters
     ----------
     budget
-        Once it is spent, rejected candidates get no successor. What is kept is always simulated.
+        Once it is spent, rejected candidates get no successor. The steps of the plan are always simulated. For a
+        single failure, the remaining outages get a proposed fix, whose advice has ``is_tried`` False.
     guard
         Further simulations that the patches must not make worse.
     shortens
@@ -151,6 +156,10 @@ class Planner:
         """Search for the plan, then measure what is left to decide. Call it once."""
         problems = self.scope.list_problems()
         tasks = _group_into_tasks(problems)[: self.most]
+        if not self._can_afford_trial:
+            self._propose(tasks)
+            plan = self.describer.build_plan(problems, self.base, self._verifier(self.base, ()))
+            return replace(plan, decisions=self.describer.list_decisions(problems, plan))
         for task in tasks:
             self._start(task, self._patch_candidates(task))
         trial = self._solve(tasks, self._checks(with_guard=True))
@@ -164,7 +173,34 @@ class Planner:
             self._start(task, self._other_candidates(task))
         if any(task.current for task in undecided):
             self._record(undecided, self._solve(undecided, self._checks(with_guard=False)), ())
+        if not isinstance(self.scope, AllFailures):
+            self._propose(task for task in tasks if task.is_cut_short and not task.current)
         return replace(plan, decisions=self.describer.list_decisions(problems, plan))
+
+    @property
+    def _can_afford_trial(self) -> bool:
+        """True if the fixes can be simulated at least once. A plan for all failures is always asked for explicitly."""
+        if isinstance(self.scope, AllFailures):
+            return True
+        return self._rollout_work + self.scope.work <= max(self.budget.remaining, DEFAULT_WORK)
+
+    @property
+    def _rollout_work(self) -> int:
+        return ROLLOUT_RUNS * estimate_work(self.base.start.state)
+
+    def _propose(self, tasks: Iterable[_Task]) -> None:
+        """Give *tasks* the safe fix that follows from the cause of each outage, without simulating it."""
+        for task in tasks:
+            if not TOO_WEAK.issuperset(objection.code for objection in task.rejected.values()):
+                continue
+            for problem in task.problems:
+                advice, proposals = problem.advice, filter(self.describer.has_patches, problem.routine_fixes())
+                advice.fixes = next((fixes for fixes in proposals if fixes not in task.rejected), ())
+                if advice.fixes:
+                    advice.is_tried, advice.obstacle, advice.after_s = False, None, None
+                    self.describer.describe(problem, self.base, self.scope)
+                elif not task.rejected and advice.subject != API:
+                    advice.obstacle = problem.find_obstacle()
 
     @property
     def _sweep(self) -> AllFailures | None:
@@ -206,7 +242,7 @@ class Planner:
     # The search
 
     def _roll_out(self, fixes: Fixes) -> Trial:
-        self.budget.charge(ROLLOUT_RUNS * estimate_work(self.base.start.state))
+        self.budget.charge(self._rollout_work)
         return Trial(self.base.case, (*self.base.fixes, *fixes))
 
     def _try(self, tasks: Iterable[_Task], extra: Fixes = (), without: Fix | None = None) -> Trial:

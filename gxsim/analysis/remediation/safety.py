@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from gxsim.analysis.remediation.fixes import (
+    REPLICATED_KINDS,
     TOLERATION_S,
     TOPOLOGY_KEYS,
     Fix,
@@ -68,7 +69,8 @@ def check_scale_up(state: ClusterState, pod: int, *, allow_standby: bool = False
     That is a decision for a person, and never a patch.
     """
     workload = state.owners[pod_top_owner(state, pod)].workload
-    hpas = [hpa for hpa in state.cluster.autoscalers if hpa.target == workload.full_key]
+    full_key = workload.full_key
+    hpas = [hpa for hpa in state.cluster.autoscalers if hpa.target == full_key]
     if hazard := check_edit(workload) or next(filter(None, map(check_edit, hpas)), None):
         return hazard
     is_single = workload.replicas < 2  # more replicas show that the application copes with sharing
@@ -162,7 +164,11 @@ def _is_writable(template: PodTemplate, volume: Mapping[str, Any]) -> bool:
 def _hazards(state: ClusterState, model: Model, fix: Fix, pod: int) -> Iterator[Objection | None]:
     """Yield the outcome of each safety check on *fix*: an Objection, or None if the check passes."""
     workload = state.owners[pod_top_owner(state, pod)].workload
-    if workload.full_key != (fix.target.kind, fix.target.namespace, fix.target.name):
+    if fix.target.kind in REPLICATED_KINDS and workload.full_key != (
+        fix.target.kind,
+        fix.target.namespace,
+        fix.target.name,
+    ):
         workload = replicated_workloads(state.cluster).get(fix.target, workload)
     if fix.kind not in (FixKind.ADD_NODE, FixKind.UNCORDON):
         yield check_edit(workload)

@@ -99,6 +99,7 @@ class Jobs(Struct):
     scheduled_unix_s: dict[int, float] = {}
     skipped_unix_s: dict[int, float] = {}
     counted: list[CountedJob] = []  # These have no owner row, pods or Events.
+    omitted: set[int] = set()  # The rows of the CronJobs whose further runs are neither simulated nor counted.
 
     def is_finished(self, job: int) -> bool:
         """Return True if *job* has completed or failed."""

@@ -68,7 +68,7 @@ def lose_answer(
         facts=[*facts[:shown], *no_fix],
         fixes=loss_fixes(result, command) if with_fixes else [],
         next_command=_next_command(result, arguments, is_written=is_written) if with_fixes else (),
-        caveats=[*_caveats(result), *facts[shown:]],
+        caveats=[*_caveats(result), *advice_caveats(advice), *facts[shown:]],
         details=lambda: [
             impact_details(rows),
             *race_grids(result.races),

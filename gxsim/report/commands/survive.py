@@ -14,7 +14,7 @@ from gxsim.analysis.survive.result import Survival
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.report.capacity.names import join_names
 from gxsim.report.commands.lose import loss_fixes
-from gxsim.report.common.advice import as_sentence, no_fix_facts
+from gxsim.report.common.advice import advice_caveats, as_sentence, no_fix_facts
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import groups_note
@@ -68,7 +68,7 @@ def survive_answer(
         facts=facts[:MAX_FACTS],
         fixes=fixes,
         next_command=_next_command(result, options, has_patches=bool(loss and advised_patches(loss.advice))),
-        caveats=[*_caveats(result), *facts[MAX_FACTS:]],
+        caveats=[*_caveats(result), *(advice_caveats(loss.advice) if loss else ()), *facts[MAX_FACTS:]],
         details=lambda: [*detail_grids(result), *score_grids(result.score), _notes_grid(result)],
         document=lambda: _document(result),
         main_table=result.matrix.name,

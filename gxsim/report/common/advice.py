@@ -15,7 +15,7 @@ from gxsim.analysis.outage.outages import QUORUM
 from gxsim.analysis.remediation import fixes
 from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.remediation.fixes import TOLERATION_S, FixKind, ObjectionCode
-from gxsim.analysis.remediation.plan import FixCell
+from gxsim.analysis.remediation.plan import NOT_SIMULATED, FixCell
 from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT, Risks
 from gxsim.analysis.remediation.scopes import LONG_OUTAGE_S
 from gxsim.analysis.remediation.second_replica import STANDBY_CONDITION, STATELESS_CONDITION
@@ -107,8 +107,10 @@ def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = (), endle
 
 
 def advice_caveats(tables: Mapping[str, Table]) -> list[str]:
-    """Say how many outages were left out of the search for fixes, if any."""
-    rows = tables[ADVICE.name].typed_rows() if ADVICE.name in tables else ()
+    """Say how many outages were left out of the search for fixes, or got a fix that was not simulated."""
+    rows = list(tables[ADVICE.name].typed_rows()) if ADVICE.name in tables else []
+    if proposed := sum(map(_is_proposed, rows)):
+        return [f"Fixes for {counted(proposed, 'outage')} were not simulated and may need more nodes; use --advise."]
     felt = (advice for advice in rows if advice["impact_class"] is not ImpactClass.BACKGROUND)
     untried = sum(not advice["is_tried"] and not advice["caveat"] for advice in felt)
     return [f"No fix was tried for {counted(untried, 'outage')}; use --advise."] if untried else []
@@ -222,7 +224,11 @@ def _fill(template: str, fix: fixes.Fix, label: str, names: str = "") -> str:
 
 def _has_fix(advice: Row) -> bool:
     """Return True if the search found a change, or a step that it leaves to the operator."""
-    return bool(advice["change"].action or (advice["is_tried"] and (advice["change"] or advice["caveat"])))
+    return bool(advice["change"] or advice["change"].action or (advice["is_tried"] and advice["caveat"]))
+
+
+def _is_proposed(advice: Row) -> bool:
+    return bool(advice["change"]) and not advice["is_tried"]
 
 
 def _group(rows: Iterable[Row], key: Callable[[Row], Hashable]) -> list[list[Row]]:
@@ -234,19 +240,21 @@ def _group(rows: Iterable[Row], key: Callable[[Row], Hashable]) -> list[list[Row
 
 def _change_key(advice: Row) -> Hashable:
     """Identify the changes that read the same apart from their workload."""
-    outcome = advice["none_with_change_s"] == 0, advice["impact_class"] is ImpactClass.BACKGROUND
+    outcome = advice["none_with_change_s"] == 0, _is_proposed(advice), advice["impact_class"] is ImpactClass.BACKGROUND
     return advice["change"].labels, advice["change"].action, _own_caveats(advice), advice["lost_before"], outcome
 
 
 def _own_caveats(advice: Row) -> tuple[str, ...]:
     """Return the caveats of a fix, except those that its action implies or that an answer states only once."""
-    general = (STATELESS_CONDITION, STANDBY_CONDITION) if advice["change"].action else (STATELESS_CONDITION,)
-    return tuple(text for text in advice["caveat"].items if text not in general) if advice["is_tried"] else ()
+    if not (advice["is_tried"] or advice["change"]):
+        return ()
+    general = (STATELESS_CONDITION, NOT_SIMULATED, *([STANDBY_CONDITION] if advice["change"].action else ()))
+    return tuple(text for text in advice["caveat"].items if text not in general)
 
 
 def _change_rank(advice: Row) -> _Rank:
     """Rank a fix by whether it prevents a permanent outage or a temporary one, or changes nothing by itself."""
-    if advice["change"] and advice["none_s"] == advice["none_with_change_s"]:
+    if advice["change"] and advice["is_tried"] and advice["none_s"] == advice["none_with_change_s"]:
         return _Rank.NOT_ENOUGH_ALONE
     return _Rank.PREVENTS_PERMANENT if advice["none_s"] is None else _Rank.PREVENTS_TEMPORARY
 
@@ -283,6 +291,8 @@ def _change_fix(group: Sequence[Row], command: Sequence[str], endless: str) -> F
     names_workloads = any(fix.kind in INSTRUCTIONS for fix in change.fixes)
 
     def describe(names: str) -> str:
+        if _is_proposed(group[0]):
+            return as_sentence(f"{instruction(change, names)} ({NOT_SIMULATED})")
         subject = "downtime" if names_workloads or not group[0]["workload"] else f"{names}:"
         if change.action:
             subject = "with failover:"

@@ -5,7 +5,7 @@ Every result that asks whether an object worked uses ``Health``, so all commands
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -57,6 +57,7 @@ class Health:
         self.timeline, self.model, self.graph = timeline, model, get_graph(timeline.state, model)
         self.services = service_series(timeline) if services is None else services
         self.intrinsic = IntrinsicHealth(timeline, self.graph, model, self.services)
+        self.causal_chains: dict[tuple[Vertex, float], tuple[Any, ...]] = {}  # shared by all RootCauseFinders
 
     @cached_property
     def states(self) -> PropagatedStates:

@@ -174,6 +174,10 @@ class ProbeController:
         """Return when to reconcile next: when a lag reaches its limit or a container must exit; inf if never."""
         return min([self.lags.next_limit_s(now), *(time_s for time_s, _ in self.pending_exits.values())])
 
+    def is_followed(self, workload: Vertex) -> bool:
+        """Return True if a dependency can affect the pods of *workload*, or it can affect other pods."""
+        return workload in self._pod_dependencies or workload in self._watched
+
     @property
     def has_failures(self) -> bool:
         """True if a dependency of some pod is, or may be, unmet."""

@@ -104,6 +104,12 @@ class RootCauseFinder:
 
     def chain(self, vertex: Vertex, time_s: float) -> list[CausalStep]:
         """Return the steps from *vertex* to its root cause at *time_s*; empty if it is healthy."""
+        known = self.health.causal_chains
+        if (vertex, time_s) not in known:
+            known[vertex, time_s] = tuple(self._find_chain(vertex, time_s))
+        return list(known[vertex, time_s])
+
+    def _find_chain(self, vertex: Vertex, time_s: float) -> list[CausalStep]:
         if self.health.missing_data(vertex).at(time_s) > self.states.overall(vertex).at(time_s):
             return self._missing_data_chain(vertex, time_s)
         if step := self._external_step(vertex, time_s):

@@ -85,12 +85,18 @@ class FastForward:
                 retrier.skip(self._state, self._still_s, until_s)
         return True
 
-    def count_routine_jobs(self, clock: Clock) -> None:
-        """Count the due CronJob runs that need no simulation. Call this before the step that would start them."""
+    def count_routine_jobs(self, clock: Clock, *, omit_from_s: float = math.inf) -> None:
+        """Count the due CronJob runs that need no simulation. Call this before the step that would start them.
+
+        From *omit_from_s* on, also end the schedules of the CronJobs that an eviction cannot harm.
+        """
         state, components, now = self._state, self._components, float(clock.now)
         cron_jobs = components.cron_jobs
         if cron_jobs is None or cron_jobs.due(state, now) > now + TOLERANCE_S or not components.is_healthy(now):
             return
+        if now >= omit_from_s:
+            for run in filter(self._routine_jobs.can_omit, cron_jobs.find_due_runs(state, now)[0]):
+                cron_jobs.omit_runs(state, run.cron_job)
         others = [controller for controller in components.active_controllers(now) if controller is not cron_jobs]
         until_s = self._find_quiet_until_s(others, now, clock.next_action_s())
         if until_s == now:

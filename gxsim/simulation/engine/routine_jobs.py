@@ -20,8 +20,10 @@ from gxsim.kube.state import Owner
 from gxsim.kube.state.control_plane import FailingServices, NodeReservations
 from gxsim.kube.state.selection import service_index
 from gxsim.kube.state.workloads import Jobs
+from gxsim.model.k8s.job import JobRules
 from gxsim.model.k8s.pod import PodAffinity
 from gxsim.model.spec.fault import Fault
+from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.engine.components import Components
 
 # Faults whose whole effect on a new pod shows in the state of the nodes.
@@ -29,6 +31,8 @@ NODE_ACTIONS = frozenset({"node-stop", "node-reboot", "node-cordon", "node-drain
 # Volumes that work alike on every node.
 PLAIN_VOLUMES = frozenset({"name", "configMap", "secret", "projected", "downwardAPI", "emptyDir"})
 SYNCS_S = 3 * BATCH_PERIOD_S  # Bounds what the Job controller and the kubelet's reports add to a pod's own time.
+# Assumed: a Job this short that may retry this often outlasts the evictions of a rolling upgrade.
+MAX_OMITTED_JOB_S, MIN_OMITTED_BACKOFF_LIMIT = 300.0, 3
 
 
 def has_only_node_faults(faults: Iterable[Fault]) -> bool:
@@ -67,6 +71,16 @@ class RoutineJobs:
             if took_s + SYNCS_S >= quiet_s or not self._has_plain_pod(run.cron_job):
                 return {}
         return durations_s if self._do_all_fit([self._state.owners[run.cron_job] for run in runs]) else {}
+
+    def can_omit(self, run: DueRun) -> bool:
+        """Return True if the Jobs of the CronJob of *run* only take capacity for a moment, and survive an eviction."""
+        workload, took_s = self._state.owners[run.cron_job].workload, self._find_duration_s(run)
+        if took_s is None or took_s > MAX_OMITTED_JOB_S or not self._has_plain_pod(run.cron_job):
+            return False
+        has_limits = workload.active_deadline_s is not None or workload.job_rules != JobRules()
+        if has_limits or workload.backoff_limit < MIN_OMITTED_BACKOFF_LIMIT:
+            return False
+        return not self._components.probes.is_followed(Vertex(*workload.full_key))
 
     # ---- the previous run ---------------------------------------------------------------------------------------
 

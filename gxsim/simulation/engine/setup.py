@@ -1,5 +1,6 @@
 """The parameters of a run that are not part of its state."""
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -38,6 +39,9 @@ class Setup:
         Count a restart when a container exits rather than when it starts, like the fake kubelet in the recordings.
     counts_routine_jobs
         Count the CronJob runs that nothing disturbs, without simulating their Jobs and pods.
+    routine_jobs_until_s
+        With *counts_routine_jobs*, leave out the later runs of CronJobs that a drain cannot make fail. Their pods then
+        take no capacity, so the run does not prove that the cluster is safe.
     recoveries_s
         How long the pods of a workload, by namespace and name, take to serve after a crash.
     """
@@ -60,4 +64,5 @@ class Setup:
     burst_write_s: float = 0.0
     counts_restarts_early: bool = False
     counts_routine_jobs: bool = False
+    routine_jobs_until_s: float = math.inf
     recoveries_s: Mapping[tuple[str, str], float] = field(default_factory=dict)

@@ -71,7 +71,7 @@ class CronJob:
         assert controller.workload.cron is not None
         changed = self._clean_up_history(state, controller.workload.cron, jobs)
         schedule = self._schedule(state, owner, controller.workload.cron, now)
-        if schedule is None or controller.workload.cron.suspend:
+        if schedule is None or controller.workload.cron.suspend or owner in state.records.get_or_create(Jobs).omitted:
             return changed
         return self._start_missed(state, owner, schedule, now) or changed
 
@@ -153,7 +153,7 @@ class CronJob:
         for owner in owners:
             cron = state.owners[owner].workload.cron
             assert cron is not None
-            if (schedule := self._schedule(state, owner, cron, now)) is None:
+            if owner in jobs.omitted or (schedule := self._schedule(state, owner, cron, now)) is None:
                 continue
             next_s = min(next_s, schedule.after(unix_s) - self.began_unix_s + delay_s)
             due_unix_s = schedule.last(unix_s, jobs.scheduled_unix_s.get(owner, unix_s))
@@ -168,6 +168,10 @@ class CronJob:
         jobs, name = state.records.get_or_create(Jobs), _job_name(state.owners[run.cron_job], run.due_unix_s)
         jobs.counted.append(CountedJob(run.cron_job, name, now, now + took_s))
         jobs.scheduled_unix_s[run.cron_job] = run.due_unix_s
+
+    def omit_runs(self, state: ClusterState, cron_job: int) -> None:
+        """Leave out the due run of *cron_job* and all later ones."""
+        state.records.get_or_create(Jobs).omitted.add(cron_job)
 
     # ---- history ------------------------------------------------------------------------------------------------
 
