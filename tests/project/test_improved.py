@@ -1,7 +1,8 @@
-"""The bundled ``gx/improved`` meets the goals of the case study, and ``gx`` misses each of them."""
+"""The bundled ``gx/improved`` meets its goals, ``gx`` misses each of them, and the case study quotes both."""
 
 import math
 from dataclasses import replace
+from functools import cache
 
 import pytest
 
@@ -11,14 +12,22 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
 from tests.support.answers import screen
 from tests.support.loading import scenario_case
+from tests.support.paths import ROOT
 
+DESIGNS = ("gx", "gx/improved")
 SERVERS = ("srv1089618", "srv1089624", "srv1092158")
 NODES = (*SERVERS, "srv1117946")
 RECOVERY_S = 120.0
 ROUTED_PERCENT = 92.0  # the other requests go to Services that have no workload in either design
-SAMPLING_PERCENT = 7.0  # rate limiting, and the noise of one reporting interval
+SAMPLING_PERCENT = 5.0  # rate limiting, and the noise of one reporting interval
 
 
+def assert_quoted(label: str, before: object, after: object) -> None:
+    """Assert that the comparison in the case study has this row."""
+    assert f"| {label} | {before} | {after} |" in (ROOT / "docs/fabric/gx-case-study.md").read_text(encoding="utf-8")
+
+
+@cache
 def fail_node(design: str, node: str) -> Result:
     """Run the Scenario ``gx/improved-node-loss`` on the cluster *design*, with *node* as the failed node."""
     scenario = scenario_case("gx/improved-node-loss").scenario
@@ -28,9 +37,11 @@ def fail_node(design: str, node: str) -> Result:
 
 
 def request_recovery_s(result: Result) -> float:
-    """Return the time from the failure until the last interval in which the requests of any region fail."""
-    intervals = (row for row in result.tables["traffic_over_time"].rows() if row["rate"])
-    ends_s = [row["to_s"] for row in intervals if row["answered_percent"] < ROUTED_PERCENT - SAMPLING_PERCENT]
+    """Return the time from the failure until the last interval in which requests fail."""
+    intervals = (row for row in result.tables["traffic_over_time"].rows() if row["population"] == "all")
+    ends_s = [
+        row["to_s"] for row in intervals if row["rate"] and row["answered_percent"] < ROUTED_PERCENT - SAMPLING_PERCENT
+    ]
     failed_s = result.case.scenario.faults[0].at_s
     return max(ends_s, default=failed_s) - failed_s
 
@@ -63,17 +74,54 @@ def test_the_documented_design_does_not_recover() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("design", "blocked"), [("gx", SERVERS), ("gx/improved", ())])
-def test_drains_finish_only_in_the_improved_design(design: str, blocked: tuple[str, ...]) -> None:
-    drains = {node: gxsim.drain(scenario_case(design), node, with_range=False, advise=False) for node in NODES}
-    assert tuple(node for node, drain in drains.items() if not drain.done) == blocked
+def test_the_case_study_quotes_the_downtime() -> None:
+    result = fail_node("gx/improved", SERVERS[0])
+    observed = {verdict.expectation.measure: verdict.observed for verdict in result.verdicts}
+    assert_quoted(f"API outage when `{SERVERS[0]}` fails", "until repair", f"{observed['unavailable']:.0f} s")
+    assert_quoted(
+        "Time until 95% of requests work again", "until repair", f"{round(request_recovery_s(result), -1):.0f} s"
+    )
+    assert_quoted("Pause in ledger commits", "until repair", f"{round(observed['stood_still'], -1):.0f} s")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("design", "full"), [("gx", ["srv1089618"]), ("gx/improved", [])])
-def test_no_disk_fills_within_three_years_only_in_the_improved_design(design: str, full: list[str]) -> None:
-    disks = gxsim.forecast(scenario_case(design), paths=300).tables["disks"].rows()
-    assert [disk["name"] for disk in disks if disk["name"] in NODES and math.isfinite(disk["p50_full_days"])] == full
+def test_every_drain_finishes_only_in_the_improved_design() -> None:
+    before, after = (
+        [node for node in NODES if not gxsim.drain(case, node, with_range=False, advise=False).done]
+        for case in map(scenario_case, DESIGNS)
+    )
+    assert after == []
+    assert_quoted("Nodes whose drain is blocked", len(before), len(after))
+
+
+@pytest.mark.slow
+def test_the_disks_last_three_years_only_in_the_improved_design() -> None:
+    before_days, after_days = (
+        min(disk["p50_full_days"] for disk in gxsim.forecast(case).tables["disks"].rows() if disk["name"] in NODES)
+        for case in map(scenario_case, DESIGNS)
+    )
+    assert after_days == math.inf
+    assert_quoted("First full disk, at the median", f"{before_days / 30.44:.0f} months", "after 3 years")
+
+
+@pytest.mark.slow
+def test_the_case_study_quotes_the_latency_by_region() -> None:
+    cells: dict[str, list[str]] = {}
+    for case in map(scenario_case, DESIGNS):
+        result = gxsim.paths(replace(case, scenario=replace(case.scenario, horizon_s=1800.0)), advise=False)
+        for row in result.tables["paths"].where(lambda row: row["path"] == "all").rows():
+            cells.setdefault(row["population"], []).append(f"{1000 * row['p50_s']:.0f}, {1000 * row['p99_s']:.0f} ms")
+    assert_quoted("Latency in Asia, median and p99", *cells["asia"])
+    assert_quoted("Latency in EMEA", *cells["emea"])
+    assert_quoted("Latency in the Americas", *cells["americas"])
+
+
+@pytest.mark.slow
+def test_the_case_study_quotes_the_load_headroom() -> None:
+    tables = [gxsim.headroom(scenario_case(design)).tables["load"] for design in DESIGNS]
+    for situation, label in (("now", "all nodes up"), ("n-1", "a node down")):
+        factors = (min(row["factor"] for row in table.rows() if row["situation"] == situation) for table in tables)
+        assert_quoted(f"Load carried with {label}", *(f"{factor:.2f}x" for factor in factors))
 
 
 @pytest.mark.slow
