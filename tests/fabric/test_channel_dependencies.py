@@ -159,7 +159,6 @@ def test_without_its_database_a_channel_commits_nothing_and_says_why(tmp_path: P
     assert "postgres" in failure["first_cause"]
     (inputs,) = result.tables["ledger_inputs"].rows()
     assert inputs["writes_per_s"] == pytest.approx(36, abs=0.05)
-    assert (inputs["growth_low_per_s"], inputs["growth_high_per_s"]) == pytest.approx((0.12, 0.58), abs=0.005)
 
 
 @pytest.mark.slow
@@ -183,4 +182,6 @@ def test_a_growth_contradicts_only_rates_that_it_does_not_allow(rate: float, con
     growth = Growth(name="ledger", namespace="fabric", workload="peer*", source="test", **sizes)
     (row,) = input_table(Model(name="test", ledgers=(ledger,), growth=(growth,)), [ledger]).rows()
     assert row["contradicted_by"] == contradicted_by
+    if contradicted_by:
+        assert (row["growth_low_per_s"], row["growth_high_per_s"]) == pytest.approx((0.12, 0.58), abs=0.005)
     assert {"endorse", "commit"} & set(row["default_costs"].split(", ")) == {"commit"}

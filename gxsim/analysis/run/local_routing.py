@@ -13,6 +13,7 @@ from gxsim.analysis.scenario.traffic_problems import Row, all_users
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.proxies import EXPOSED
+from gxsim.traffic.results.request_failures import LOAD_CAUSES
 from gxsim.traffic.results.tables import ALL, PATH, POPULATION, is_endless
 from gxsim.traffic.topology.kube_proxy import ANYWHERE, LOCAL, routing_policy
 from gxsim.traffic.topology.load_balancers import find_load_balancer
@@ -113,9 +114,11 @@ def _first_phase_rows(result: PathsAnswer) -> Mapping[tuple[str, str], Row]:
 
 def _find_harmed_services(before: PathsAnswer, after: PathsAnswer) -> set[str]:
     """Return the steps of the paths on which more requests fail *after* the change."""
-    old, new = (result.traffic.tally.outcomes[:, ANSWERED].sum(axis=1) for result in (before, after))
-    allowed = MAX_EXTRA_FAILURE_SHARE * after.traffic.tally.sent.sum(axis=1)
-    is_harmed = old - new > allowed
+    old, new = (result.traffic.tally.outcomes.sum(axis=2) for result in (before, after))  # (paths, outcomes)
+    added = new - old
+    by_load = added[:, LOAD_CAUSES].sum(axis=1)
+    by_other_causes = -added[:, ANSWERED] - by_load
+    is_harmed = (by_load > MAX_EXTRA_FAILURE_SHARE * new.sum(axis=1)) | (by_other_causes > 0)
     return {step for index in np.flatnonzero(is_harmed) for step in after.traffic.plan.routes[index].steps}
 
 

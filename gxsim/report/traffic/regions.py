@@ -1,7 +1,7 @@
 """Latency by region in ``gxsim paths``, and what local routing would change."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.run.local_routing import LOCAL_ROUTING, LOCAL_SERVICES
 from gxsim.analysis.scenario.traffic_problems import Row, Tables, format_rate, table_rows
@@ -85,7 +85,7 @@ def local_routing_fixes(tables: Tables) -> Iterator[Fix]:
     yield Fix(" ".join(sentences), commands)
 
 
-def _describe_extremes(trials: list[Row]) -> Iterator[str]:
+def _describe_extremes(trials: Sequence[Row]) -> Iterator[str]:
     """Yield a sentence on the path and population whose median gains most time overall, and the one that loses most."""
 
     def added_s(trial: Row) -> float:
@@ -110,7 +110,7 @@ def _describe_extremes(trials: list[Row]) -> Iterator[str]:
     yield f"{text}."
 
 
-def _describe_risk(services: list[Row]) -> str:
+def _describe_risk(services: Sequence[Row]) -> str:
     """Say what happens to the users of a node that has no ready pod of one of the *services*."""
     unchecked = [service for service in services if not service["health_checked"]]
     is_single = any(service["min_pods"] == 1 for service in unchecked or services)
