@@ -65,7 +65,7 @@ from gxsim.loader.snapshot.outdated import drop_outdated
 from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.loader.usage.cpu_demand import with_usage_baseline
 from gxsim.loader.usage.workload_usage import notes_on_excessive_usage
-from gxsim.model.base.notes import GapReason, Note, missing_kind_note
+from gxsim.model.base.notes import GapReason, Note, NoteCode, missing_kind_note
 from gxsim.model.base.origin import OwningRelease
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
 from gxsim.model.k8s.devices import CLAIM_TEMPLATE, RESOURCE_CLAIM
@@ -578,7 +578,8 @@ def _notes_on_pods(cluster: Cluster) -> list[Note]:
         return []
     subject = f"pods outside {listed(namespaces, 3)}"
     is_certain = cluster.exported_namespaces or "kube-system" in cluster.namespaces  # otherwise it may be hand-written
-    return [missing_kind_note("Pod", subject, COUNTED_AS_FREE, gap=GapReason.MISSING_PODS if is_certain else None)]
+    note = missing_kind_note("Pod", subject, COUNTED_AS_FREE, gap=GapReason.MISSING_PODS if is_certain else None)
+    return [replace(note, code=NoteCode.PARTIAL_KIND)]
 
 
 # ---- scenario and scheduler ----------------------------------------------------------------------------------------

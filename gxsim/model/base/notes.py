@@ -45,6 +45,7 @@ class NoteCode(Enum):
     INVALID_SELECTOR = auto()  # a DRA object is left out, because its CEL selector cannot be parsed
     MANIFEST_ADDS = auto()  # a manifest adds a workload to a snapshot
     MANIFEST_CHANGES = auto()  # a manifest changes an object of a snapshot
+    PARTIAL_KIND = auto()  # the input has the missing kind, but only for some namespaces
     SCALED_UNDER_HPA = auto()  # a workload with an HPA is scaled manually
     SELECTS_NO_POD = auto()  # a route leads to a Service without pods
     UNRENDERED = auto()  # a release could not be rendered

@@ -80,9 +80,9 @@ def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator
     if skipped := [note for note in left_out if note.first or note.code is not NoteCode.HOOK]:
         yield _summarise(LEFT_OUT, skipped)
     if kinds := missing_kinds(beginning, about):
-        sentence = missing_kinds_caveat(kinds)
+        sentence = missing_kinds_caveat(beginning, kinds)
         consequence = CONSEQUENCES.get(kinds[0]) if len(kinds) == 1 else None
-        if kinds == ["Pod"] and not beginning.placed:
+        if kinds == ["Pod"] and not (beginning.placed and "Pod" in _absent_kinds(beginning)):
             consequence = "the capacity that they use counts as free"
         yield f"{sentence.removesuffix('.')}, so {consequence}." if consequence else sentence
 
@@ -93,10 +93,16 @@ def missing_kinds(beginning: InputSummary, about: Collection[str]) -> list[str]:
     return list(dict.fromkeys(kind for note in relevant for kind in note.missing))
 
 
-def missing_kinds_caveat(kinds: Sequence[str], max_names: int = 3) -> str:
-    """Say that the input lacks *kinds*."""
+def missing_kinds_caveat(beginning: InputSummary, kinds: Sequence[str], max_names: int = 3) -> str:
+    """Say that the input lacks *kinds*, altogether or in some namespaces."""
     plurals = {kind.name: kind.plural for kind in EXPORTED_KINDS}
-    return f"The input lacks {listed([plurals.get(kind, kind) for kind in kinds], max_names)}."
+    absent = _absent_kinds(beginning)
+    names = [plurals.get(kind, kind) if kind in absent else f"{plurals[kind]} of other namespaces" for kind in kinds]
+    return f"The input lacks {listed(names, max_names)}."
+
+
+def _absent_kinds(beginning: InputSummary) -> set[str]:
+    return {kind for note in beginning.notes if note.code is not NoteCode.PARTIAL_KIND for kind in note.missing}
 
 
 def export_hint(beginning: InputSummary, kinds: Collection[str]) -> str:
@@ -172,7 +178,7 @@ def input_grid(beginning: InputSummary) -> Grid:
     """Tabulate everything that was skipped, assumed or already broken in the input."""
     rows = [row(*cells) for cells in (*_initial_state_rows(beginning), *_note_rows(beginning.notes))]
     kinds = list(dict.fromkeys(kind for note in beginning.notes for kind in note.missing))
-    hint = f"{missing_kinds_caveat(kinds, len(kinds))} {export_hint(beginning, kinds)}" if kinds else ""
+    hint = f"{missing_kinds_caveat(beginning, kinds, len(kinds))} {export_hint(beginning, kinds)}" if kinds else ""
     return replace(_notes_grid(rows), note=hint)
 
 

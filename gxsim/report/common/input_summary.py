@@ -39,7 +39,9 @@ def input_summary_document(beginning: InputSummary, *, about: Collection[str] = 
         initial_state["separateDatabases"] = [databases.sentences for databases in declared_first]
     kinds = missing_kinds(beginning, about)
     return {
-        "missing": f"{missing_kinds_caveat(kinds, len(kinds))} {export_hint(beginning, kinds)}" if kinds else "",
+        "missing": f"{missing_kinds_caveat(beginning, kinds, len(kinds))} {export_hint(beginning, kinds)}"
+        if kinds
+        else "",
         "gaps": [gap_document(gap, beginning) for gap in beginning.gaps],
         "beginning": initial_state,
         "notes": [note_document(note) for note in beginning.with_portable_paths().notes],
