@@ -51,6 +51,15 @@ def production(folder: str, nodes: str) -> Metrics:
     return {}
 
 
+def replay(folder: str, nodes: str, days: str) -> Metrics:
+    """Write the production-shaped cluster with *nodes* nodes and Karpenter to *folder*, with *days* of usage."""
+    from benchmarks.production import write_cluster, write_usage_series
+
+    write_cluster(Path(folder), int(nodes), has_karpenter=True)
+    write_usage_series(Path(folder), float(days))
+    return {}
+
+
 def apps(file: str, nodes: str) -> Metrics:
     """Write the manifests of the realistic cluster with *nodes* nodes to *file*, without the Node objects."""
     from benchmarks.realistic import manifests_without_nodes
@@ -180,7 +189,7 @@ def path(servers: str, engine: str) -> Metrics:
     return {"cpu_s": _cpu_s(simulate), "count": requests, "peer_per_s": _simpy_per_s(5, int(servers))}
 
 
-PARTS = (inputs, production, apps, changes, unit, load, load_and_start, placing, templates, kernel, path)
+PARTS = (inputs, production, replay, apps, changes, unit, load, load_and_start, placing, templates, kernel, path)
 
 if __name__ == "__main__":
     gc.set_threshold(100_000, 20, 20)  # as the command line does

@@ -133,7 +133,7 @@ def _usage_line(pod: Object) -> str:
     return f"{metadata['namespace']}  {metadata['name']}  {cpu_milli}m  {memory_mib}Mi"
 
 
-def write_usage_series(folder: Path, days: int) -> None:
+def write_usage_series(folder: Path, days: float) -> None:
     """Write ``usage.csv`` for the snapshot in *folder*, at five-minute steps.
 
     Each Deployment with an HPA follows a daily wave between 20% and 100% of its CPU request, with 3% of noise.
@@ -144,7 +144,7 @@ def write_usage_series(folder: Path, days: int) -> None:
     for obj in items:
         if obj["kind"] == "Deployment" and (key := _sort_key(obj)[1:]) in scaled:
             requests = obj["spec"]["template"]["spec"]["containers"][0]["resources"]["requests"]
-            for time_s in range(0, days * 86_400, 300):
+            for time_s in range(0, round(days * 86_400), 300):
                 share = (0.6 - 0.4 * math.cos(math.tau * time_s / 86_400)) * (0.97 + 0.06 * rng.random())
                 cpu_milli = round(share * int(requests["cpu"].removesuffix("m")))
                 lines.append(f"{SERIES_START_UNIX_S + time_s},{','.join(key)},{cpu_milli}m,{requests['memory']}")
@@ -157,7 +157,7 @@ def main() -> None:
     parser.add_argument("nodes", type=int)
     parser.add_argument("--karpenter", action="store_true", help="put all but three nodes in a Karpenter NodePool")
     parser.add_argument("--cpu", type=float, default=REQUESTED_CPU_SHARE, help="requested share of allocatable CPU")
-    parser.add_argument("--days", type=int, default=0, help="also write this many days of usage, for a replay")
+    parser.add_argument("--days", type=float, default=0, help="also write this many days of usage, for a replay")
     options = parser.parse_args()
     write_cluster(options.folder, options.nodes, has_karpenter=options.karpenter, cpu_share=options.cpu)
     if options.days:

@@ -49,7 +49,8 @@ class Benchmark:
     ``command`` holds the arguments of gxsim, or a key of ``SELF_TIMED`` followed by the arguments of that module.
     ``nodes`` is the size of the generated cluster, or 0 if the input has a fixed size. ``requires`` is a file
     outside the repository. With ``is_first_use``, the command starts with empty caches and uses no workers,
-    unless it has more ``cores``. ``is_production`` selects the cluster of ``production.py``.
+    unless it has more ``cores``. ``is_production`` selects the cluster of ``production.py``, and
+    ``usage_days`` adds Karpenter and a usage series of that length to it.
     """
 
     name: str
@@ -59,6 +60,7 @@ class Benchmark:
     is_first_use: bool = False
     is_production: bool = False
     cores: int = 1
+    usage_days: float = 0.0
 
 
 class CommandError(Exception):
@@ -97,6 +99,13 @@ def _production_benchmarks(sizes: Sequence[int]) -> Iterator[Benchmark]:
                 yield replace(benchmark, name=f"{benchmark.name}, two cores", cores=2)
 
 
+REPLAY, REPLAY_NODES = "run --replay -f snapshot.json -f usage.csv", 20
+REPLAYS = tuple(
+    Benchmark(
+        f"production: replay of {period}", REPLAY, REPLAY_NODES, is_first_use=True, is_production=True, usage_days=days
+    )
+    for period, days in (("0.7 days", 0.7), ("a week", 7.0))
+)
 LOSE = "lose node-00005 -f snapshot.json --for 1h --no-advise"
 SNAPSHOT_DIFF = "diff --base HEAD -f snapshot.json"
 SUMMARY = (
@@ -184,6 +193,8 @@ def list_benchmarks(sizes: list[int]) -> Iterator[Benchmark]:
     yield from _production_benchmarks(
         [nodes for nodes in sizes if PRODUCTION_SIZES[0] <= nodes <= PRODUCTION_SIZES[-1]]
     )
+    if REPLAY_NODES in sizes or sizes == list(SIZES):
+        yield from REPLAYS
     yield from (benchmark for benchmark in SUMMARY if benchmark.nodes in (0, *sizes))
     for name, command in REALISTIC.items():
         for nodes in sizes:
@@ -265,6 +276,10 @@ def write_cluster(root: Path, nodes: int) -> Path:
 
 def write_inputs(benchmark: Benchmark, root: Path) -> Path:
     """Return the folder in *root* with the files that *benchmark* reads, and write those that are missing."""
+    if benchmark.usage_days:
+        folder = root / f"replay-{benchmark.usage_days}"
+        measure(f"part replay {folder.name} {benchmark.nodes} {benchmark.usage_days}", root)
+        return folder
     if benchmark.is_production:
         folder = root / f"production-{benchmark.nodes}"
         if not folder.exists():
@@ -290,6 +305,9 @@ def compare(benchmark: Benchmark, metrics: Metrics, previous: tuple[Benchmark, M
     if "peer_per_s" in metrics:
         speedup = metrics["count"] / metrics["cpu_s"] / metrics["peer_per_s"]
         return f"{format_number(speedup)} × as fast as {PEERS[benchmark.command.split()[0]]}"
+    if previous is not None and previous[0].usage_days and benchmark.usage_days:
+        growth = metrics["units"] / previous[1]["units"]
+        return f"{format_number(growth)} × as long as for {previous[0].usage_days:g} days"
     if previous is not None and previous[0].name == benchmark.name:
         growth = metrics["units"] / previous[1]["units"]
         return f"{format_number(growth)} × as long as at {format_number(previous[0].nodes)} nodes"
@@ -318,7 +336,7 @@ def select_benchmarks() -> list[Benchmark]:
     parser.add_argument("--nodes", help="cluster sizes, each at least 10")
     parser.add_argument("--only", default="", help="measure only the rows whose name contains this text")
     options = parser.parse_args()
-    benchmarks = [*_production_benchmarks(PRODUCTION_SIZES), *SUMMARY]
+    benchmarks = [*_production_benchmarks(PRODUCTION_SIZES), *REPLAYS, *SUMMARY]
     if options.nodes or options.only:
         sizes = sorted(map(int, options.nodes.split(","))) if options.nodes else list(SIZES)
         benchmarks = [benchmark for benchmark in list_benchmarks(sizes) if options.only in benchmark.name]
