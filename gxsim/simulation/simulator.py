@@ -228,7 +228,7 @@ class Simulation:
             instant = float(self.env.now)
             if rounds > MAX_ROUNDS:
                 raise InvariantError(f"a controller is repeatedly due at {instant} s")
-            if not rounds and self._fast_forward.skip_idle_retries(instant, self.env.peek()):
+            if not rounds and self._fast_forward.skip_idle_retries(instant, self.env.peek(), self._wakeups.next_due):
                 self._wakeups.wake_all()  # their timers have moved
             else:
                 if self._setup.counts_routine_jobs:

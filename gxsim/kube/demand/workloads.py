@@ -143,6 +143,13 @@ def get_demand(state: ClusterState, configured: Sequence[Usage]) -> Demand:
     return cache.last.demand
 
 
+def keep_demand_for_new_nodes(state: ClusterState, earlier: Cluster) -> None:
+    """Keep the demand that was built for the cluster *earlier*, to which only nodes were added."""
+    cache = state.records.get_or_create(DemandCache)
+    if cache.last is not None and cache.last.cluster is earlier:
+        cache.last = _CachedDemand(state.cluster, cache.last.demand)
+
+
 def build_demand(cluster: Cluster, configured: Sequence[Usage]) -> Demand:
     """Collect the demand of the long-running workloads of *cluster*, under the load factors ``cluster.load``."""
     has_usage = configured or cluster.measured.workloads or cluster.measured.hpa_cpu_milli

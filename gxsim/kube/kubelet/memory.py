@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
+from typing import ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -83,6 +84,7 @@ class PodMemory:
 class MemoryUse:
     """State record of each node's memory consumers and its next OOM kill. Arrays have shape (nodes,)."""
 
+    is_history: ClassVar[bool] = True
     capacity_bytes: NDArray[np.float64]
     constant_bytes: NDArray[np.float64]  # Constant usage.
     kills_s: NDArray[np.float64]  # Time of the next OOM kill.

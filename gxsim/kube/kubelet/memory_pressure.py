@@ -55,6 +55,7 @@ class MemoryPressure:
         self.eviction_s = np.broadcast_to(phases.eviction_s, phases.status_s.shape)
         self._earliest_s = pressures.next_s
         self._next_s, self._nodes = looks.next_s, looks.nodes
+        self._scheduled = set(np.flatnonzero(self._next_s < math.inf).tolist())  # The nodes that have a next check.
 
     # ---- controller interface -----------------------------------------------------------------------------------
 
@@ -65,13 +66,14 @@ class MemoryPressure:
         for node in self._nodes.read_new(self.memory.revised):
             self._schedule_check(state, node, now)
         changed = False
-        for node in ((self._next_s <= now + TOLERANCE_S) & self.leases.online).nonzero()[0].tolist():
-            changed |= self._check_node(state, node, now)
+        if self._scheduled:
+            for node in ((self._next_s <= now + TOLERANCE_S) & self.leases.online).nonzero()[0].tolist():
+                changed |= self._check_node(state, node, now)
         changed |= self.pressure.reject_new_pods(state, now, _is_rejected)
         return self.pressure.post_conditions(state, now, self.leases.online) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        check_s = float(self._next_s[self.leases.online].min(initial=math.inf))
+        check_s = float(self._next_s[self.leases.online].min(initial=math.inf)) if self._scheduled else math.inf
         return min(check_s, self.pressure.due_s(self.leases.online))
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
@@ -79,6 +81,8 @@ class MemoryPressure:
 
         Such checks keep failing because memory usage only grows.
         """
+        if not self._scheduled:
+            return self.due(state, now)
         busy = self.leases.online & ~self.pressure.starved_after(still_s)
         return min(float(self._next_s[busy].min(initial=math.inf)), self.pressure.due_s(self.leases.online))
 
@@ -97,8 +101,14 @@ class MemoryPressure:
         time_s = float(self._earliest_s[node])
         if not self.pressure.condition[node]:
             falls_s = self.memory.falls_to_s(state, node, self.parameters.memory_available_bytes - 1.0, now)
-            time_s = float(next_tick_s(self.eviction_s[node], self.parameters.eviction_period_s, max(time_s, falls_s)))
+            time_s = max(time_s, falls_s)
+            if time_s < math.inf:
+                time_s = float(next_tick_s(self.eviction_s[node], self.parameters.eviction_period_s, time_s))
         self._next_s[node] = time_s
+        if time_s < math.inf:
+            self._scheduled.add(node)
+        else:
+            self._scheduled.discard(node)
 
     def _check_node(self, state: ClusterState, node: int, now: float) -> bool:
         """Check the memory threshold on *node*, and return True if a pod was evicted."""

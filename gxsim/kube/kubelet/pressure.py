@@ -103,8 +103,7 @@ class NodePressure:
 
     def due_s(self, online: NDArray[np.bool_]) -> float:
         """Return when the next condition is posted or the next pod is rejected, or inf."""
-        posts_s = (self._post_s(node) for node in self._unreported(online))
-        return min([*posts_s, *self.rejecting.values()], default=math.inf)
+        return min([math.inf, *map(self._post_s, self._unreported(online)), *self.rejecting.values()])
 
     def _unreported(self, online: NDArray[np.bool_]) -> list[int]:
         """Return the *online* nodes whose pressure condition differs from the one last posted."""

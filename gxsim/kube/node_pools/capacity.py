@@ -11,7 +11,7 @@ from gxsim.model.k8s.node_pool import NODE_COUNT, NodePool
 
 def pool_members(state: ClusterState, pool: NodePool) -> list[int]:
     """Return the rows of the existing nodes of *pool*."""
-    return [row for row, node in enumerate(state.nodes) if pool.has(node) and state.node_exists[row]]
+    return [row for row in state.node_exists.nonzero()[0].tolist() if pool.has(state.nodes[row])]
 
 
 def node_capacity(node: Node) -> Mapping[str, int]:

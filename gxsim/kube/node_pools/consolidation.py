@@ -24,6 +24,7 @@ from gxsim.kube.node_pools.disruption import (
     snapshot_pod,
 )
 from gxsim.kube.node_pools.scale_up import plan_scale_up
+from gxsim.kube.node_pools.trial import lacks_capacity
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.node import Node, Taint
@@ -127,8 +128,11 @@ class _Consolidation:
         """Remove nodes, then merge several into one, and then replace single ones."""
         left = []
         for node in self._order:
-            after = evacuate(self._state, [node], pods_to_move(self._state, [node]), self._profile, self._order)
-            if after.left:
+            pods = pods_to_move(self._state, [node])
+            if (
+                lacks_capacity(self._state, pods, [node], self._profile)
+                or (after := evacuate(self._state, [node], pods, self._profile, self._order)).left
+            ):
                 left.append(node)
             else:
                 self._state = after.state
@@ -179,7 +183,8 @@ class _Consolidation:
     def _decide(self, state: ClusterState, nodes: Sequence[int]) -> NodeDecision:
         """Decide whether *nodes* can be removed from *state*, or replaced by one cheaper node."""
         decision = NodeDecision(node=nodes[0], pool=self._candidates[nodes[0]])
-        plan = plan_scale_up(state, pods_to_move(state, nodes), self._profile, pools=self._pools, leaving=nodes)
+        pods = pods_to_move(state, nodes)
+        plan = plan_scale_up(state, pods, self._profile, pools=self._pools, leaving=nodes, max_nodes=1)
         if plan.is_uncertain:
             return replace(decision, blockers=(Blocker(KeepCause.UNKNOWN_PRICE),))
         if plan.refusals or len(plan.nodes) > 1:

@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.kube.node_pools.trial import Trial
 from gxsim.kube.scheduler import SchedulerProfile
-from gxsim.kube.state import ClusterState, pod_workload_kind
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.model.k8s.node_pool import NodePool, Offering
 from gxsim.model.k8s.pod import Pod
 
@@ -101,14 +101,18 @@ class Scope(NamedTuple):
 
 def pods_on(state: ClusterState, nodes: Collection[int]) -> list[int]:
     """Return the rows of the pods on *nodes* that have neither finished nor begun to terminate."""
-    active = np.flatnonzero(state.pod_active)
-    return active[np.isin(state.pod_node[active], [*nodes], kind="sort")].tolist()
+    is_selected = np.zeros(len(state.nodes) + 1, bool)  # The last entry is for PENDING.
+    is_selected[list(nodes)] = True
+    active = state.pod_active.nonzero()[0]
+    return active[is_selected.take(state.pod_node[active])].tolist()
 
 
 def pods_to_move(state: ClusterState, nodes: Collection[int]) -> list[int]:
     """Return the rows of the pods that need another node if *nodes* go: all but DaemonSet and static pods."""
-    pods = pods_on(state, nodes)
-    return [pod for pod in pods if not state.pod_static[pod] and pod_workload_kind(state, pod) != "DaemonSet"]
+    pods = np.array(pods_on(state, nodes), np.intp)
+    pods, owners = pods[~state.details.pod_static[pods]], state.owners
+    pairs = zip(pods.tolist(), pod_top_owners(state, pods).tolist(), strict=True)
+    return [pod for pod, owner in pairs if owner == NO_OWNER or owners[owner].kind != "DaemonSet"]
 
 
 def snapshot_pod(state: ClusterState, pod: int) -> Pod | None:
@@ -137,8 +141,7 @@ def evacuate(
 
     A pod goes to a node in *avoid* only if no other fits, and then to the last of them.
     """
-    requests = state.template_requests[state.pod_template]
-    pods = sorted(pods, key=lambda pod: requests[pod].tolist(), reverse=True)
+    pods = sorted(pods, key=lambda pod: state.template_requests[state.pod_template[pod]].tolist(), reverse=True)
     trial = Trial(state, (), pods, profile, nodes)
     preference = np.full(len(state.nodes), len(avoid))
     preference[list(avoid)] = range(len(avoid))

@@ -87,7 +87,7 @@ def decide(
 
 def _without_expendable_pods(state: ClusterState, flags: AutoscalerFlags) -> ClusterState:
     """Return a copy of *state* without the pods below the priority cutoff (RunOnce in core/static_autoscaler.go)."""
-    trial = trial_state(state)
+    trial = trial_state(state, with_history=False)
     for pod in pods_on(state, range(len(state.nodes))):
         if state.templates[state.pod_template[pod]].priority < flags.expendable_pods_priority_cutoff:
             trial.delete(pod, keep_claims=True)

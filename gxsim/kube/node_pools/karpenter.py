@@ -19,8 +19,11 @@ from gxsim.model.k8s.pod import PodAffinity, PodTemplate
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm
 
 
-def provision(trial: Trial, pools: Sequence[NodePool], pods: Sequence[int]) -> list[int]:
-    """Plan nodes of *pools* for the Pending *pods* in *trial*, and return the pods that are left."""
+def provision(trial: Trial, pools: Sequence[NodePool], pods: Sequence[int], max_nodes: float = math.inf) -> list[int]:
+    """Plan nodes of *pools* for the Pending *pods* in *trial*, and return the pods that were tried and are left.
+
+    No more pods are tried once the plan exceeds *max_nodes*.
+    """
     provisioner = _Provisioner(trial, pools)
     # Karpenter spreads pods over every zone that a pool offers, even one without nodes (topology.go).
     probes = [probe for pool in pools for probe in trial.in_live_zones(trial.probes[pool.name]).tolist()]
@@ -30,12 +33,14 @@ def provision(trial: Trial, pools: Sequence[NodePool], pods: Sequence[int]) -> l
         left = []
         for _, equal_pods in groupby(queue, lambda pod: trial.state.pod_template[pod]):
             remaining = [*equal_pods]
-            while remaining and provisioner.place(remaining[0]):
+            while remaining and len(trial.new_nodes) <= max_nodes and provisioner.place(remaining[0]):
                 remaining.pop(0)
-            left += remaining
-        if len(left) == len(queue):
-            break
+            if len(trial.new_nodes) <= max_nodes:
+                left += remaining
+        is_final = len(left) == len(queue) or len(trial.new_nodes) > max_nodes
         queue = left
+        if is_final:
+            break
     trial.hide(probes)
     return queue
 

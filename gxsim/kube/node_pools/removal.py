@@ -9,22 +9,19 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S
 from gxsim.kube.controllers.disruption.eviction import Eviction
 from gxsim.kube.node_pools.budgets import EMPTY, UNDERUTILIZED, remaining_disruptions
-from gxsim.kube.node_pools.capacity import pool_members
-from gxsim.kube.node_pools.consolidation import instance_type
+from gxsim.kube.node_pools.candidates import CheaperShapes, find_candidates
 from gxsim.kube.node_pools.disruption import Action, KeepCause, NodeDecision, Scope, pods_on, pods_to_move
 from gxsim.kube.node_pools.instances import retire
 from gxsim.kube.node_pools.scale_down import POLICIES
 from gxsim.kube.node_pools.scale_up import is_running, record_launch
 from gxsim.kube.scheduler import SchedulerProfile
-from gxsim.kube.state import CPU, MEMORY, READY, ClusterState, Event
+from gxsim.kube.state import CPU, ClusterState, Event
 from gxsim.kube.state.node_pools import PoolActivity, Removal, ScaleDownActivity
-from gxsim.model.k8s.node import Node
-from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Scaler, find_pool, is_spot
+from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Scaler, find_pool
 
 VALIDATION_S = 15.0  # consolidationTTL in karpenter pkg/controllers/disruption/consolidation.go
 IDLE_S = 300.0  # assumed: after a look that finds nothing, changes are collected for this long
@@ -47,7 +44,7 @@ class NodeRemover:
         self._launches = state.records.get_or_create(PoolActivity)
         self._start_unix_s = state.cluster.measured.replay_start_unix_s or 0.0
         self._seen = -1, -1
-        self._cheaper_shapes: dict[tuple[str, str, bool], NDArray[np.int64]] = {}
+        self._replacements = CheaperShapes([pool for pool in self._pools if pool.scaler is Scaler.KARPENTER])
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Advance the removals that are under way, or start new ones. Return True if a node changed."""
@@ -73,16 +70,14 @@ class NodeRemover:
         activity, seen = self._activity, (len(state.touched), state.node_revision)
         if seen == self._seen:
             return
-        self._seen, requested = seen, state.requested.tolist()
-        has_joined = len(requested) > len(activity.requested)
+        self._seen, has_joined = seen, len(state.nodes) > len(activity.requested)
         is_relevant = has_joined or activity.awaits_change or bool(activity.unneeded_s)
-        if requested != activity.requested:
-            for node, amounts in enumerate(requested):
-                before = activity.requested[node] if node < len(activity.requested) else []
-                if amounts != before:
-                    activity.pod_event_s[node] = now
-                    is_relevant |= amounts < before
-            activity.requested = requested
+        nodes = {binding.node for binding in activity.bindings.read_new(state.journal)}
+        for node in sorted(nodes.union(range(len(activity.requested), len(state.nodes)))):
+            amounts, before = tuple(state.requested[node].tolist()), activity.requested.get(node, ())
+            if amounts != before:
+                activity.requested[node], activity.pod_event_s[node] = amounts, now
+                is_relevant |= amounts < before
         if has_joined:
             activity.look_s = now + VALIDATION_S  # Pending pods are bound first.
         elif is_relevant:
@@ -112,26 +107,6 @@ class NodeRemover:
             self._wake_at(now + VALIDATION_S)
         activity.idle_until_s = now if activity.removing else now + IDLE_S
 
-    def _find_candidates(self, state: ClusterState, pool: NodePool, replacing: Sequence[NodePool]) -> Iterator[int]:
-        """Yield the healthy nodes of *pool* whose pods fit on other nodes by their requests alone.
-
-        One cheaper node of the pools *replacing* may take the rest.
-        """
-        is_usable = state.node_exists & (state.node_ready == READY) & (state.node_down == 0) & ~state.unschedulable
-        usable = np.flatnonzero(is_usable)
-        for row in pool_members(state, pool):
-            if not is_usable[row]:
-                continue
-            node, others = state.nodes[row], usable[usable != row]
-            requests = state.template_requests[state.pod_template[pods_to_move(state, [row])]]
-            left = _pack(requests, state.allocatable[others] - state.requested[others])
-            needed = left + state.requested[row] - requests.sum(axis=0)  # DaemonSet pods run on a new node too.
-            key = pool.name, instance_type(node), is_spot(node)
-            if key not in self._cheaper_shapes:
-                self._cheaper_shapes[key] = _list_cheaper_shapes(replacing, node)
-            if not left.any() or (self._cheaper_shapes[key] >= needed[[CPU, MEMORY]]).all(axis=1).any():
-                yield row
-
     def _pause_futile_drains(self, state: ClusterState, now: float) -> None:
         """Pause drains if the last one led to a new node, for twice as long each time until requests fall.
 
@@ -152,10 +127,13 @@ class NodeRemover:
         self, state: ClusterState, pools: Sequence[NodePool], nodes: Sequence[int], now: float
     ) -> Iterator[NodeDecision]:
         """Yield the decisions to remove or replace some of *nodes*, and note what keeps the others."""
+        if not nodes:
+            return
         back_offs, due = self._activity.back_offs, set[int]()
+        occupied = set(state.pod_node[pods_to_move(state, nodes)].tolist())
         for node in nodes:
             until_s = max(back_offs[node][0] if node in back_offs else now, self._activity.paused_until_s)
-            if until_s > now + TOLERANCE_S and pods_to_move(state, [node]):
+            if until_s > now + TOLERANCE_S and node in occupied:
                 self._wake_at(until_s)
             else:
                 due.add(node)
@@ -183,7 +161,7 @@ class NodeRemover:
         settled = []
         for pool in pools:
             wait_s = (pool.disruption.consolidate_after_s if pool.disruption else 0.0) + VALIDATION_S
-            for node in self._find_candidates(state, pool, pools):
+            for node in find_candidates(state, pool, self._replacements):
                 ready_s = self._activity.pod_event_s[node] + wait_s
                 if ready_s <= now + TOLERANCE_S:
                     settled.append(node)
@@ -206,7 +184,7 @@ class NodeRemover:
     ) -> None:
         """Let cluster-autoscaler remove the nodes that have been unneeded for long enough since its last scale-up."""
         activity = self._activity
-        nodes = [node for pool in pools for node in self._find_candidates(state, pool, ())]
+        nodes = [node for pool in pools for node in find_candidates(state, pool, CheaperShapes(()))]
         unneeded = list(self._decide(state, pools, nodes, now))
         activity.unneeded_s = {decision.node: activity.unneeded_s.get(decision.node, now) for decision in unneeded}
         names = {pool.name for pool in pools}
@@ -281,29 +259,3 @@ class NodeRemover:
 
 def _has_scheduled_budget(pool: NodePool) -> bool:
     return pool.disruption is not None and any(budget.schedule for budget in pool.disruption.budgets)
-
-
-def _pack(requests: NDArray[np.int64], free: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Take *requests* out of *free*, largest first, and return the sum of those that fit in no row."""
-    left = np.zeros(requests.shape[1], np.int64)
-    np.maximum(free, 0, out=free)
-    for request in requests[np.argsort(-requests[:, CPU], kind="stable")]:
-        hosts = (free >= request).all(axis=1).nonzero()[0]
-        if len(hosts):
-            free[hosts[0]] -= request
-        else:
-            left += request
-    return left
-
-
-def _list_cheaper_shapes(pools: Sequence[NodePool], node: Node) -> NDArray[np.int64]:
-    """Return the allocatable CPU and memory of each offering of *pools* that may cost less than *node*."""
-    offerings = [offering for pool in pools for offering in pool.offerings]
-    same = (offering for offering in offerings if instance_type(offering.node) == instance_type(node))
-    price = next((offering.price_per_hour for offering in same), None) or math.inf
-    shapes = []
-    for offering in offerings:
-        is_cheaper = instance_type(offering.node) != instance_type(node) and (offering.price_per_hour or 0.0) < price
-        if is_cheaper or (is_spot(offering.node) and not is_spot(node)):
-            shapes.append([offering.node.allocatable.get(name, 0) for name in ("cpu", "memory")])
-    return np.array(shapes, np.int64).reshape(-1, 2)

@@ -1,9 +1,8 @@
 """Plan the nodes that the cluster's autoscalers add for Pending pods, and say why each pool refuses the others."""
 
+import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-
-import numpy as np
 
 from gxsim.kube.node_pools import cluster_autoscaler, karpenter
 from gxsim.kube.node_pools.trial import PodFit, Trial, required_node_labels
@@ -66,6 +65,7 @@ def plan_scale_up(
     *,
     pools: Sequence[NodePool] | None = None,
     leaving: Collection[int] = (),
+    max_nodes: float = math.inf,
 ) -> ScaleUpPlan:
     """Plan nodes for *pods*, without changing *state*.
 
@@ -77,6 +77,8 @@ def plan_scale_up(
         The pools to consider, by default all of the cluster.
     leaving
         The rows of nodes that are being removed. They take no pods and do not count towards limits.
+    max_nodes
+        Karpenter's plan ends with the first node beyond this number, and omits the pods that it has not tried.
     """
     pools = state.cluster.node_pools if pools is None else pools
     pods = [pod for pod in state.pending_pods() if can_trigger_scale_up(state, pod)] if pods is None else list(pods)
@@ -95,7 +97,7 @@ def plan_scale_up(
     left = [pod for pod in originals if pod not in set(stuck)] if stuck else [*originals]
     open_pools = [pool for pool in pools if not blockers[pool.name] and pool.offerings]
     if provisioners := [pool for pool in open_pools if pool.scaler is Scaler.KARPENTER]:
-        left = karpenter.provision(trial, provisioners, left)
+        left = karpenter.provision(trial, provisioners, left, max_nodes)
     groups = [pool for pool in open_pools if pool.scaler is Scaler.CLUSTER_AUTOSCALER]
     if groups and (autoscaler := groups[0].autoscaler):
         expendable = {pod for pod in left if _is_expendable(trial, pod, autoscaler)}
@@ -132,9 +134,10 @@ def is_running(state: ClusterState, autoscaler: NodeAutoscaler) -> bool:
     """Return True if *autoscaler* has a working pod, or runs outside the cluster."""
     if not autoscaler.workload:
         return True
-    rows = state.templates_in(autoscaler.workload.partition("/")[0])
-    templates = [row for row in rows if autoscaler.pod_selector.matches(state.templates[row].labels)]
-    return bool(state.are_serving(np.flatnonzero(np.isin(state.pod_template, templates))).any())
+    namespace, pods = autoscaler.workload.partition("/")[0], state.pod_running.nonzero()[0]
+    serving = set(state.pod_template[pods[state.are_serving(pods)]].tolist())
+    rows = serving.intersection(state.templates_in(namespace))
+    return any(autoscaler.pod_selector.matches(state.templates[row].labels) for row in rows)
 
 
 def name_new_node(state: ClusterState, pool: NodePool, number: int) -> str:

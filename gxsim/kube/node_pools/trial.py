@@ -7,7 +7,7 @@ Planned nodes are further rows, to which the trial binds pods so that the inter-
 import copy
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import islice, product, starmap
 from typing import NamedTuple
 
@@ -29,6 +29,7 @@ from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.scheduler.plugins.volume_restrictions import VolumeRestrictions
 from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState
 from gxsim.kube.state.node_pools import PoolActivity
+from gxsim.kube.state.ownership import live_owners
 from gxsim.model.k8s.cluster import CSINode
 from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.k8s.node import Node
@@ -69,6 +70,21 @@ class NewNode:
     delay_s: float = 0.0
 
 
+@dataclass(slots=True)
+class KnownProbes:
+    """State record of the nodes that were last built as probes, by number. Copies of the state share it."""
+
+    nodes: dict[int, tuple[Offering, Node]] = field(default_factory=dict)
+
+    def get_node(self, number: int, offering: Offering) -> Node:
+        if number not in self.nodes or self.nodes[number][0] is not offering:
+            self.nodes[number] = offering, offering.build_node(f"probe {number}")
+        return self.nodes[number][1]
+
+    def copy(self) -> "KnownProbes":
+        return self
+
+
 class Trial:
     """A copy of *state* with the nodes that are starting, and with probes for the offerings of *pools*.
 
@@ -84,7 +100,9 @@ class Trial:
         leaving: Collection[int] = (),
     ):
         activity = state.records.read(PoolActivity)
-        self.state, self.profile = trial_state(state), replace(profile, scores={}, preemption=False)
+        hard_spread = tuple(rule for rule in profile.default_spread if rule.when_unsatisfiable == "DoNotSchedule")
+        self.profile = replace(profile, scores={}, default_spread=hard_spread, preemption=False)
+        self.state = trial_state(state, with_history=False)
         self.lost_zones = {*filter(activity.is_zone_down, activity.lost_zones), *activity.cut_off_zones}
         self.usage = {pool.name: PoolUsage(state, pool, leaving) for pool in pools}
         self.new_nodes: list[NewNode] = []
@@ -94,11 +112,12 @@ class Trial:
         self.host_count = len(state.nodes) + len(activity.starting)
         templates = [state.templates[row] for row in dict.fromkeys(state.pod_template[list(pods)].tolist())]
         added = [(launch.node, launch.offering) for launch in activity.starting]
+        known = state.records.get_or_create(KnownProbes)
         for pool in pools:
             first = len(state.nodes) + len(added)
             for row, offering in enumerate(_with_custom_labels(pool, templates), first):
                 self.offerings[row] = offering
-                added.append((offering.build_node(f"probe {row}"), offering))
+                added.append((known.get_node(len(self.offerings), offering), offering))
             self.probes[pool.name] = np.arange(first, len(state.nodes) + len(added))
         rows = add_offered_nodes(self.state, added)
         self.framework = Framework(self.state, self.profile)
@@ -124,8 +143,8 @@ class Trial:
     def _reserve_for_daemons(self, rows: range) -> None:
         """Subtract the requests of their DaemonSet pods from the allocatable resources of the nodes in *rows*."""
         state = self.state
-        for row, owner in enumerate(state.owners):
-            if owner.kind == "DaemonSet" and not owner.deleted:
+        for row in live_owners(state) if rows else ():
+            if (owner := state.owners[row]).kind == "DaemonSet":
                 template = apply_observed_mutations(state, row, owner.template)
                 template = replace(template, tolerations=daemon_tolerations(template))
                 runs = rows.start + np.flatnonzero(self.framework.eligible(template)[rows.start :])
@@ -258,6 +277,25 @@ class Trial:
 
     def offering_of(self, node: NewNode) -> Offering:
         return self.offerings[int(node.probes[0])]
+
+
+def lacks_capacity(
+    state: ClusterState, pods: Sequence[int], leaving: Collection[int], profile: SchedulerProfile
+) -> bool:
+    """Return True if the requests alone show that the nodes other than *leaving* cannot take all *pods*.
+
+    False is inconclusive.
+    """
+    is_filtered = profile.filters is None or NodeResourcesFit.name in profile.filters
+    if not is_filtered or profile.ignored_resources or profile.ignored_resource_groups:
+        return False
+    is_host = state.node_exists.copy()
+    is_host[list(leaving)] = False
+    free = np.maximum(state.allocatable[is_host] - state.requested[is_host], 0)
+    requests = state.template_requests[state.pod_template[list(pods)]]
+    if (requests.sum(axis=0) > free.sum(axis=0)).any():
+        return True
+    return not (requests[:, np.newaxis] <= free).all(axis=2).any(axis=1).all()
 
 
 def add_offered_nodes(state: ClusterState, nodes: Sequence[tuple[Node, Offering]]) -> range:

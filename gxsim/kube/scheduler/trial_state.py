@@ -6,13 +6,14 @@ from gxsim.kube.scheduler.signatures import KnownSignatures
 from gxsim.kube.state import ClusterState
 
 
-def trial_state(state: ClusterState) -> ClusterState:
+def trial_state(state: ClusterState, *, with_history: bool = True) -> ClusterState:
     """Return a copy of *state* for scheduling trials. Its owners are shared and must not be modified.
 
-    The scheduler's indexes are first built in *state* itself, so that all such copies share them.
+    The scheduler's indexes are first built in *state* itself, so that all such copies share them. For
+    *with_history*, see ``ClusterState.copy``.
     """
     build_scheduler_indexes(state)
-    return state.copy(same_owners=True)
+    return state.copy(same_owners=True, with_history=with_history)
 
 
 def build_scheduler_indexes(state: ClusterState) -> None:

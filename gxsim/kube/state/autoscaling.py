@@ -50,6 +50,7 @@ class HPAStatus(Struct):
     which a workload was found to need no scaling.
     """
 
+    is_history: ClassVar[bool] = True
     first_replicas: dict[int, int] = {}
     first_recommended: dict[int, int | None] = {}
     were_ready: set[int] = set()
@@ -80,6 +81,7 @@ class SyncHistories(Struct):
 
     process: ClassVar[str] = CONTROLLERS
     by_key: dict[str, SyncHistory] = {}
+    due_s: float = -math.inf  # The next sync of any HPA. A past time means that it must be computed again.
 
 
 def replica_changes(state: "ClusterState") -> list[ScalingDecision | Resize]:

@@ -455,6 +455,11 @@ class ClusterState(PodColumns):
         severed = self.degradations.severed
         return serving & ~np.isin(np.arange(len(self.pod_names))[pods], severed) if severed else serving
 
+    def is_serving(self, pod: int) -> bool:
+        """Return ``are_serving`` for one pod, several times faster."""
+        is_working = self.pod_running.item(pod) and self.pod_answering.item(pod) and not self.pod_stalled.item(pod)
+        return is_working and not self.node_down.item(self.pod_node.item(pod)) and pod not in self.degradations.severed
+
     # ---- nodes
 
     def fail(self, node: int) -> None:
@@ -623,20 +628,24 @@ class ClusterState(PodColumns):
         append_event(self.events, self._tries, event)
         self.last_event = event
 
-    def copy(self, *, same_owners: bool = False) -> "ClusterState":
+    def copy(self, *, same_owners: bool = False, with_history: bool = True) -> "ClusterState":
         """Return an independent copy with the same rows. Immutable objects are shared.
 
         With *same_owners*, the Owner objects are shared too. The caller may then add owners but must not modify any.
+        A copy that is not *with_history* lacks the Events and the records of controllers that grow during a run. It
+        serves only to schedule pods.
         """
         clone = copy.copy(self)
-        for name, value in vars(self).items():
+        if not with_history:
+            clone.events, clone._tries = [], {}
+        for name, value in vars(clone).items():
             if isinstance(value, (np.ndarray, list, dict)) and name not in self._columns:
                 setattr(clone, name, copy.copy(value))  # copy.copy preserves an array's memory order.
         if not same_owners:
             clone.owners = [owner.copy() for owner in self.owners]
         clone._templates = self._templates.copy()
         clone.storage, clone.degradations = self.storage.copy(), self.degradations.copy()
-        clone.records = self.records.copy()
+        clone.records = self.records.copy(with_history=with_history)
         clone._columns = {name: column.copy() for name, column in self._columns.items()}
         clone.details = clone._details()
         clone._resize_views(len(self.pod_names))

@@ -3,8 +3,9 @@
 import math
 from collections import Counter
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import ClassVar, NamedTuple
 
+from gxsim.kube.state.records import LogCursor
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import Offering, PoolRefusal
 
@@ -39,10 +40,12 @@ class Removal(NamedTuple):
 class ScaleDownActivity:
     """The nodes that autoscalers remove during a replay, and their timers. Nodes and pods are rows."""
 
+    is_history: ClassVar[bool] = True
     look_s: float = 0.0  # When the autoscalers next look for nodes to remove.
     idle_until_s: float = 0.0  # No change before this time causes an earlier look.
     awaits_change: bool = False  # Any change to a pod may make a node removable, not only one that frees capacity.
-    requested: list[list[int]] = field(default_factory=list)  # By node, as last seen.
+    requested: dict[int, tuple[int, ...]] = field(default_factory=dict)  # By node, as last seen.
+    bindings: LogCursor = field(default_factory=LogCursor)
     pod_event_s: dict[int, float] = field(default_factory=dict)  # node -> when a pod last came or went
     unneeded_s: dict[int, float] = field(default_factory=dict)  # node -> since when it could be removed
     back_offs: dict[int, tuple[float, float]] = field(default_factory=dict)  # node -> end and length of its wait

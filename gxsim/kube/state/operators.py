@@ -7,6 +7,7 @@ from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
+from gxsim.kube.state.ownership import live_owners
 from gxsim.model.k8s.operator_profile import ON_SAME_NODE, GroupKey, ManagedGroup
 from gxsim.model.k8s.pod import PodTemplate
 
@@ -53,7 +54,7 @@ def managed_pods(state: ClusterState) -> ManagedPods:
 
 def has_operators(state: ClusterState) -> bool:
     """Return True if a profile describes any pod that the run starts with or may create."""
-    if managed_pods(state).is_used or any(owner.template.managed for owner in state.owners):
+    if managed_pods(state).is_used or any(state.owners[row].template.managed for row in live_owners(state)):
         return True
     return any(is_marked(template) for later in state.cluster.later_manifests.values() for template in later.templates)
 

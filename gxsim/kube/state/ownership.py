@@ -18,6 +18,22 @@ class TopOwners:
     rows: NDArray[np.int64] = field(default_factory=lambda: np.array([NO_OWNER], np.int64))
 
 
+@dataclass(slots=True)
+class LiveOwners:
+    """State record of the owners that were not deleted when last read, among the first ``seen`` rows."""
+
+    rows: tuple[int, ...] = ()
+    seen: int = 0
+
+
+def live_owners(state: ClusterState) -> tuple[int, ...]:
+    """Return the sorted rows of the owners that are not deleted. In a long run, most rows are deleted Jobs."""
+    known, owners = state.records.get_or_create(LiveOwners), state.owners
+    known.rows = tuple([row for row in (*known.rows, *range(known.seen, len(owners))) if not owners[row].deleted])
+    known.seen = len(owners)
+    return known.rows
+
+
 def pod_top_owner(state: ClusterState, pod: int) -> int:
     """Return the row of the pod's top-level owner, such as its Deployment, or NO_OWNER for a bare pod."""
     return top_owner(state, int(state.pod_owner[pod]))
@@ -33,12 +49,18 @@ def top_owner(state: ClusterState, owner: int) -> int:
     return owner
 
 
-def pod_top_owners(state: ClusterState) -> NDArray[np.int64]:
-    """Return the row of each pod's top-level owner, or NO_OWNER, with shape (pods,)."""
+def pod_top_owners(state: ClusterState, pods: NDArray[np.intp] | None = None) -> NDArray[np.int64]:
+    """Return the row of the top-level owner, or NO_OWNER, of each of *pods*, which are by default all."""
     known = state.records.get_or_create(TopOwners)
     if unseen := range(len(known.rows) - 1, len(state.owners)):
         known.rows = np.append(known.rows[:-1], [*(top_owner(state, owner) for owner in unseen), NO_OWNER])
-    return known.rows[state.pod_owner]
+    return known.rows[state.pod_owner if pods is None else state.pod_owner[pods]]
+
+
+def active_pods_of(state: ClusterState, owner: int) -> NDArray[np.intp]:
+    """Return the rows of the active pods whose top-level owner is *owner*."""
+    pods = state.pod_active.nonzero()[0]
+    return pods[pod_top_owners(state, pods) == owner]
 
 
 def pods_by_top_owner(state: ClusterState) -> defaultdict[int, list[int]]:

@@ -3,7 +3,8 @@
 A record is a dataclass that holds no reference to a component, and it is copied with the ClusterState. A component
 fetches its record when it is constructed, so it resumes where its predecessor stopped. A record that is lost when a
 process restarts names that process in the class variable ``process``. A record with an entry for every pod defines a
-``copy`` method that shares the entries.
+``copy`` method that shares the entries. One that grows during a run, and that scheduling does not read, sets the class
+variable ``is_history``.
 """
 
 import copy
@@ -54,9 +55,13 @@ class Records:
             key: record for key, record in self._records.items() if getattr(record, "process", "") != process
         }
 
-    def copy(self) -> "Records":
+    def copy(self, *, with_history: bool = True) -> "Records":
         clone = Records()
-        clone._records = {key: copy_record(record) for key, record in self._records.items()}
+        clone._records = {
+            key: copy_record(record)
+            for key, record in self._records.items()
+            if with_history or not getattr(record, "is_history", False)
+        }
         return clone
 
 

@@ -7,6 +7,7 @@ no change to the engine.
 from array import array
 from collections.abc import Sequence
 from functools import cached_property
+from operator import attrgetter
 from typing import NamedTuple
 
 import numpy as np
@@ -36,6 +37,9 @@ POD_QUANTITIES = (
 )
 QUANTITIES = (*NODE_QUANTITIES, *POD_QUANTITIES)
 BLANKS = {"pod_node": -1}  # Value before a pod's row exists. Other columns use 0 or False.
+_SERVING = POD_QUANTITIES.index("pod_serving")  # It is derived from the others.
+_STORED_COLUMNS = attrgetter(*POD_QUANTITIES[:_SERVING], *POD_QUANTITIES[_SERVING + 1 :])
+_FEW_PODS = 4  # Up to this many are faster to sample in Python than in numpy.
 
 
 LevelKey = tuple[str, ...]  # Identifies a time series, such as ("control_plane",) or ("writable", node).
@@ -105,14 +109,20 @@ class _PodSamples:
         self._times_s, self._rows, self._values = array("d"), array("q"), array("i")
         self._previous = np.empty(0, np.intp)  # For each sample, the one before it of the same pod, or -1.
 
-    def add(self, state: ClusterState, now: float, pods: NDArray[np.int64]) -> None:
+    def add(self, state: ClusterState, now: float, pods: Sequence[int]) -> None:
         """Sample the sorted rows *pods* at *now*."""
-        columns = [
-            state.are_serving(pods) if quantity == "pod_serving" else getattr(state, quantity)[pods]
-            for quantity in POD_QUANTITIES
-        ]
         self._times_s.extend([now] * len(pods))
-        self._rows.frombytes(pods.tobytes())
+        self._rows.extend(pods)
+        stored = _STORED_COLUMNS(state)
+        if len(pods) <= _FEW_PODS:
+            for pod in pods:
+                values = [column.item(pod) for column in stored]
+                values.insert(_SERVING, state.is_serving(pod))
+                self._values.extend(values)
+            return
+        rows = np.array(pods, np.intp)
+        columns = [column[rows] for column in stored]
+        columns.insert(_SERVING, state.are_serving(rows))
         self._values.frombytes(np.array(columns, np.intc).tobytes("F"))
 
     def find_changes(self, quantity: str, dtype: np.dtype) -> Changes:
@@ -175,9 +185,9 @@ class Timeline:
                 flipped = np.append(is_new, False)  # The extra entry is for PENDING (-1).
                 pods.update(np.flatnonzero(flipped[state.pod_node]).tolist())
         if pods is None:
-            self._pods.add(state, now, np.arange(len(state.pod_names), dtype=np.int64))
+            self._pods.add(state, now, range(len(state.pod_names)))
         elif pods:
-            self._pods.add(state, now, np.array(sorted(pods), np.int64))
+            self._pods.add(state, now, sorted(pods))
 
     def add_nodes(self) -> None:
         """Include the nodes that were added to the state. They did not exist until now, but never were not Ready."""

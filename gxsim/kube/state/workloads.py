@@ -95,6 +95,7 @@ class CountedJob(NamedTuple):
 class Jobs(Struct):
     """The status of every Job, and the Unix times of each CronJob's last started and last skipped run."""
 
+    is_history: ClassVar[bool] = True
     statuses: dict[int, JobStatus] = {}
     scheduled_unix_s: dict[int, float] = {}
     skipped_unix_s: dict[int, float] = {}

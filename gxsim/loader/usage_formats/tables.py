@@ -152,6 +152,7 @@ def _subject(row: Mapping[str, str]) -> UsageSubject:
     return UsageSubject(node=row["node"])
 
 
+@lru_cache(maxsize=1 << 14)
 def _amount(cell: str, scale: int) -> float:
     """Parse a number or quantity and multiply it by *scale*. Return NaN if it is unknown. Raises ValueError."""
     if cell.lower() in NOT_KNOWN:

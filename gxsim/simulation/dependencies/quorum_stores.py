@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from gxsim.kube.datastores.catalog import find_datastores, is_voter
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.ownership import live_owners
 from gxsim.loader.operators.storage_systems import find_storage_system
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.catalogue.software import Quorum
@@ -55,9 +56,12 @@ def _scan_owners(state: ClusterState) -> list[QuorumStore]:
     """Detect the quorum-based datastores among the workloads of *state*, without using the cache."""
     rows: dict[str, list[int]] = {}
     kinds: dict[str, tuple[str, Quorum]] = {}
-    for row, owner in enumerate(state.owners):
+    for row in live_owners(state):
+        owner = state.owners[row]
+        if owner.kind not in ("Deployment", "StatefulSet"):
+            continue
         has_volume = bool(owner.template.persistent_claims or owner.workload.claim_templates)
-        store = None if owner.deleted else detect_quorum_store(owner.template, has_volume=has_volume)
+        store = detect_quorum_store(owner.template, has_volume=has_volume)
         if store and owner.kind == ("Deployment" if store[1].deployments else "StatefulSet"):
             name = f"{owner.namespace}/{store[1].deployments or owner.name}"
             kinds[name] = store

@@ -136,7 +136,9 @@ class Components:
         streams: Streams,
         leases: Leases,
         phases: SyncOffsets,
+        hpas: HorizontalAutoscaler | None = None,
     ):
+        """Create the components. *hpas* is the HPA controller to continue with, if this run has had one."""
         control_plane, kubelet = setup.control_plane, setup.kubelet
         self.state, self.framework, self.control_plane, self.phases = state, framework, control_plane, phases
         take = state.records.get_or_create
@@ -200,6 +202,7 @@ class Components:
         self.node_removers = [NodeRemover(state, setup.profile, self.evictions)] if state.cluster.is_replay else []
         has_load = setup.follows_load and (setup.model.populations or get_demand(state, setup.model.usage))
         self.load = ConfiguredLoad(setup.model, setup.began_unix_s) if has_load else None
+        self.hpas = hpas
         self.processes: dict[str, list[Controller]] = {}
         self.cron_jobs: CronJob | None = None  # that of the controller manager that started last
         self._partition_key: tuple[list[NetworkPartition], bytes] | None = (
@@ -591,6 +594,8 @@ class Components:
         state, parameters, informer = self.state, self.control_plane, self.informer
         pod_gc_s = now if restarted else self.phases.pod_gc_s
         self.cron_jobs = CronJob(parameters, admission=self.admission, began_unix_s=self.began_unix_s)
+        if self.load and (restarted or self.hpas is None):
+            self.hpas = HorizontalAutoscaler(parameters, self.load, self.phases.autoscaler_share)
         return [
             NodeLifecycle(
                 state,
@@ -617,7 +622,7 @@ class Components:
                 first_pass_s=pod_gc_s,
                 quarantine_first=self.phases.quarantine_first,
             ),
-            *([HorizontalAutoscaler(parameters, self.load, self.phases.autoscaler_share)] if self.load else []),
+            *([self.hpas] if self.hpas else []),
             Deployment(parameters, informer=informer, admission=self.admission, processes=self.status),
             ReplicaSet(parameters, informer=informer, admission=self.admission, new_uid=self.phases.new_uid),
             StatefulSet(parameters, informer=informer, admission=self.admission),

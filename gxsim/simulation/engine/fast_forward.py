@@ -68,16 +68,17 @@ class FastForward:
             self._changed_s, self._revisions = now, revisions
         self._step_s = now
 
-    def skip_idle_retries(self, now: float, until_s: float) -> bool:
+    def skip_idle_retries(self, now: float, until_s: float, due: Controller | None = None) -> bool:
         """Skip the retries that are certain to fail, from *now* up to at most *until_s*.
 
         Return True if they were skipped, so that nothing is left to do at *now*. Return False if the step must be
-        simulated.
+        simulated. The controller that is *due* is asked first, since it usually has work.
         """
         if self._step_s <= self._changed_s:
             return False
         controllers = self._components.active_controllers(now)
-        until_s = self._find_quiet_until_s(controllers, now, min(until_s, now * (1 + MAX_SKIP_FRACTION)))
+        asked = controllers if due is None else [due, *controllers]
+        until_s = self._find_quiet_until_s(asked, now, min(until_s, now * (1 + MAX_SKIP_FRACTION)))
         if until_s == now:
             return False
         for controller in controllers:

@@ -1,7 +1,7 @@
 """Add the nodes that pools have launched to a running simulation.
 
 Components keep only caches, so they are created anew for the larger state. Their records are extended with the values
-that a new node starts with.
+that a new node starts with. The HPA controller is kept, because a new one would sync every HPA.
 """
 
 import copy
@@ -13,6 +13,7 @@ import numpy as np
 from gxsim.kube.controllers.common.sync_offsets import draw_sync_offsets
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.workloads.daemon_set import DaemonSet
+from gxsim.kube.demand.workloads import keep_demand_for_new_nodes
 from gxsim.kube.kubelet.disks import DiskContents
 from gxsim.kube.kubelet.memory import MemoryUse
 from gxsim.kube.kubelet.memory_pressure import MemoryChecks
@@ -40,6 +41,9 @@ def join_nodes(components: Components, setup: Setup, streams: Streams, now: floa
     earlier = state.cluster
     rows = add_offered_nodes(state, [(launch.node, launch.offering) for launch in launches])
     add_nodes_to_graph(state, earlier)
+    keep_demand_for_new_nodes(state, earlier)
+    if hpas := components.hpas:
+        hpas.keep_for_new_nodes(state, earlier)
     for launch in launches:
         state.emit(Event(now, "Node", launch.node.name, NODE_REGISTERED, f"from pool {launch.pool}"))
     _extend_partitions(components, rows)
@@ -51,7 +55,9 @@ def join_nodes(components: Components, setup: Setup, streams: Streams, now: floa
         setup = replace(setup, contents=_extend(copy.copy(setup.contents), empty))
 
     def create_components() -> Components:
-        return Components(state, setup, framework=components.framework, streams=streams, leases=leases, phases=phases)
+        return Components(
+            state, setup, framework=components.framework, streams=streams, leases=leases, phases=phases, hpas=hpas
+        )
 
     records = state.records.take(PER_NODE_RECORDS)
     create_components()

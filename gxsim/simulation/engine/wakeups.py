@@ -32,6 +32,7 @@ class Wakeups:
         self._controllers: Sequence[Controller] = ()
         self._watches: list[_Watch | None] = []  # by position in _controllers
         self._lengths = self._log_lengths()
+        self.next_due: Controller | None = None  # The controller whose timer ``due_s`` last returned.
 
     def wake_all(self) -> None:
         """Wake every controller, because something other than a controller has acted."""
@@ -57,7 +58,9 @@ class Wakeups:
             controller.due(state, now) if watch is None or watch.is_awake else watch.due_s
             for controller, watch in zip(controllers, watches, strict=True)
         ]
-        return min(times_s, default=math.inf)
+        first_s = min(times_s, default=math.inf)
+        self.next_due = controllers[times_s.index(first_s)] if times_s else None
+        return first_s
 
     def _get_watches(self, controllers: Sequence[Controller]) -> list[_Watch | None]:
         """Return the watch of each of *controllers*. All start awake if the list is a different one than before."""

@@ -61,6 +61,13 @@ def random_simulation(seed: int) -> Simulation:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
+def test_pods_that_are_sampled_singly_have_the_history_of_those_in_bulk(monkeypatch, seed):
+    singly = random_simulation(seed).run(END_S)
+    monkeypatch.setattr("gxsim.kube.state.timeline._FEW_PODS", 0)
+    assert history(singly, -1.0) == history(random_simulation(seed).run(END_S), -1.0)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
 def test_a_run_equals_one_that_calls_every_controller_in_every_round(monkeypatch, seed):
     lazy = random_simulation(seed).run(END_S)
     monkeypatch.setattr(Wakeups, "_get_watches", lambda _, controllers: [None] * len(controllers))

@@ -4,6 +4,7 @@ import heapq
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable
+from typing import ClassVar
 
 import numpy as np
 from msgspec import Struct
@@ -45,6 +46,8 @@ class Informer:
     The indexes of unfinished pods are built on first use, so copies omit them.
     """
 
+    is_history: ClassVar[bool] = True
+
     def __init__(self) -> None:
         self.by_owner: dict[int, dict[int, None]] = defaultdict(dict)
         self.on_node: dict[int, dict[int, tuple[str, str]]] = defaultdict(dict)  # node -> pod -> (namespace, name)
@@ -78,6 +81,8 @@ class Informer:
                     self._live[node].discard(pod)
             if not state.pod_exists[pod]:
                 self.by_owner[owner].pop(pod, None)
+                if not self.by_owner[owner]:
+                    del self.by_owner[owner]
                 self.on_node[node].pop(pod, None)
                 continue
             self.by_owner[owner][pod] = None
@@ -87,7 +92,7 @@ class Informer:
 
     def pods_of(self, owner: int) -> list[int]:
         """Return the rows of the existing pods of *owner*."""
-        return list(self.by_owner[owner])
+        return list(self.by_owner.get(owner, ()))
 
     def children_of(self, state: ClusterState, parent: int) -> list[int]:
         """Return the rows of the owners that *parent* created, oldest first."""
@@ -100,7 +105,7 @@ class Informer:
         """Return the active and Ready pods of *owner*."""
         if owner not in self._replicas:
             replicas = self._replicas[owner] = ActiveReplicas()
-            for pod in self.by_owner[owner]:
+            for pod in self.by_owner.get(owner, ()):
                 replicas.update(state, pod)
         return self._replicas[owner]
 

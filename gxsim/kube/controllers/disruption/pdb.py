@@ -48,16 +48,20 @@ class PDBStatuses(Struct):
     """
 
     _frozen: dict[str, PDBStatus] | None = None
-    _last: tuple[tuple, PDBStatus] = ((), NO_STATUS)  # Cache, because a drain checks many pods between changes.
+    # A cache by PDB key, because a drain checks many pods between changes.
+    _cached: dict[str, tuple[PodDisruptionBudget, PDBStatus]] = {}
+    _cached_at: tuple[int, ...] = ()
 
     def status(self, state: ClusterState, pdb: PodDisruptionBudget) -> PDBStatus:
         """Return the status of *pdb* as the API server currently holds it."""
         if self._frozen is not None:
             return self._frozen.get(pdb.key, NO_STATUS)
-        cache_key = (len(state.touched), len(state.revised), pdb)
-        if cache_key != self._last[0]:
-            self._last = cache_key, compute_pdb_status(state, pdb)
-        return self._last[1]
+        if (revisions := (len(state.touched), len(state.revised))) != self._cached_at:
+            self._cached, self._cached_at = {}, revisions
+        cached = self._cached.get(pdb.key)
+        if cached is None or cached[0] is not pdb:
+            cached = self._cached[pdb.key] = pdb, compute_pdb_status(state, pdb)
+        return cached[1]
 
     def invalidate(self, pdb: PodDisruptionBudget) -> None:
         """Discard the frozen status of a changed PDB, so that it allows nothing (checkAndDecrement in eviction.go)."""
@@ -160,8 +164,9 @@ def compute_pdb_status(state: ClusterState, pdb: PodDisruptionBudget) -> PDBStat
     """Compute the current status of *pdb*, as the disruption controller would."""
     covered = np.zeros(len(state.templates), bool)
     covered[covered_templates(state, pdb)] = True
-    selected = select_by_role(state, pdb.namespace, pdb.selector, covered[state.pod_template])
-    return _status(state, pdb, np.flatnonzero(state.pod_exists & selected))
+    pods, selected = state.pod_exists.nonzero()[0], np.zeros_like(state.pod_exists)
+    selected[pods] = covered.take(state.pod_template[pods])
+    return _status(state, pdb, pods[select_by_role(state, pdb.namespace, pdb.selector, selected)[pods]])
 
 
 def covered_templates(state: ClusterState, pdb: PodDisruptionBudget) -> list[int]:
@@ -175,7 +180,7 @@ def _status(state: ClusterState, pdb: PodDisruptionBudget, rows: NDArray[np.intp
     healthy = int(np.count_nonzero(state.pod_ready[rows] & ~state.pod_terminating[rows]))
     if not uses_controller_scale(pdb):
         return PDBStatus(healthy, desired_healthy(pdb, len(rows)), len(rows))
-    owners = set(np.unique(state.pod_owner[rows]).tolist()) - {NO_OWNER}
+    owners = set(state.pod_owner[rows].tolist()) - {NO_OWNER}
     failure = find_scale_error(state, owners, any_static=bool(state.details.pod_static[rows].any()))
     if failure:
         return PDBStatus(healthy, 0, 0, failure=failure)

@@ -9,15 +9,18 @@ by retries.
 """
 
 import math
+from bisect import bisect_left
 from collections.abc import Callable
 from dataclasses import replace
+from functools import cache
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor, next_tick_s
 from gxsim.kube.controllers.hpa.load import ConfiguredLoad, WorkloadLoad, find_targets
-from gxsim.kube.controllers.hpa.metrics import PodMetrics, find_metrics_server
+from gxsim.kube.controllers.hpa.metrics import PodMetrics, can_serve_cpu_metrics, find_metrics_server
 from gxsim.kube.controllers.hpa.replica_calculator import Recommendation
 from gxsim.kube.controllers.hpa.scaling_behavior import ScalingBehavior
 from gxsim.kube.controllers.hpa.steady_state import find_steady_state
@@ -49,7 +52,9 @@ def interrupt_syncs(state: ClusterState, control_plane: ControlPlane, now: float
 
     Syncs that would only repeat a recommendation are not simulated, but normally count as renewing it.
     """
-    for history in state.records.get_or_create(SyncHistories).by_key.values():
+    histories = state.records.get_or_create(SyncHistories)
+    histories.due_s = -math.inf
+    for history in histories.by_key.values():
         _catch_up(history, control_plane.horizontal_pod_autoscaler_sync_period_s, now)
         history.wake_s = now
 
@@ -83,7 +88,9 @@ class HorizontalAutoscaler:
         self._tracked: list[TrackedHPA] = []
         self._cluster: Cluster | None = None
         self._metrics_server: Service | None = None
-        self._pods, self._owners, self._heartbeats = LogCursor(), LogCursor(), b""
+        self._pods, self._owners = LogCursor(), LogCursor()
+        self._node_health: list[bytes] = []  # The columns that decide the heartbeats, as last seen.
+        self._heartbeats = np.zeros(0, bool)
         self._targets: dict[int, tuple[object, bool]] = {}  # owner -> (template, is deleted) as last seen
         self._target_keys: set[tuple[str, str, str]] = set()
         self._resting: dict[int, int] = {}  # owner -> replicas, for the HPAs that need no sync
@@ -93,17 +100,36 @@ class HorizontalAutoscaler:
         """Sync the HPAs that are due, and return True if any of them changed its target's replica count."""
         if not state.cluster.autoscalers:
             return False
-        self._refresh_tracked(state, now)
-        self._wake_affected(state, now)
+        histories, has_revisions = state.records.get_or_create(SyncHistories), self._owners.seen != len(state.revised)
+        if has_revisions or state.cluster is not self._cluster:
+            self._refresh_tracked(state, now)
+        for tracked in self._find_affected(state, has_revisions=has_revisions) if self._tracked else ():
+            tracked.history.wake_s, histories.due_s = now, -math.inf
+        if self.due(state, now) > now + TOLERANCE_S:
+            return False
+        histories.due_s = -math.inf
         awake = (tracked for tracked in self._tracked if tracked.history.wake_s < now + self.period_s)
         due = [tracked for tracked in awake if self._next_s(tracked.history, now) <= now + TOLERANCE_S]
         return sum(self._sync(state, tracked, now) for tracked in due) > 0
 
     def due(self, state: ClusterState, now: float) -> float:
-        first_s = min((tracked.history.wake_s for tracked in self._tracked), default=math.inf)
+        if not self._tracked:
+            return math.inf
+        histories = state.records.get_or_create(SyncHistories)
+        if histories.due_s < now:
+            histories.due_s = self._find_next_sync_s(now)
+        return histories.due_s
+
+    def _find_next_sync_s(self, now: float) -> float:
+        first_s = min([tracked.history.wake_s for tracked in self._tracked], default=math.inf)
         until_s = max(first_s, now) + 2 * self.period_s  # The HPA that wakes first has synced by then.
-        awake = (tracked.history for tracked in self._tracked if tracked.history.wake_s < until_s)
-        return min((self._next_s(history, now) for history in awake), default=math.inf)
+        awake = [tracked.history for tracked in self._tracked if tracked.history.wake_s < until_s]
+        return min([self._next_s(history, now) for history in awake], default=math.inf)
+
+    def keep_for_new_nodes(self, state: ClusterState, earlier: Cluster) -> None:
+        """Continue with the same HPAs and timers, since only nodes were added to the cluster *earlier*."""
+        if self._cluster is earlier:
+            self._cluster = state.cluster
 
     def _next_s(self, history: SyncHistory, now: float) -> float:
         """Return the time of the HPA's next sync that could change anything."""
@@ -125,6 +151,7 @@ class HorizontalAutoscaler:
         self._cluster, self._targets = state.cluster, self._targets | targets
         self._tracked, self._resting, self._affected_cache = [], {}, {}
         self._metrics_server = find_metrics_server(state)
+        state.records.get_or_create(SyncHistories).due_s = -math.inf
         histories, record = state.records.get_or_create(SyncHistories).by_key, state.records.get_or_create(HPAStatus)
         for hpa, owner in find_targets(state):
             if owner != NO_OWNER:
@@ -161,20 +188,29 @@ class HorizontalAutoscaler:
         record.at_rest[row] = hpa, owner.template
         return True
 
-    def _wake_affected(self, state: ClusterState, now: float) -> None:
-        """Schedule the next periodic sync of each HPA whose replica count, pods or node heartbeats changed."""
-        if not self._tracked:
-            return
-        were_ready = state.records.get_or_create(HPAStatus).were_ready
+    def _find_affected(self, state: ClusterState, *, has_revisions: bool) -> list[TrackedHPA]:
+        """List the HPAs whose replica count, pods or pods' node heartbeats changed since the last call."""
+        affected: list[TrackedHPA] = []
         for pod in self._pods.read_new(state.touched):
-            for tracked in self._affected_by(state, pod):
-                tracked.history.wake_s = now
+            if hpas := self._affected_by(state, pod):
+                affected += hpas
                 if state.pod_ready[pod]:
-                    were_ready.add(pod)
-        before, self._heartbeats = self._heartbeats, state.node_heartbeats.tobytes()
-        for tracked in self._tracked:
-            if before != self._heartbeats or state.owners[tracked.load.owner].replicas != tracked.history.replicas:
-                tracked.history.wake_s = now
+                    state.records.get_or_create(HPAStatus).were_ready.add(pod)
+        for pod in self._read_heartbeats(state):
+            affected += self._affected_by(state, pod)
+        if has_revisions:
+            owners = state.owners
+            affected += [hpa for hpa in self._tracked if owners[hpa.load.owner].replicas != hpa.history.replicas]
+        return affected
+
+    def _read_heartbeats(self, state: ClusterState) -> list[int]:
+        """Return the pods on the nodes whose heartbeats have stopped or resumed since the last call."""
+        columns = state.node_down, state.node_kubelet_down, state.node_exists, state.degradations.silent
+        if (health := [column.tobytes() for column in columns]) == self._node_health:
+            return []
+        before, self._heartbeats, self._node_health = self._heartbeats, state.node_heartbeats, health
+        nodes = np.flatnonzero(self._heartbeats[: len(before)] != before)
+        return np.flatnonzero(state.pod_exists & np.isin(state.pod_node, nodes)).tolist()
 
     def _affected_by(self, state: ClusterState, pod: int) -> list[TrackedHPA]:
         """Return the HPAs that *pod* affects: it is in their target, shares their traffic or runs metrics-server."""
@@ -197,18 +233,15 @@ class HorizontalAutoscaler:
         """Return when the request rate next changes the recommendation from *replicas*, or when the lookahead ends."""
         source = tracked.load.replayed or self.load
         times_s, until_s = source.changes_after(now + TOLERANCE_S)
-        rates = source.rates(times_s + TOLERANCE_S).tolist()
         # A replay spends most of its time below minReplicas, where all recommendations have the same effect.
         floor = tracked.autoscaler.min_replicas if tracked.load.replayed else 0
-        lowest, highest = math.inf, -math.inf  # Recommendations rise with the rate, so those between need no check.
-        for time_s, rate in zip(times_s.tolist(), rates, strict=True):
-            if lowest <= rate <= highest:
-                continue
+
+        def is_different(rate: float) -> bool:
             other = _replicas(pods.recommendation(rate, tracked.behavior.tolerances))
-            if other != replicas and (other is None or replicas is None or max(other, replicas) > floor):
-                return time_s
-            lowest, highest = min(lowest, rate), max(highest, rate)
-        return until_s
+            return other != replicas and (other is None or replicas is None or max(other, replicas) > floor)
+
+        first = find_first_outside(source.rates(times_s + TOLERANCE_S), is_different)
+        return float(times_s[first]) if first < len(times_s) else until_s
 
     # ---- one sync -----------------------------------------------------------------------------------------------
 
@@ -229,7 +262,9 @@ class HorizontalAutoscaler:
         rate = float((load.replayed or self.load).rates(np.array([now + TOLERANCE_S]))[0])
         if out_of_bounds_reason(hpa, replicas):
             return self._apply_decision(state, tracked, (hpa.replicas(replicas, replicas), ""), None, rate)
-        pods = PodMetrics(state, load, now, self.control_plane.horizontal_pod_autoscaler_cpu_initialization_period_s)
+        initialization_s = self.control_plane.horizontal_pod_autoscaler_cpu_initialization_period_s
+        has_cpu = can_serve_cpu_metrics(state, self._metrics_server)
+        pods = PodMetrics(state, load, now, initialization_s, has_cpu=has_cpu)
         recommendation = pods.recommendation(rate, behavior.tolerances)
         if recommendation is not None:
             decision = behavior.desired(history, replicas, recommendation.replicas, now)
@@ -289,6 +324,23 @@ class HorizontalAutoscaler:
         history.changes.append((now, desired - replicas))
         history.replicas, history.wake_s = desired, now
         return True
+
+
+def find_first_outside(rates: NDArray[np.float64], is_outside: Callable[[float], bool]) -> int:
+    """Return the index of the first of *rates* that *is_outside* an interval, or their number if there is none.
+
+    Recommendations rise with the rate, so the rates that lead to one of them form an interval. Only the extremes of
+    each prefix then need a check.
+    """
+    lowest, highest = np.minimum.accumulate(rates).tolist(), np.maximum.accumulate(rates).tolist()
+    is_outside = cache(is_outside)
+
+    def has_left(last: int) -> bool:
+        return is_outside(lowest[last]) or is_outside(highest[last])
+
+    if not lowest or not has_left(len(lowest) - 1):
+        return len(lowest)
+    return bisect_left(range(len(lowest) - 1), True, key=has_left)
 
 
 def _replicas(recommendation: Recommendation | None) -> int | None:

@@ -10,7 +10,8 @@ from numpy.typing import NDArray
 from gxsim.kube.controllers.hpa.steady_state import container_share
 from gxsim.kube.demand.containers import cpu_request_milli, long_running_containers
 from gxsim.kube.demand.workloads import WorkloadDemand, get_demand
-from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
+from gxsim.kube.state import NO_OWNER, ClusterState
+from gxsim.kube.state.ownership import active_pods_of, live_owners
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Service
 from gxsim.model.k8s.hpa import RESOURCE_SOURCES, UTILIZATION, HorizontalPodAutoscaler, HpaMetric
 from gxsim.model.k8s.pod import PodTemplate
@@ -125,7 +126,7 @@ class ConfiguredLoad:
         """Return the load on the target of *hpa*, which is in the row *owner*."""
         if problem := self._hpa_problem(state, hpa, owner):
             return WorkloadLoad(unknown=(problem,))
-        pods = np.flatnonzero(state.pod_active & (pod_top_owners(state) == owner))
+        pods = active_pods_of(state, owner)
         template = state.templates[state.pod_template[pods[-1]]] if len(pods) else state.owners[owner].template
         demand, key = get_demand(state, self.model.usage), state.owners[owner].key
         entry, factor = demand.entries[demand.rows[key]] if key in demand.rows else None, demand.load.factor(key)
@@ -225,8 +226,8 @@ class ConfiguredLoad:
 
 def find_targets(state: ClusterState) -> list[tuple[HorizontalPodAutoscaler, int]]:
     """Pair each HPA with the owner row of its workload, or with NO_OWNER."""
-    owners = reversed(list(enumerate(state.owners)))
-    rows = {owner.workload.full_key: row for row, owner in owners if owner.parent == NO_OWNER and not owner.deleted}
+    owners = ((row, state.owners[row]) for row in reversed(live_owners(state)))
+    rows = {owner.workload.full_key: row for row, owner in owners if owner.parent == NO_OWNER}
     return [(hpa, rows.get(hpa.target, NO_OWNER)) for hpa in state.cluster.autoscalers]
 
 

@@ -4,7 +4,6 @@ import math
 from collections import Counter
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gxsim.kube.controllers.hpa.load import WorkloadLoad
 from gxsim.kube.controllers.hpa.replica_calculator import (
@@ -16,8 +15,9 @@ from gxsim.kube.controllers.hpa.replica_calculator import (
 )
 from gxsim.kube.controllers.hpa.steady_state import container_share
 from gxsim.kube.demand.containers import cpu_limit_milli, cpu_request_milli, usable_cpu_milli
-from gxsim.kube.state import PHASE_PENDING, ClusterState, pod_top_owners
+from gxsim.kube.state import PHASE_PENDING, ClusterState
 from gxsim.kube.state.autoscaling import HPAStatus
+from gxsim.kube.state.ownership import active_pods_of
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.k8s.cluster import Service
@@ -37,25 +37,28 @@ def find_metrics_server(state: ClusterState) -> Service | None:
     return next((service for service in named if service.selector is not None), None)
 
 
+def can_serve_cpu_metrics(state: ClusterState, server: Service | None) -> bool:
+    """Return False if the metrics-server Service *server* has had pods, but none of them works now."""
+    if server is None:
+        return True
+    pods = service_pod_mask(state, server).nonzero()[0]
+    return not len(pods) or bool((state.are_serving(pods) & state.pod_ready[pods]).any())
+
+
 class PodMetrics:
     """The pods of an HPA's target at one instant. Each Service's traffic is split evenly among its Ready pods.
 
-    ``changes_s`` is the next time at which a pod leaves the CPU initialization period *initialization_s*.
+    ``changes_s`` is the next time at which a pod leaves the CPU initialization period *initialization_s*. CPU
+    metrics exist only with *has_cpu*.
     """
 
-    def __init__(self, state: ClusterState, load: WorkloadLoad, now: float, initialization_s: float):
-        self.load, self.changes_s = load, math.inf
+    def __init__(self, state: ClusterState, load: WorkloadLoad, now: float, initialization_s: float, *, has_cpu: bool):
+        self.load, self.has_cpu, self.changes_s = load, has_cpu, math.inf
         record = state.records.get_or_create(HPAStatus)
         self.first_replicas, self.replicas = record.first_replicas[load.owner], state.owners[load.owner].replicas
-        active, reports = state.pod_active, state.node_heartbeats
-        self.endpoints = [_count_backends(state, step.service, active & state.pod_ready) for step in load.steps]
-        server = find_metrics_server(state)
-        is_deployed = server is not None and _count_backends(state, server, np.ones_like(active)) > 0
-        self.has_cpu = (
-            not (server and is_deployed) or _count_backends(state, server, state.pod_serving & state.pod_ready) > 0
-        )
-        pods = np.flatnonzero(active & (pod_top_owners(state) == load.owner))
-        self.pods, self.ready = len(pods), int(state.pod_ready[pods].sum())
+        self.endpoints = [_count_endpoints(state, step.service) for step in load.steps]
+        pods, reports = active_pods_of(state, load.owner), state.node_heartbeats
+        self.pods, self.ready = len(pods), int(np.count_nonzero(state.pod_ready[pods]))
         self.groups = Counter[tuple[PodTemplate, int]]()
         for pod in pods.tolist():
             if state.pod_phase[pod] == PHASE_PENDING:
@@ -142,6 +145,6 @@ def _milli(amount: float) -> int:
     return math.floor(round(1000 * amount, 6))
 
 
-def _count_backends(state: ClusterState, service: Service, pods: NDArray[np.bool_]) -> int:
-    """Count the pods in the mask *pods* that *service* routes to."""
-    return int(np.count_nonzero(pods & service_pod_mask(state, service)))
+def _count_endpoints(state: ClusterState, service: Service) -> int:
+    """Count the active, Ready pods that *service* routes to."""
+    return int(np.count_nonzero(state.pod_active & state.pod_ready & service_pod_mask(state, service)))

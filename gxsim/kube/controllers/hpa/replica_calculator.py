@@ -25,7 +25,9 @@ class PodGroup(NamedTuple):
     values_milli: int = 0
 
     def plus(self, other: "PodGroup") -> "PodGroup":
-        return PodGroup(*(left + right for left, right in zip(self, other, strict=True)))
+        return PodGroup(
+            self.pods + other.pods, self.requests_milli + other.requests_milli, self.values_milli + other.values_milli
+        )
 
 
 class Recommendation(NamedTuple):

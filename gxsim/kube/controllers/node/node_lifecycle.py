@@ -84,16 +84,13 @@ class NodeLifecycle:
 
     def due(self, state: ClusterState, now: float) -> float:
         """Return when a pass next has work, a pod is marked not Ready, or a rate-limited taint is added."""
-        next_pass_s = self._next_pass_s(max(now + TOLERANCE_S, self.seen.next_pass_s))
-        changed_s = next_pass_s if self._has_node_changes(state) else math.inf
-        overdue = self._overdue_s(state, now)
-        overdue_pass_s = max(next_pass_s, self._next_pass_s(float(overdue.min()))) if len(overdue) else math.inf
-        return min(
-            changed_s,
-            overdue_pass_s,
-            *(zone.next_s(now) for zone in self.seen.zones.values()),
-            *self.seen.unmarked.values(),
-        )
+        times_s = [zone.next_s(now) for zone in self.seen.zones.values() if zone.waiting]
+        earliest_s = max(now + TOLERANCE_S, self.seen.next_pass_s)
+        if self._has_node_changes(state):
+            times_s.append(self._next_pass_s(earliest_s))
+        elif not self._sees_all_heartbeats(state, now) and len(overdue_s := self._overdue_s(state, now)):
+            times_s.append(self._next_pass_s(max(earliest_s, float(overdue_s.min()))))
+        return min([math.inf, *times_s, *self.seen.unmarked.values()])
 
     # ---- NoSchedule taints: immediate and not rate-limited ------------------------------------------------------
 
@@ -185,6 +182,9 @@ class NodeLifecycle:
         passes = np.ceil((renewed_s - TOLERANCE_S - self.seen.first_pass_s) / period_s)
         probed_s = np.maximum(self.seen.first_pass_s + passes * period_s, self.seen.seen_floor_s)
         return np.where(renewed_s == self.seen.before[0], self.seen.before[1], probed_s)
+
+    def _sees_all_heartbeats(self, state: ClusterState, now: float) -> bool:
+        return not (self.seen.held or self.leases.is_blind(now) or arrays_differ(self.leases.online, state.node_exists))
 
     def _overdue_s(self, state: ClusterState, now: float) -> NDArray[np.float64]:
         """Return when the grace period ends for each node whose heartbeats are missing but that is not yet Unknown."""

@@ -41,7 +41,8 @@ class PodGC:
         self._lead_s = TOLERANCE_S if quarantine_first else -TOLERANCE_S
         self._nodes = NodeLogCursor()
         self._out_of_service: list[int] = []  # Nodes with the out-of-service taint.
-        self._gone: list[int] = []  # Nodes whose Node object was deleted.
+        self._has_deleted_nodes = False
+        self._abandoned: list[int] = []  # Deleted nodes that may still have pods.
         self._pods: LogCursor | None = None  # None until there could be more finished pods than the threshold.
         self._finished: set[int] = set()
 
@@ -69,14 +70,16 @@ class PodGC:
         if revised := self._nodes.read_new(state.revised_nodes, len(state.nodes)):
             tainted = sorted(node for node in {*self._out_of_service, *revised} if state.taints[node])
             self._out_of_service = [node for node in tainted if is_out_of_service(state, node)]
-            self._gone = np.flatnonzero(~state.node_exists).tolist()
+            self._abandoned = np.flatnonzero(~state.node_exists).tolist()
+            self._has_deleted_nodes = bool(self._abandoned)
         if self._surplus(state) > 0:
             return True
-        if not self._out_of_service and not self._gone:
+        if not self._out_of_service and not self._has_deleted_nodes:
             self._seen.missing_s.clear()
             return False
         self.informer.sync(state)
-        has_orphans = any(self._orphans(state, node) for node in self._gone if self.informer.on_node.get(node))
+        self._abandoned = [node for node in self._abandoned if self.informer.on_node.get(node)]
+        has_orphans = any(self._orphans(state, node) for node in self._abandoned)
         return has_orphans or any(self._stuck(state, node) for node in self._out_of_service)
 
     def _orphans(self, state: ClusterState, node: int) -> list[int]:

@@ -47,10 +47,11 @@ class CronJob:
         self._seen_owners = 0
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        for owner in range(self._seen_owners, len(state.owners)):
-            if state.owners[owner].kind == "Job":
-                self._jobs.setdefault(state.owners[owner].parent, []).append(owner)
-                self._latest_job[state.owners[owner].parent] = owner
+        for row, owner in enumerate(state.owners[self._seen_owners :], self._seen_owners):
+            if owner.kind == "Job":
+                self._latest_job[owner.parent] = row
+                if not owner.deleted:
+                    self._jobs.setdefault(owner.parent, []).append(row)
         self._seen_owners = len(state.owners)
         return self.queue.work(state, now, self._sync)
 

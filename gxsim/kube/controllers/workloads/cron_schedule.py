@@ -30,11 +30,17 @@ class Schedule:
             return
         self.minutes, self.hours, self.days, self.months, self.weekdays = parse_schedule(schedule)
         self._instants = lru_cache(maxsize=64)(self._compute_instants)
+        self._gap = 0.0, 0.0  # A time that was asked for, and the first firing time after it.
 
     def after(self, unix_s: float) -> float:
         """Return the first firing time after *unix_s*, or inf if there is none."""
         if self.every_s:
             return math.floor(unix_s) + self.every_s
+        if not self._gap[0] <= unix_s < self._gap[1]:
+            self._gap = unix_s, self._search_after(unix_s)
+        return self._gap[1]
+
+    def _search_after(self, unix_s: float) -> float:
         day = self._day(unix_s)
         for _ in range(MAX_SEARCH.days):
             instants = self._instants(day)

@@ -1,0 +1,100 @@
+"""The shortcuts of a replay give the same results as doing all the work."""
+
+import numpy as np
+import pytest
+
+import gxsim
+from benchmarks.production import write_cluster, write_usage_series
+from gxsim.analysis.run.replay import replay
+from gxsim.kube.controllers.hpa import controller as hpa
+from gxsim.kube.node_pools import consolidation, removal, scale_up, trial
+from gxsim.kube.node_pools.candidates import CheaperShapes, _list_cheaper_shapes, find_candidates
+from gxsim.kube.node_pools.capacity import pool_members
+from gxsim.kube.node_pools.disruption import evacuate, pods_to_move
+from gxsim.kube.scheduler import DEFAULT_PROFILE
+from gxsim.kube.state import CPU, MEMORY, READY
+from tests.support.node_pools import app, karpenter_node, node_pool
+from tests.support.replays import ON_DEMAND, square_wave, write_input
+from tests.support.sampling import examples, slow_except
+
+
+def scan_for_first_outside(rates, is_outside):
+    return next((index for index, rate in enumerate(rates.tolist()) if is_outside(rate)), len(rates))
+
+
+def pack_each_node(state, pool, replacing):
+    """Yield the candidates without bounds, by packing the pods of every node."""
+    is_usable = state.node_exists & (state.node_ready == READY) & (state.node_down == 0) & ~state.unschedulable
+    for row in filter(is_usable.item, pool_members(state, pool)):
+        others = [other for other in np.flatnonzero(is_usable) if other != row]
+        free = np.maximum(state.allocatable[others] - state.requested[others], 0)
+        requests = state.template_requests[state.pod_template[pods_to_move(state, [row])]]
+        left = np.zeros_like(state.requested[row])
+        for request in requests[np.argsort(-requests[:, CPU], kind="stable")]:
+            if len(hosts := np.flatnonzero((free >= request).all(axis=1))):
+                free[hosts[0]] -= request
+            else:
+                left += request
+        needed = (left + state.requested[row] - requests.sum(axis=0))[[CPU, MEMORY]]
+        shapes = _list_cheaper_shapes(replacing.pools, state.nodes[row])
+        if not left.any() or any((needed <= shape).all() for shape in shapes):
+            yield row
+
+
+def random_state(folder, seed):
+    """Return a state with a few nodes that are filled to random levels."""
+    rng = np.random.default_rng(seed)
+    objects = [node_pool("general", ON_DEMAND, types=("m5.large", "c5.xlarge", "m5.xlarge")[: rng.integers(1, 4)])]
+    for number in range(rng.integers(2, 5)):
+        objects.append(karpenter_node(f"n{number}"))
+        for size in rng.integers(300, 1300, rng.integers(1, 4)):
+            objects += app(f"app-{len(objects)}", [f"n{number}"], f"{size}m")
+    snapshot, _ = write_input(folder, objects, square_wave(hours=0))
+    return gxsim.simulate(
+        [snapshot, {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"horizon": "1s"}}]
+    ).state
+
+
+@pytest.mark.parametrize("seed", slow_except([0, 1], range(examples(45))))
+def test_bounds_on_requests_agree_with_packing_and_with_the_scheduler(tmp_path, seed):
+    state = random_state(tmp_path, seed)
+    pools = state.cluster.node_pools
+    for replacing in (CheaperShapes(pools), CheaperShapes(())):
+        assert [*find_candidates(state, pools[0], replacing)] == [*pack_each_node(state, pools[0], replacing)]
+    for node in range(len(state.nodes)):
+        pods = pods_to_move(state, [node])
+        if trial.lacks_capacity(state, pods, [node], DEFAULT_PROFILE):
+            assert evacuate(state, [node], pods, DEFAULT_PROFILE, ()).left
+
+
+def test_bisection_finds_the_first_rate_outside_an_interval():
+    rng = np.random.default_rng(1)
+    for _ in range(200):
+        rates, (low, high) = rng.normal(size=rng.integers(0, 30)).cumsum(), np.sort(rng.normal(0, 5, 2))
+
+        def is_outside(rate, low=low, high=high):
+            return not low <= rate <= high
+
+        assert hpa.find_first_outside(rates, is_outside) == scan_for_first_outside(rates, is_outside)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(examples(3)))
+def test_replay_equals_one_without_shortcuts(tmp_path, monkeypatch, seed):
+    write_cluster(tmp_path, 8, has_karpenter=True)
+    write_usage_series(tmp_path, days=0.5)
+    inputs = [tmp_path / "snapshot.json", tmp_path / "usage.csv"]
+    quick = replay(inputs, seed=seed)
+    provision, copy = scale_up.karpenter.provision, trial.trial_state
+    monkeypatch.setattr(scale_up.karpenter, "provision", lambda *arguments: provision(*arguments[:3]))
+    monkeypatch.setattr(trial, "trial_state", lambda state, **_: copy(state))
+    monkeypatch.setattr(consolidation, "lacks_capacity", lambda *_: False)
+    monkeypatch.setattr(removal, "find_candidates", pack_each_node)
+    monkeypatch.setattr(hpa, "find_first_outside", scan_for_first_outside)
+    monkeypatch.setattr(hpa.HorizontalAutoscaler, "keep_for_new_nodes", lambda *_: None)
+    monkeypatch.setattr(hpa.HorizontalAutoscaler, "due", lambda self, _, now: self._find_next_sync_s(now))
+    plain = replay(inputs, seed=seed)
+    assert quick.totals["evictions"] > 0
+    assert quick.totals["max_nodes"] > 8
+    for name, table in plain.tables.items():
+        assert quick.tables[name].columns == table.columns
