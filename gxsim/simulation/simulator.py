@@ -186,8 +186,10 @@ class Simulation:
 
     def _join_nodes(self, now: float) -> None:
         """Add the nodes that pools have started, and continue with the components of the larger cluster."""
+        first = len(self.state.nodes)
         self.components, self._setup = join_nodes(self.components, self._setup, self.streams, now)
-        self.faults.components, self._fast_forward = self.components, FastForward(self.components)
+        self._fast_forward = FastForward(self.components)
+        self.faults.add_nodes(self.components, first)
         self.timeline.add_nodes()
 
     def _is_control_plane_steady(self) -> bool:

@@ -1,11 +1,11 @@
 """Common-cause faults, whose nodes fail together. Each selected failure domain, zone or region gets its own fault."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.loader.scenario.targets import failure_domain_nodes, node_location
+from gxsim.loader.scenario.targets import LABELS, failure_domain_nodes, node_location
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import FailureDomain
 from gxsim.simulation.faults.targets import select_nodes
@@ -21,7 +21,7 @@ def has_common_cause(fault: Fault) -> bool:
 def split_by_common_cause(
     state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str
 ) -> list[Fault]:
-    """Split *fault* into one fault per failure domain or zone, resolving domains to node names.
+    """Split *fault* into one fault per failure domain or zone, resolving domains to nodes.
 
     Each part gets its own name, and therefore its own random times. *path* locates the fault in a ScenarioError.
     """
@@ -56,28 +56,43 @@ def _selectors_by_domain(
 def _resolve_domains(
     state: ClusterState, selector: FaultSelector, domains: Sequence[FailureDomain], path: str
 ) -> FaultSelector:
-    """Narrow *selector* to the names of its nodes that are in one of its failure domains."""
+    """Narrow *selector* to its nodes that are in one of its failure domains."""
     if not selector.failure_domains:
         return selector
     rows = set[int]()
     for index, name in enumerate(selector.failure_domains):
         rows.update(failure_domain_nodes(name, domains, state.nodes, f"{path}.failureDomains[{index}]"))
     selected = select_nodes(state, replace(selector, field_selectors={}))
-    names = tuple(state.nodes[row].name for row in selected if row in rows)
-    if not names:
+    if rows.isdisjoint(selected):
         raise ScenarioError(path, f"matches no node in {' or '.join(selector.failure_domains)}")
-    return replace(selector, nodes=names)
+    named = [domain for domain in domains if domain.name in selector.failure_domains]
+    labels = named[0].node_selector if len(named) == 1 else {}
+    return _narrow(state, selector, [row for row in selected if row in rows], labels)
+
+
+def _narrow(
+    state: ClusterState, selector: FaultSelector, rows: Sequence[int], labels: Mapping[str, str]
+) -> FaultSelector:
+    """Narrow *selector* to the node *rows*.
+
+    A replay selects by *labels* if they mark the same nodes, to cover the nodes that are launched later too.
+    """
+    if state.cluster.is_replay and labels and not selector.nodes:
+        by_label = replace(selector, node_selectors={**selector.node_selectors, **labels})
+        if select_nodes(state, replace(by_label, field_selectors={})) == list(rows):
+            return by_label
+    return replace(selector, nodes=tuple(state.nodes[row].name for row in rows))
 
 
 def _selectors_by_zone(state: ClusterState, fault: Fault) -> dict[str, FaultSelector]:
     """Return a node selector for each zone or region that *fault* selects."""
-    selector = fault.selector
-    if not (selector.nodes or selector.node_selectors or selector.field_selectors):
-        selector = replace(selector, nodes=tuple(state.node_index))
-    return {
-        name: replace(selector, nodes=tuple(state.nodes[row].name for row in rows))
-        for name, rows in group_nodes_by_zone(state, fault, select_nodes(state, selector)).items()
-    } or {"": selector}
+    keys = LABELS["Region"] if fault.action == REGION_OUTAGE else LABELS["Zone"]
+    selectors = {}
+    for name, rows in group_nodes_by_zone(state, fault, select_nodes(state, fault.selector)).items():
+        labels = state.nodes[rows[0]].labels
+        key = next(filter(labels.get, keys), None)
+        selectors[name] = _narrow(state, fault.selector, rows, {key: labels[key]} if key else {})
+    return selectors or {"": fault.selector}
 
 
 def group_nodes_by_zone(state: ClusterState, fault: Fault, rows: Sequence[int]) -> dict[str, list[int]]:

@@ -53,6 +53,22 @@ class Injection:
             return [(self.fault.name, row) for row in self.rows]
         return [(self.fault.name,)]
 
+    def keys_of_new_nodes(self, state: ClusterState, first: int) -> list[FaultKey]:
+        """Return a key for each selected node from the row *first* on, if nodes fail independently in a replay."""
+        if not self._follows_nodes(state):
+            return []
+        return [(self.fault.name, row) for row in select_nodes(state, self.fault.selector) if row >= first]
+
+    def is_for_removed_node(self, state: ClusterState) -> bool:
+        """Return True if this is the schedule of one node that was selected by its labels and no longer exists."""
+        return self._follows_nodes(state) and not state.node_exists[self.rows[0]]
+
+    def _follows_nodes(self, state: ClusterState) -> bool:
+        """Return True if each node has a schedule for as long as it exists."""
+        selector, has_nodes = self.fault.selector, self.kind is not None and self.kind.targets == "nodes"
+        is_by_name = bool(selector.nodes or selector.field_selectors)
+        return state.cluster.is_replay and has_nodes and self._has_schedule_per_target and not is_by_name
+
     @property
     def _has_schedule_per_target(self) -> bool:
         if has_common_cause(self.fault) or self.kind is None or self.kind.targets == "pods":

@@ -54,6 +54,13 @@ class FaultRunner:
                 for key in injection.run_keys():
                     self._schedule_occurrence(key, 0, 0.0)
 
+    def add_nodes(self, components: Components, first: int) -> None:
+        """Continue with the *components* of a cluster that has new nodes from the row *first* on."""
+        self.components = components
+        for injection in self.injections.values():
+            for key in injection.keys_of_new_nodes(self.state, first):
+                self._schedule_occurrence(key, 0, float(self.env.now))
+
     def _schedule_occurrence(self, key: FaultKey, count: int, over_s: float) -> None:
         """Schedule occurrence number *count* of the fault *key*, if any. The previous one ended at *over_s*."""
         self.runs.by_key.pop(key, None)
@@ -98,6 +105,8 @@ class FaultRunner:
             self._set_due(key, run, now + RETRY_INTERVAL_S)
         elif run.open:
             self._end(key, run, injection, injection.kind)
+        elif injection.is_for_removed_node(self.state):
+            del self.runs.by_key[key]
         else:
             self._begin(key, run, injection, injection.kind)
 

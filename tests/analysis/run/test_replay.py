@@ -11,6 +11,8 @@ from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.run.replay import replay
 from gxsim.cli import app as cli
 from gxsim.errors import ScenarioError
+from gxsim.kube.state.fault_runs import FaultRuns
+from gxsim.model.k8s.node import ZONE_LABELS
 from tests.support.builders import resource
 from tests.support.node_pools import app, karpenter_node, node_pool
 from tests.support.replays import ON_DEMAND, karpenter_cluster, node_group_cluster, square_wave, write_input
@@ -130,6 +132,37 @@ def test_fault_hits_nodes_that_were_launched_during_the_replay(tmp_path):
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": selector, "at": "11h", "duration": "3m"}
     inputs = write_input(tmp_path, karpenter_cluster(), square_wave(hours=12))
     assert replay([*inputs, write_scenario(tmp_path, faults=[fault])]).verdict is Verdict.OUTAGE
+
+
+ZONE_A = {ZONE_LABELS[0]: "a"}
+
+
+def stopped_nodes(folder, fault, model=None):
+    """Return the groups of nodes that *fault* stops in a replay in which two nodes join at 10:00 and leave at 12:05."""
+    inputs = write_input(folder, karpenter_cluster(), square_wave(hours=16))
+    inputs += [
+        write_scenario(folder, replay=True, faults=[{"duration": "10s", **fault}]),
+        {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": model or {}},
+    ]
+    run = gxsim.simulate(inputs)
+    assert not run.state.records.read(FaultRuns).missed
+    return [event.targets for event in run.timeline.fault_events if event.begins]
+
+
+def test_failure_domain_covers_nodes_that_were_launched_during_the_replay(tmp_path):
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"failureDomains": ["hall"]}, "at": "11h"}
+    (nodes,) = stopped_nodes(tmp_path, fault, {"failureDomains": [{"name": "hall", "nodeSelector": ZONE_A}]})
+    assert nodes == ("n1", "n2", "general-new-1", "general-new-2")
+
+
+def test_random_zone_outage_covers_nodes_that_were_launched_during_the_replay(tmp_path):
+    fault = {"kind": "ZoneChaos", "action": "zone-outage", "at": "10h10m", "mtbf": "30m"}
+    assert {len(nodes) for nodes in stopped_nodes(tmp_path, fault)} == {2, 4}
+
+
+def test_each_node_fails_at_random_for_as_long_as_it_exists(tmp_path):
+    fault = {"kind": "NodeChaos", "action": "kubelet-stop", "selector": {"nodeSelectors": ZONE_A}, "mtbf": "30m"}
+    assert set(stopped_nodes(tmp_path, fault)) == {("n1",), ("n2",), ("general-new-1",), ("general-new-2",)}
 
 
 def test_fault_on_a_removed_node_is_unknown(tmp_path):

@@ -1,4 +1,4 @@
-"""The page that ``--out`` writes for headroom, size and forecast, and the charts on it."""
+"""The page that ``--out`` writes for headroom, size, forecast and a replay, and the charts on it."""
 
 import json
 
@@ -10,6 +10,7 @@ import gxsim
 from gxsim.cli import app
 from gxsim.loader.files.reader import SUGGESTED_PATCH
 from tests.support.chromium import in_chromium
+from tests.support.replays import karpenter_cluster, square_wave, write_input
 
 pytestmark = pytest.mark.slow
 LAYOUT = """
@@ -31,6 +32,12 @@ def invoke(*words):
     return result.stdout
 
 
+def assert_layout(folder):
+    layout = in_chromium((folder / "report.html").read_text(), LAYOUT, folder)
+    assert layout["tops"] == sorted(layout["tops"])
+    assert (layout["open"], layout["overflow"], layout["cut"]) == (0, 0, 0)
+
+
 def texts(figure):
     return " ".join(text.get_text() for axes in figure.axes for text in axes.texts)
 
@@ -41,9 +48,14 @@ def test_the_page_has_the_verdict_then_the_chart_and_the_tables_of_the_command(c
     written = json.loads((tmp_path / "result.json").read_text())
     assert (written["verdict"], written["tables"]) == (printed["verdict"], printed["tables"])
     assert {path.stem for path in (tmp_path / "tables").iterdir()} == set(printed["tables"])
-    layout = in_chromium((tmp_path / "report.html").read_text(), LAYOUT, tmp_path)
-    assert layout["tops"] == sorted(layout["tops"])
-    assert (layout["open"], layout["overflow"], layout["cut"]) == (0, 0, 0)
+    assert_layout(tmp_path)
+
+
+def test_the_page_of_a_replay_has_the_same_layout(tmp_path):
+    snapshot, usage = write_input(tmp_path, karpenter_cluster(limits={"cpu": "12"}), square_wave(high=9))
+    words = ["run", "--replay", "-f", snapshot, "-f", usage, "--out", tmp_path / "out"]
+    CliRunner().invoke(app, list(map(str, words)), catch_exceptions=False)
+    assert_layout(tmp_path / "out")
 
 
 def test_the_page_leaves_the_patches_in_its_folder(tmp_path):
