@@ -10,6 +10,7 @@ from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.service_status import ServiceStatus
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.model.base.notes import (
+    ABOUT_SERVICES,
     ABOUT_START_UPS,
     ASSUMED,
     CATEGORIES,
@@ -53,11 +54,12 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         reasons = {gap.reason for gap in beginning.gaps}
         notes = (note for note in beginning.notes if not (note.gap and note.gap.reason in reasons))
         beginning = replace(beginning, notes=tuple(notes))
+    judges_services = answer.verdict is not None and (ABOUT_SERVICES in answer.about or not answer.reports_baseline)
     caveats = [
         *input_gaps(beginning, answer.about),
         *answer.caveats,
         *note_caveats([note for note in beginning.notes if note.category != LEFT_OUT]),
-        *describe_planned(beginning),
+        *(describe_planned(beginning) if judges_services else ()),
         *([] if answer.reports_baseline else _baseline_problems(beginning)),
         *_uncertainties(beginning, answer.about),
     ]

@@ -75,10 +75,13 @@ def _may_have_rules(inspection: Inspection) -> bool:
 def _check_services(checker: SelectorChecker) -> SelectorResults:
     """Check the selector and ports of each Service.
 
-    Those owned by an operator are skipped unless they are down, as it creates their pods.
+    Those owned by an operator are skipped unless they are down, as it creates their pods. So are planned ones.
     """
     for service in checker.cluster.services:
-        is_down = checker.inspection.service_statuses[service.key] is ServiceStatus.DOWN
+        status = checker.inspection.service_statuses[service.key]
+        if status is ServiceStatus.PLANNED:
+            continue
+        is_down = status is ServiceStatus.DOWN
         if service.selector is None or service.type == "ExternalName" or (service.owner and not is_down):
             continue
         place = ObjectField(("Service", service.namespace, service.name), ("spec", "selector"))
