@@ -13,8 +13,9 @@ from gxsim.kube.node_pools.capacity import pool_members
 from gxsim.kube.node_pools.disruption import evacuate, pods_to_move
 from gxsim.kube.scheduler import DEFAULT_PROFILE
 from gxsim.kube.state import CPU, MEMORY, READY
+from gxsim.kube.state.autoscaling import replica_changes
 from tests.support.node_pools import app, karpenter_node, node_pool
-from tests.support.replays import ON_DEMAND, square_wave, write_input
+from tests.support.replays import ON_DEMAND, karpenter_cluster, square_wave, write_input
 from tests.support.sampling import examples, slow_except
 
 
@@ -39,6 +40,13 @@ def pack_each_node(state, pool, replacing):
         shapes = _list_cheaper_shapes(replacing.pools, state.nodes[row])
         if not left.any() or any((needed <= shape).all() for shape in shapes):
             yield row
+
+
+def wake_all_hpas(controller, state, find_affected=hpa.HorizontalAutoscaler._find_affected, **options):
+    """Wake every HPA if any is affected or the heartbeats of any node changed."""
+    before = controller._heartbeats.tobytes()
+    is_affected = find_affected(controller, state, **options) or before != state.node_heartbeats.tobytes()
+    return controller._tracked if is_affected else []
 
 
 def random_state(folder, seed):
@@ -76,6 +84,29 @@ def test_bisection_finds_the_first_rate_outside_an_interval():
             return not low <= rate <= high
 
         assert hpa.find_first_outside(rates, is_outside) == scan_for_first_outside(rates, is_outside)
+
+
+@pytest.mark.parametrize("seed", slow_except([0], range(examples(12))))
+def test_hpas_that_sleep_through_other_nodes_failures_scale_like_those_that_wake(tmp_path, monkeypatch, seed):
+    rng = np.random.default_rng(seed)
+    usage = {time_s: rng.uniform(1, 7) for time_s in range(0, 7200, 600)}
+    selector = {"nodeSelectors": {"karpenter.sh/nodepool": "general"}}
+    times = {"mtbf": "40m", "mttr": "2m"}
+    faults = [
+        {"kind": "NodeChaos", "action": action, "selector": selector, **times}
+        for action in ("kubelet-stop", "node-stop")
+    ]
+    scenario = {
+        "apiVersion": "gxsim/v1alpha1",
+        "kind": "Scenario",
+        "spec": {"replay": True, "faults": faults, "seed": seed},
+    }
+    inputs = [*write_input(tmp_path, karpenter_cluster(), usage), scenario]
+    quick = gxsim.simulate(inputs).state
+    monkeypatch.setattr(hpa.HorizontalAutoscaler, "_find_affected", wake_all_hpas)
+    plain = gxsim.simulate(inputs).state
+    assert replica_changes(plain)
+    assert (replica_changes(quick), quick.events) == (replica_changes(plain), plain.events)
 
 
 @pytest.mark.slow
