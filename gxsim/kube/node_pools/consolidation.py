@@ -129,10 +129,11 @@ class _Consolidation:
         left = []
         for node in self._order:
             pods = pods_to_move(self._state, [node])
-            if (
-                lacks_capacity(self._state, pods, [node], self._profile)
-                or (after := evacuate(self._state, [node], pods, self._profile, self._order)).left
-            ):
+            if lacks_capacity(self._state, pods, [node], self._profile):
+                left.append(node)
+                continue
+            after = evacuate(self._state, [node], pods, self._profile, self._order)
+            if after.left:
                 left.append(node)
             else:
                 self._state = after.state
