@@ -1,5 +1,6 @@
 """Counting routine CronJob runs gives the same Jobs, pods and outages as simulating each of them."""
 
+import math
 import random
 from pathlib import Path
 from typing import Any
@@ -11,6 +12,7 @@ from gxsim.analysis.core import runner
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.runner import CompletedRun, SimulationStart
 from gxsim.analysis.core.tables import RunTables
+from gxsim.analysis.drain import upgrade as upgrade_command
 from gxsim.analysis.drain.upgrade_run import rerun_upgrade
 from gxsim.analysis.outage.failure_sweep import FailureSweep, build_faults
 from gxsim.kube.state.workloads import Jobs
@@ -124,3 +126,69 @@ def test_jobs_are_counted_while_node_pools_are_idle(cpu_percent, tmp_path, monke
     assert count(fast) > 0
     assert len(fast.state.nodes) == len(full.state.nodes)
     assert_same_tables(start, fast, full)
+
+
+def retrying(cron: Object, **job_spec: Any) -> Object:
+    cron["spec"]["jobTemplate"]["spec"] |= {"backoffLimit": 6} | job_spec
+    return cron
+
+
+@pytest.mark.parametrize(
+    ("job_spec", "run", "is_omitted"),
+    [
+        ({}, "20s", True),
+        ({"backoffLimit": 0}, "20s", False),
+        ({"activeDeadlineSeconds": 60}, "20s", False),
+        (
+            {"podFailurePolicy": {"rules": [{"action": "FailJob", "onPodConditions": [{"type": "DisruptionTarget"}]}]}},
+            "20s",
+            False,
+        ),
+        ({}, "400s", False),
+    ],
+)
+def test_only_jobs_that_survive_an_eviction_are_left_out(job_spec, run, is_omitted, tmp_path):
+    objects = [retrying(cron_job("x", "*/10 * * * *"), **job_spec)]
+    start = start_with(tmp_path, objects, podTimings=[{"run": run, "source": "chosen"}])
+    upgraded = rerun_upgrade(start, surge=0, away_s=400, timeout_s=600, policies={}, routine_jobs_until_s=0.0)
+    assert bool(upgraded.state.records.read(Jobs).omitted) == is_omitted
+
+
+def upgrade_with_and_without_jobs(path: Path, monkeypatch: pytest.MonkeyPatch) -> list[Any]:
+    plans = []
+    for until_s in (math.inf, 0.0):
+        monkeypatch.setattr(upgrade_command, "affordable_jobs_s", lambda _, until_s=until_s: until_s)
+        plans.append(upgrade_command.upgrade(path, advise=False))
+    return plans
+
+
+def mentions_omitted_jobs(plan: Any) -> bool:
+    return any("CronJob" in note.subject and "--runs" in note.reason for note in plan.beginning.notes)
+
+
+@pytest.mark.parametrize("seed", slow_except((), range(examples(18))))
+def test_leaving_out_jobs_never_changes_the_verdict_of_an_upgrade(seed, tmp_path, monkeypatch):
+    rng = random.Random(seed)
+    objects = [*NODES, *app("web", rng.randint(1, 4))]
+    objects[len(NODES)]["spec"]["template"]["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1500m"}}
+    for name in "xy":
+        cron = cron_job(name, rng.choice(SCHEDULES[:3]), rng.choice(("100m", "1", "2500m")))
+        objects.append(retrying(cron, backoffLimit=rng.choice((0, 6, 6))))
+    path = write(tmp_path, objects, [], "30m", podTimings=[{"run": "45s", "source": "chosen"}])
+    full, short = upgrade_with_and_without_jobs(path, monkeypatch)
+    assert short.verdict == full.verdict
+    if not short.verdict.is_error:
+        assert not mentions_omitted_jobs(short)
+        assert [list(table.rows()) for table in short.tables.values()] == [
+            list(table.rows()) for table in full.tables.values()
+        ]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cpu_percent", [60, 82])
+def test_an_upgrade_without_later_jobs_says_so_and_finds_the_same_outages(cpu_percent, tmp_path, monkeypatch):
+    write_cluster(tmp_path, 8, cpu_share=cpu_percent / 100)
+    full, short = upgrade_with_and_without_jobs(tmp_path / "snapshot.json", monkeypatch)
+    assert (mentions_omitted_jobs(full), mentions_omitted_jobs(short)) == (False, True)
+    down = [{row["service"] for row in plan.services.rows() if row["state"] == "fails"} for plan in (full, short)]
+    assert down[0] == down[1]

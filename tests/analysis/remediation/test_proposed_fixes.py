@@ -1,0 +1,83 @@
+"""A fix that the work budget cannot simulate is still given, and is never shown as verified."""
+
+import pytest
+
+import gxsim
+from benchmarks.production import write_cluster
+from gxsim.analysis.core.work_budget import WorkBudget
+from gxsim.analysis.remediation import planner
+from gxsim.analysis.remediation.advice_tables import advised_patches
+from gxsim.analysis.remediation.plan import NOT_SIMULATED
+from gxsim.analysis.remediation.scopes import OneRun
+from gxsim.report.commands.lose import lose_answer
+from gxsim.report.common.advice import advice_caveats, advice_fixes
+from tests.support.builders import deployment, node, running, service, snapshot, write_list
+
+NODES = [node(name, ready=True, zone=name) for name in "abc"]
+WEB = [*running(deployment("shop/web", cpu="100m"), "a"), service("shop/web")]
+
+
+@pytest.fixture
+def without_budget(monkeypatch):
+    monkeypatch.setattr(WorkBudget, "remaining", 0)
+    monkeypatch.setattr(planner, "DEFAULT_WORK", 0)
+
+
+@pytest.mark.parametrize(
+    ("simulate", "second_fix"),
+    [
+        (lambda path, **options: gxsim.lose(path, "a", **options), "spread"),
+        (lambda path, **options: gxsim.lose(path, "zone/a", **options), "zone-spread"),
+        (lambda path, **options: gxsim.drain(path, "a", **options), "budget"),
+        (gxsim.upgrade, "budget"),
+    ],
+)
+@pytest.mark.usefixtures("without_budget")
+def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, second_fix, tmp_path, monkeypatch):
+    path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
+    monkeypatch.setattr(OneRun, "check_input", lambda *_: pytest.fail("a fix was rolled out"))
+    result = simulate(path)
+    [row] = result.advice["advice"].typed_rows()
+    assert row["options"] == f"--with replica=shop/web --with {second_fix}=shop/web"
+    assert (row["is_tried"], row["none_with_change_s"], row["caveat"].items[0]) == (False, None, NOT_SIMULATED)
+    assert advised_patches(result.advice) == []
+    [fix] = advice_fixes(result.advice)
+    assert NOT_SIMULATED in fix.text
+    assert "→" not in fix.text
+    assert len(advice_caveats(result.advice)) == 1
+    assert result.verdict.is_error
+    assert not simulate(path, changes=row["options"].split()[1::2], advise=False).verdict.is_error
+
+
+@pytest.mark.usefixtures("without_budget")
+def test_an_unsafe_fix_is_not_proposed(tmp_path):
+    singleton = deployment("shop/web", cpu="100m")
+    singleton["spec"]["strategy"] = {"type": "Recreate"}
+    objects = snapshot(*NODES, *running(singleton, "a"), service("shop/web"))
+    result = gxsim.lose(write_list(tmp_path / "cluster.json", objects), "a")
+    [row] = result.advice["advice"].typed_rows()
+    assert row["options"] == ""
+    assert "RollingUpdate" in row["change"].action
+
+
+def test_advise_simulates_whatever_the_budget(tmp_path, monkeypatch):
+    monkeypatch.setattr(planner, "DEFAULT_WORK", 0)
+    monkeypatch.setattr("gxsim.analysis.lose.lose.FIX_WORK", 0)
+    path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
+    assert lose_answer(gxsim.lose(path, "a")).next_command[-1] == "--advise"
+    [row] = gxsim.lose(path, "a", advise=True).advice["advice"].rows()
+    assert (row["is_tried"], row["none_with_change_s"]) == (True, 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "simulate", [gxsim.upgrade, lambda path, **options: gxsim.lose(path, "zone/eu-west-1a", **options)]
+)
+@pytest.mark.usefixtures("without_budget")
+def test_proposed_fixes_end_their_outages_where_capacity_is_ample(simulate, tmp_path):
+    write_cluster(tmp_path, 6, cpu_share=0.3)
+    rows = [row for row in simulate(tmp_path / "snapshot.json").advice["advice"].typed_rows() if row["change"]]
+    assert len(rows) > 5
+    changes = [value for row in rows for value in row["options"].split()[1::2]]
+    after = simulate(tmp_path / "snapshot.json", changes=changes).advice["advice"]
+    assert not set(after.columns["workload"]) & {row["workload"] for row in rows}
