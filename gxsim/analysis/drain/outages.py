@@ -1,8 +1,10 @@
 """Report the outages and affected pods of a drain or an upgrade, as result tables."""
 
 import math
+from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from operator import attrgetter
 from typing import Any
 
 import numpy as np
@@ -265,15 +267,15 @@ def _summarise_outages(
     """
     downtime_s, count, is_permanent = 0.0, 0, False
     nodes, blocked = dict[int, None](), dict[int, None]()
+    given_up = [turn for turn in turns if turn.given_up_s is not None]
     for from_s, to_s, _ in intervals:
-        cordoned = [turn for turn in turns if turn.cordoned_s is not None and turn.cordoned_s <= from_s]
-        nodes.update((turn.node, None) for turn in cordoned if turn.cordoned_s == cordoned[-1].cordoned_s)
+        nodes.update(dict.fromkeys(_last_cordoned(turns, from_s)))
         count += 1
         if to_s >= timeline.horizon_s:
             is_permanent = True
         else:
-            blocked.update((turn.node, None) for turn in turns if from_s < (turn.given_up_s or 0.0) < to_s)
-            downtime_s += to_s - from_s - blocked_s(turns, from_s, to_s)
+            blocked.update((turn.node, None) for turn in given_up if from_s < (turn.given_up_s or 0.0) < to_s)
+            downtime_s += to_s - from_s - blocked_s(given_up, from_s, to_s)
     names = tuple(timeline.node_names[node] for node in nodes)
     return {
         "away_s": downtime_s,
@@ -285,6 +287,19 @@ def _summarise_outages(
         "blocked_nodes": tuple(timeline.node_names[node] for node in blocked),
         "lasts": is_permanent,
     }
+
+
+def _last_cordoned(turns: Sequence[NodeUpgrade], time_s: float) -> list[int]:
+    """Return the nodes of the batch that was cordoned last by *time_s*. *turns* are in the order of their start."""
+    batch: list[NodeUpgrade] = []
+    for position in reversed(range(bisect_right(turns, time_s, key=attrgetter("starts_s")))):
+        turn = turns[position]
+        if turn.cordoned_s is None or turn.cordoned_s > time_s:
+            continue
+        if batch and turn.cordoned_s != batch[0].cordoned_s:
+            break
+        batch.append(turn)
+    return [turn.node for turn in reversed(batch)]
 
 
 @dataclass(frozen=True, slots=True)

@@ -170,9 +170,9 @@ def _route_impacts(impacts: Sequence[Impact], classifier: ImpactClassifier) -> l
                 and not (impact.is_preexisting and impact.vertex in down)
             ):
                 down[impact.vertex] = impact
-        for host, routes in classifier.routes_by_host.items() if down else ():
+        for host in classifier.hosts_behind(down) if down else ():
             if host not in by_host:
-                for name, broken in _find_broken_routes(host, routes, down).items():
+                for name, broken in _find_broken_routes(host, classifier.routes_by_host[host], down).items():
                     by_host.setdefault(name, _route_impact(name, broken, down))
     return list(by_host.values())
 

@@ -1,6 +1,6 @@
 """Decide who notices that an object is down: find the entry points, and give each object its impact class."""
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from fnmatch import fnmatchcase
@@ -79,12 +79,12 @@ class ImpactClassifier:
 
     def count_hosts(self, vertex: Vertex) -> int:
         """Count the hosts whose proxy or backend is the Service *vertex*."""
-        return self._host_counts[vertex]
+        return len(self._hosts_by_service.get(vertex, ()))
 
     def hosts_behind(self, down: Collection[Vertex]) -> list[ObjectRef]:
         """List the hosts that lose their proxy or a backend while the Services in *down* are down."""
-        hosts = self.routes_by_host.items()
-        return [host for host, routes in hosts if any(route.proxy in down or route.backend in down for route in routes)]
+        hosts = {position: host for vertex in down for position, host in self._hosts_by_service.get(vertex, ())}
+        return [hosts[position] for position in sorted(hosts)]
 
     def proxies_of(self, namespace: str) -> set[str]:
         """Return the keys of the Services through which users reach the hosts of *namespace*."""
@@ -99,11 +99,13 @@ class ImpactClassifier:
         return frozenset(route.proxy for routes in self.routes_by_host.values() for route in routes if route.proxy)
 
     @cached_property
-    def _host_counts(self) -> Counter[Vertex | None]:
-        counts = Counter[Vertex | None]()
-        for routes in self.routes_by_host.values():
-            counts.update({vertex for route in routes for vertex in (route.proxy, route.backend)})
-        return counts
+    def _hosts_by_service(self) -> dict[Vertex | None, list[tuple[int, ObjectRef]]]:
+        """The hosts whose proxy or backend each Service is, with their positions in ``routes_by_host``."""
+        hosts: dict[Vertex | None, list[tuple[int, ObjectRef]]] = {}
+        for position, (host, routes) in enumerate(self.routes_by_host.items()):
+            for vertex in {vertex for route in routes for vertex in (route.proxy, route.backend)}:
+                hosts.setdefault(vertex, []).append((position, host))
+        return hosts
 
     @cached_property
     def load_balancers(self) -> frozenset[Vertex]:

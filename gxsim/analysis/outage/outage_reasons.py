@@ -315,9 +315,15 @@ class OutageReasons:
 
     def _cached_image_caveat(self, pods: Sequence[int]) -> Iterator[Reason]:
         """Yield a caveat if *pods* recover only because another node has cached an image that cannot be pulled."""
+        if not self._has_cached_image_recoveries:
+            return
         fates = (self.failure.rescheduled[pod] for pod in pods if pod in self.failure.rescheduled)
         for message in dict.fromkeys(find_cached_image_recoveries(self.timeline, fates).values()):
             yield Reason(ReasonCode.RELIES_ON_CACHED_IMAGE, details={"message": message})
+
+    @cached_property
+    def _has_cached_image_recoveries(self) -> bool:
+        return bool(find_cached_image_recoveries(self.timeline, self.failure.rescheduled.values()))
 
     def _explain_fargate(self, pods: Sequence[int]) -> Reason:
         """State that Fargate starts a node, and when the first replacement pod is created."""

@@ -91,10 +91,13 @@ def why_no_node_fits(state: ClusterState, profile: SchedulerProfile, pod: int, f
 
 def explain_blockers(decision: Decision, failed_nodes: Collection[str]) -> Reason:
     """Return the reason of ``why_no_node_fits`` for an existing *decision*, so that pods can share a scheduler."""
-    groups = defaultdict[Reason, list[str]](list)
+    groups, failed = defaultdict[Reason, list[str]](list), set(failed_nodes)
+    by_rejection: dict[Rejection, list[str]] = {}  # the same lists as in groups
     for node, rejection in decision.blockers.items():
-        if node not in failed_nodes:
-            groups[_node_reason(rejection)].append(node)
+        if node not in failed:
+            if (group := by_rejection.get(rejection)) is None:
+                group = by_rejection[rejection] = groups[_node_reason(rejection)]
+            group.append(node)
     code = ReasonCode.NO_NODE_FITS if groups else ReasonCode.NO_NODES
     if {reason.code for reason in groups} == {ReasonCode.NODES_NOT_SELECTED}:
         code = ReasonCode.SELECTOR_MATCHES_NO_NODE

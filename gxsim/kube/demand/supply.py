@@ -148,14 +148,14 @@ class CpuModel:
         wanted = np.where(np.isnan(wanted), self.weight, wanted)
         pods = np.flatnonzero(running)
         takes_work = serving[pods] & (self.rows[pods] != NO_ROW)
-        on_node = self._share_nodes(pods, nodes[pods], np.minimum(wanted, self.limit)[pods], takes_work)[takes_work]
+        on_node = self._share_nodes(pods, nodes[pods], np.minimum(wanted, self.limit)[pods], takes_work)
         pods = pods[takes_work]
         return self._sum_by_workload(pods, wanted[pods], on_node)
 
     def _share_nodes(self, pods: NDArray, nodes: NDArray, used: NDArray, takes_work: NDArray) -> NDArray[np.float64]:
-        """Return the CPU that each of *pods*, which run on *nodes* and have *used* so much, could get without a limit.
+        """Return the CPU that each of *pods* that *takes_work* could get without a limit.
 
-        The replicas of one workload on a node split its idle CPU.
+        All *pods* run on *nodes* and have *used* so much. The replicas of one workload on a node split its idle CPU.
         """
         weight, count = self.weight[pods], len(self.capacity)
         idle = self.capacity - self.host - np.bincount(nodes, used, count)
@@ -164,9 +164,9 @@ class CpuModel:
             here = np.flatnonzero(nodes == node)
             demands, weights = np.append(used[here], self.host[node]), np.append(weight[here], HOST_WEIGHT)
             granted[here] = fair_shares(self.capacity[node], demands, weights)[:-1]
-        groups = np.where(takes_work, self.rows[pods], NO_ROW) * count + nodes
-        _, group, siblings = np.unique(groups, return_inverse=True, return_counts=True)
         guaranteed = self.capacity / (np.bincount(nodes, weight, count) + HOST_WEIGHT)
+        pods, nodes, granted, weight = pods[takes_work], nodes[takes_work], granted[takes_work], weight[takes_work]
+        _, group, siblings = np.unique(self.rows[pods] * count + nodes, return_inverse=True, return_counts=True)
         return np.maximum(granted + np.maximum(idle, 0)[nodes] / siblings[group], guaranteed[nodes] * weight)
 
     def _sum_by_workload(self, pods: NDArray, wanted: NDArray, on_node: NDArray) -> CpuSupply:

@@ -77,6 +77,10 @@ class ActivePlugins:
         """Return a cache key that is equal for templates with the same ``constraints``."""
         return tuple([plugin.key(template) for plugin in self._keyed])
 
+    def filter_key(self, template: PodTemplate) -> Hashable:
+        """Return a key that is equal for templates whose ``constraints`` reject the same nodes."""
+        return tuple([plugin.key(template) for plugin in self._template_filters])
+
     def constraints(self, template: PodTemplate) -> Constraints:
         """Run the filter and score plugins that depend only on the template and on node properties."""
         verdicts = {

@@ -198,10 +198,11 @@ class Decision:
         return error.message if (error := self.fit_error) else ""
 
     def _by_node_name(self, diagnosis: Diagnosis) -> Iterator[tuple[str, Rejection]]:
-        for node, name in enumerate(self.node_names):
-            rejection = diagnosis.rejection_for(node)
-            if rejection is not None and diagnosis.codes[node] >= 0:
-                yield name, rejection
+        for name, code in zip(self.node_names, diagnosis.codes.tolist(), strict=False):
+            if code >= 0 and diagnosis.pod is not None:
+                yield name, diagnosis.pod
+            elif code > 0:
+                yield name, diagnosis.rejections[code - 1]
 
 
 class SchedulingExplanation(Struct, frozen=True):

@@ -1,6 +1,6 @@
 """The scheduling framework: filter nodes, score them, pick the best, and bind the pod."""
 
-from collections.abc import Callable, Generator, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
 from itertools import pairwise, product
@@ -15,6 +15,7 @@ from gxsim.kube.scheduler.binding_log import BindingLog
 from gxsim.kube.scheduler.cached_scores import INFEASIBLE, CachedScores
 from gxsim.kube.scheduler.decision import Decision, Diagnosis, Nomination, SchedulingExplanation
 from gxsim.kube.scheduler.demand_cache import DemandCache
+from gxsim.kube.scheduler.failure_cache import FailureCache
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.observed_failures import OBSERVED_REJECTION, ObservedRejections, nodes_still_rejecting
 from gxsim.kube.scheduler.pinned import PinnedPods
@@ -75,8 +76,7 @@ class Framework:
         self._demands = DemandCache(self._plugins, self._bindings)
         self._pinned = PinnedPods(self._plugins, self.profile)
         self._preemption = DefaultPreemption(self.state, self._ties)
-        self._failures: dict[Hashable, Decision] = {}
-        self._failures_at: tuple[object, ...] = ()  # The revisions and reservations for which _failures is valid.
+        self._failures = FailureCache(self.state, self._plugins)
 
     # ---- races with the controllers ----------------------------------------------------------------------------
 
@@ -114,10 +114,12 @@ class Framework:
             return self._gated(pod, template)
         if template.node_affinity is not None and (node := self._pinned_node(pod, template)) != PENDING:
             return Decision(pod, node, self._nodes.names)
+        if self._failures.has_failed_before(pod) and (known := self._find_known_failure(pod)):
+            return known
         with self._attempt(pod) as (demand, cached):
             feasible = self._feasible(pod, demand, cached)
             if not np.count_nonzero(feasible):
-                return self._cached_failure(pod, demand, cached)
+                return self._cached_failure(pod, demand)
             scores = self._plugins.relative_scores(demand, feasible)
         node = self._choose(pod, self._ranked(cached, feasible, scores))
         if node in cached.overrated:
@@ -387,26 +389,28 @@ class Framework:
 
     # ---- failures ----------------------------------------------------------------------------------------------
 
-    def _cached_failure(self, pod: int, demand: Demand, cached: CachedScores) -> Decision:
-        """Diagnose an unschedulable pod, reusing the result for equivalent pods until the cluster changes.
+    def _find_known_failure(self, pod: int) -> Decision | None:
+        """Return the failure that an equivalent pod has had since the cluster last changed, if any."""
+        if self._is_exceptional(pod):
+            return None
+        self._refresh_caches()
+        return self._failures.find(pod)
 
-        Demands that share cached scores can differ only in their priority and in the inter-pod filters.
-        """
-        if self._observed_rejections.requested or pod in self.nominated or pod in self.assumed:
+    def _cached_failure(self, pod: int, demand: Demand) -> Decision:
+        """Diagnose an unschedulable pod, reusing the result for equivalent pods until the cluster changes."""
+        if self._is_exceptional(pod):
             return self._diagnose_and_preempt(pod, demand)
-        moment: tuple[object, ...] = (len(self.state.journal), self.state.storage.revision)
-        if self.nominated or self.assumed:  # A reservation also ends with the deletion of its pod.
-            moment = (*moment, len(self.state.touched), self.nominated.copy(), self.assumed.copy())
-        if self._failures_at != moment:
-            self._failures_at, self._failures = moment, {}
-        template = demand.template
-        key = cached, template.priority, template.preemption_policy, (template, demand.owner) if demand.filters else ()
-        if known := self._failures.get(key):
-            return Decision(pod, PENDING, known.node_names, known.diagnosis, known.nomination)
+        self._failures.classify(pod, demand)
+        if known := self._failures.find(pod):
+            return known
         decision = self._diagnose_and_preempt(pod, demand)
         if self.preempt(pod, decision) is None:  # The choice of victims also depends on PDBs and start times.
-            self._failures[key] = decision
+            self._failures.add(decision)
         return decision
+
+    def _is_exceptional(self, pod: int) -> bool:
+        """Return True if a reservation or an observed failure may set *pod* apart from equivalent pods."""
+        return bool(self._observed_rejections.requested) or pod in self.nominated or pod in self.assumed
 
     def _diagnose_and_preempt(self, pod: int, demand: Demand) -> Decision:
         """Diagnose an unschedulable pod and look for pods to preempt."""
@@ -449,6 +453,8 @@ class Framework:
         if state.label_revision != self._label_revision or grown:  # Rebuilding also truncates a long binding log.
             self._rebuild()
         if state.node_revision != self._node_revision or state.cluster is not self._cluster:
+            if state.cluster is not self._cluster:
+                self._failures.forget()
             self._node_revision, self._cluster = state.node_revision, state.cluster
             self._demands.forget(nodes_changed=True)
             self._pinned.forget()
@@ -457,5 +463,5 @@ class Framework:
         if (terms := len(self._bindings.signatures.terms)) != self._terms:
             self._terms = terms
             self._demands.forget(nodes_changed=False)
-            self._failures.clear()
+            self._failures.forget()
             self._pinned.forget()

@@ -4,6 +4,7 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
+from functools import cache
 from itertools import chain
 from typing import ClassVar, Protocol
 
@@ -88,6 +89,7 @@ class Scheduler:
             self._queue.waiting,
         )
         self._backoffs = state.records.get_or_create(Backoffs)
+        self._retry_on = cache(retry_on)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Requeue the pods that may now fit, and try each that is not in back-off. Return True on any change."""
@@ -236,7 +238,7 @@ class Scheduler:
         if error := decision.fit_error:
             failure = Event(now, "Pod", state.pod_key(pod), "FailedScheduling", error.message, fit_error=error)
             state.emit(failure)
-            self._unschedulable[pod] = UnschedulablePod(now, retry_on(decision.plugins), failure)
+            self._unschedulable[pod] = UnschedulablePod(now, self._retry_on(decision.plugins), failure)
             self._back_off(pod, now)
             nomination = self.framework.preempt(pod, decision)
             if nomination is not None:

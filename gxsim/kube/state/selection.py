@@ -2,7 +2,7 @@
 
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from operator import itemgetter
 
@@ -23,6 +23,7 @@ from gxsim.model.k8s.cluster import Cluster, Service
 NO_ENDPOINTS = "it has no selector, so its pods are unknown"
 ONLY_WITH_SERVICE = ("Job", "CronJob", "DaemonSet")  # Kinds that can have an outage only if a Service selects them.
 MemberPeriods = list[tuple[float, list[int]]]  # (start time, member pod rows) for each period
+_FEW_TEMPLATES = 4  # Up to this many comparisons per pod are faster than one lookup.
 
 
 @dataclass(slots=True)
@@ -89,9 +90,19 @@ def _template_mask(state: ClusterState, service: Service) -> NDArray[np.bool_]:
     # A past or hypothetical version is not indexed.
     if index.in_namespace.get(service.namespace, {}).get(service.key) is not service:
         return np.array([service.reaches(template) for template in state.templates], bool)[state.pod_template]
-    reached = np.zeros(len(state.templates), bool)
-    reached[list(index.templates_by_service.get(service.key, ()))] = True
-    return reached[state.pod_template]
+    return pods_of_templates(state, index.templates_by_service.get(service.key, ()))
+
+
+def pods_of_templates(state: ClusterState, rows: Sequence[int]) -> NDArray[np.bool_]:
+    """Return a (pods,) mask of the pods that have one of the templates in *rows*."""
+    if len(rows) <= _FEW_TEMPLATES:
+        mask = np.zeros(len(state.pod_template), bool)
+        for row in rows:
+            mask |= state.pod_template == row
+        return mask
+    is_listed = np.zeros(len(state.templates), bool)
+    is_listed[list(rows)] = True
+    return is_listed[state.pod_template]
 
 
 def find_unresolved_target_ports(state: ClusterState, service: Service) -> list[str]:

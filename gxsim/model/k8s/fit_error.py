@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, unique
+from functools import cached_property
 from typing import NamedTuple
 
 from gxsim.model.base.table import TypedCell
@@ -110,7 +111,7 @@ def format_node_counts(counts: Iterable[tuple[Violation, int]]) -> str:
     return ", ".join(f"{count} {violation}" for violation, count in counts)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class FitError(TypedCell):
     """A failed scheduling attempt.
 
@@ -129,7 +130,7 @@ class FitError(TypedCell):
     def __str__(self) -> str:
         return self.message
 
-    @property
+    @cached_property
     def constraints(self) -> frozenset[Constraint]:
         """The constraints that block the pod, including rules that a node's lack of capacity hides in the message."""
         return frozenset(violation.constraint for violation, _ in self.blocking)
@@ -153,7 +154,7 @@ class FitError(TypedCell):
         violations = self.pod_violation or format_node_counts(self.reported)
         return f"0/{self.node_count} nodes are available: {violations}".rstrip()
 
-    @property
+    @cached_property
     def message(self) -> str:
         """The message of the FailedScheduling event, exactly as kube-scheduler writes it."""
         has_full_stop = self.node_count and (self.reported or self.pod_violation) and not self.is_gated

@@ -615,8 +615,14 @@ class RootCauseFinder:
                 faults[target].append(event)
         return faults
 
+    @cached_property
+    def _fault_effects(self) -> frozenset[FaultEffect | None]:
+        return frozenset(event.effect for event in self.timeline.fault_events)
+
     def _active_fault(self, time_s: float, *targets: str, effects: tuple[FaultEffect, ...] = ()) -> FaultEvent | None:
         """Return the latest fault that is active at *time_s*, filtered by *targets* and *effects* if given."""
+        if effects and self._fault_effects.isdisjoint(effects):
+            return None
         events = (event for target in targets or ("",) for event in self._faults[target] if event.time_s <= time_s)
         last = {event.fault: event for event in events if not effects or event.effect in effects}
         return max((event for event in last.values() if event.begins), key=lambda event: event.time_s, default=None)

@@ -26,7 +26,7 @@ def without_budget(monkeypatch):
 @pytest.mark.parametrize(
     ("simulate", "second_fix"),
     [
-        (lambda path, **options: gxsim.lose(path, "a", **options), "spread"),
+        (lambda path, **options: gxsim.lose(path, "node/a", **options), "spread"),
         (lambda path, **options: gxsim.lose(path, "zone/a", **options), "zone-spread"),
         (lambda path, **options: gxsim.drain(path, "a", **options), "budget"),
         (gxsim.upgrade, "budget"),
@@ -54,7 +54,7 @@ def test_an_unsafe_fix_is_not_proposed(tmp_path):
     singleton = deployment("shop/web", cpu="100m")
     singleton["spec"]["strategy"] = {"type": "Recreate"}
     objects = snapshot(*NODES, *running(singleton, "a"), service("shop/web"))
-    result = gxsim.lose(write_list(tmp_path / "cluster.json", objects), "a")
+    result = gxsim.lose(write_list(tmp_path / "cluster.json", objects), "node/a")
     [row] = result.advice["advice"].typed_rows()
     assert row["options"] == ""
     assert "RollingUpdate" in row["change"].action
@@ -64,8 +64,8 @@ def test_advise_simulates_whatever_the_budget(tmp_path, monkeypatch):
     monkeypatch.setattr(planner, "DEFAULT_WORK", 0)
     monkeypatch.setattr("gxsim.analysis.lose.lose.FIX_WORK", 0)
     path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
-    assert lose_answer(gxsim.lose(path, "a")).next_command[-1] == "--advise"
-    [row] = gxsim.lose(path, "a", advise=True).advice["advice"].rows()
+    assert lose_answer(gxsim.lose(path, "node/a")).next_command[-1] == "--advise"
+    [row] = gxsim.lose(path, "node/a", advise=True).advice["advice"].rows()
     assert (row["is_tried"], row["none_with_change_s"]) == (True, 0)
 
 

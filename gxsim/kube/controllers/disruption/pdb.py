@@ -14,6 +14,7 @@ from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.kube.state.ownership import top_owner
 from gxsim.kube.state.records import LogCursor
 from gxsim.kube.state.roles import has_moved_roles, pod_labels, select_by_role
+from gxsim.kube.state.selection import pods_of_templates
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 
 # Pod owners that have no scale subresource, with their resource names. A static pod is owned by its Node.
@@ -162,11 +163,9 @@ class CurrentPDBs:
 
 def compute_pdb_status(state: ClusterState, pdb: PodDisruptionBudget) -> PDBStatus:
     """Compute the current status of *pdb*, as the disruption controller would."""
-    covered = np.zeros(len(state.templates), bool)
-    covered[covered_templates(state, pdb)] = True
-    pods, selected = state.pod_exists.nonzero()[0], np.zeros_like(state.pod_exists)
-    selected[pods] = covered.take(state.pod_template[pods])
-    return _status(state, pdb, pods[select_by_role(state, pdb.namespace, pdb.selector, selected)[pods]])
+    covered = pods_of_templates(state, covered_templates(state, pdb))
+    selected = select_by_role(state, pdb.namespace, pdb.selector, covered)
+    return _status(state, pdb, np.flatnonzero(state.pod_exists & selected))
 
 
 def covered_templates(state: ClusterState, pdb: PodDisruptionBudget) -> list[int]:
