@@ -52,7 +52,8 @@ def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays
     peers[ledger.event_peer] = intersect_windows(
         peers[ledger.event_peer], _connected_windows(pods[ledger.event_peer], timeline)
     )
-    selected = (org for peer, org in ledger.peers.items() if org and (pods[peer] & pods[ledger.event_peer]).any())
+    endorsers = [peer for peer, organisation in ledger.peers.items() if organisation]
+    selected = tuple(peer for peer in endorsers if (pods[peer] & pods[ledger.event_peer]).any())
     resources = resource_histories(health.model, timeline, ledger, delays_s)
     has_couchdb = ledger.state_databases or any(
         peer_resources.uses_couchdb for peer_history in resources.values() for _, peer_resources in peer_history
@@ -70,7 +71,7 @@ def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays
         delays=network.delays,
         open={route: if_allowed(route, windows) for route, windows in network.open.items()},
         resources=resources,
-        selected_organisation=next(selected, ""),
+        selected_peers=() if ledger.event_peer in endorsers else selected,
         sent_to_old_leader=sent_to_old_leader(history, pods[SUBMITTER], timeline),
     )
 

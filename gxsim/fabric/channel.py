@@ -52,8 +52,8 @@ class Channel:
         The fraction of submissions that a partitioned leader acknowledges but never orders.
     resources : mapping of str to ResourceHistory
         The resources of each peer over time.
-    selected_organisation : str
-        The organisation whose endorsing peers the Service of the event peer selects, if any.
+    selected_peers : tuple of str
+        The endorsing peers whose pods the event peer's Service selects. Empty if the event peer is a peer of its own.
     """
 
     ledger: Ledger
@@ -69,7 +69,7 @@ class Channel:
     open: Mapping[str, Windows] = field(default_factory=dict)
     sent_to_old_leader: StepFunction = field(default_factory=lambda: (np.zeros(1), np.zeros(1)))
     resources: Mapping[str, ResourceHistory] = field(default_factory=dict)
-    selected_organisation: str = ""
+    selected_peers: tuple[str, ...] = ()
     fitted: FittedCosts = FITTED
 
     def peer_resources(self, peer: str, time_s: float = 0.0) -> PeerResources:
@@ -119,7 +119,7 @@ class Channel:
 
         Empty if it does not endorse.
         """
-        return self.ledger.peers[self.ledger.event_peer] or self.selected_organisation
+        return self.ledger.peers[self.selected_peers[0] if self.selected_peers else self.ledger.event_peer]
 
     @property
     def gateway_limit(self) -> int:

@@ -8,10 +8,11 @@ from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import gossip_pull_s, gossip_push_s, poll_blocks_s, pull_windows, simulate_deliver_streams
+from gxsim.fabric.hung_calls import unresponsive_windows
 from gxsim.fabric.peer_speed import CFS_PERIOD_S, PeerSpeed, build_speed_history
 from gxsim.fabric.periods import build_periods, process_in_periods
 from gxsim.traffic.vectorized.servers import IntermittentServers
-from gxsim.util.kernels.uptime import Windows, intersect_windows, next_up, window_end
+from gxsim.util.kernels.uptime import Windows, intersect_windows, next_up, union_windows, window_end
 
 
 class Committer:
@@ -62,11 +63,15 @@ class Peers:
         """
         delay_s = {peer: self.channel.delay_s(f"deliver/{peer}", sent_s) for peer in self.up}
         arrival_s = {peer: next_up(sent_s, windows) + delay_s[peer] for peer, windows in self.streams.items()}
+        if self.channel.selected_peers:  # the event peer is only a Service, which has no stream of its own
+            arrival_s[self.ledger.event_peer] = np.full(len(sent_s), np.inf)
         if self.ledger.gossip and len(sent_s):
             arrival_s = self._apply_gossip(arrival_s)
         if self.ledger.state_transfer and len(sent_s):
             prompt_s = sent_s + np.max(list(delay_s.values()), axis=0)
             arrival_s = self._apply_state_transfer(arrival_s, prompt_s, sizes)
+        if self.channel.selected_peers:
+            arrival_s[self.ledger.event_peer] = self._arrival_at_selected_s(sent_s, arrival_s)
         delivered_s = np.array([self._in_order(peer, times_s) for peer, times_s in arrival_s.items()])
         for peer, times_s in zip(self.up, delivered_s, strict=True):
             self.latest_s[peer] = float(times_s[-1]) if len(times_s) else self.latest_s[peer]
@@ -97,6 +102,20 @@ class Peers:
     def _in_order(self, peer: str, arrival_s: NDArray) -> NDArray:
         """Delay the block arrivals at *peer* so that none comes before an earlier block."""
         return np.maximum(np.maximum.accumulate(arrival_s), self.latest_s[peer])
+
+    def _arrival_at_selected_s(self, sent_s: NDArray, arrival_s: dict[str, NDArray]) -> NDArray:
+        """Return when each block reaches the peer that clients of the event peer's Service follow, in the worst case.
+
+        A client may follow any selected peer. It stays until that peer stops or, if the node has failed, until its
+        keepalive expires. Peers reject pings more often than every 60s (peer.keepalive.minInterval in core.yaml).
+        """
+        peers, keepalive_s = self.channel.selected_peers, self.ledger.patience.keepalive_s
+        latest_s = np.min([arrival_s[peer] for peer in peers], axis=0)
+        for peer in peers:
+            hanging = unresponsive_windows(self.up[peer], self.channel.vanished_s.get(peer, np.empty(0)), keepalive_s)
+            left_s = window_end(sent_s, union_windows([self.up[peer], hanging]))
+            latest_s = np.maximum(latest_s, np.minimum(arrival_s[peer], left_s))
+        return latest_s
 
     def _apply_gossip(self, streamed_s: dict[str, NDArray]) -> dict[str, NDArray]:
         """Return when each peer first gets each block: from the orderers, or by gossip within its organisation.

@@ -123,4 +123,5 @@ def test_a_gateway_service_over_two_peers_is_down_until_the_failed_one_is_no_end
     assert 340.0 < removed_s < 380.0
     found = channel(result)
     assert found.peers["fabric/gateway-org1"].ravel()[1:3].tolist() == [300.0, removed_s]
+    assert found.selected_peers == ("fabric/peer0-org1", "fabric/peer1-org1")
     assert found.gateway_organisation == "org1"

@@ -216,3 +216,25 @@ def test_a_leg_that_is_cut_keeps_blocks_and_proposals() -> None:
 def test_leaders_among_peers_need_gossip() -> None:
     with pytest.raises(ValueError, match=r"^leaderPeers: static leaves the other peers without blocks; set gossip"):
         replace(LEDGER, leader_peers="static")
+
+
+def gateway_waits_s(sent_s: list[float], **channel: object) -> list[float]:
+    """Return the wait for each block at a gateway Service that selects both peers of org1."""
+    ledger = replace(LEDGER, event_peer="gateway")
+    peers = Peers(Channel(ledger=ledger, selected_peers=PEERS["org1"], **channel), np.random.default_rng(1))
+    delivered_s, _ = peers.commit(np.array(sent_s), np.full(len(sent_s), 10))
+    return (delivered_s[peers.event] - sent_s).tolist()
+
+
+def test_clients_of_a_gateway_service_leave_a_failed_node_after_the_keepalive() -> None:
+    waits_s = gateway_waits_s([590, 610, 700], peers={"peer0-org1": AWAY}, vanished_s={"peer0-org1": np.array([600.0])})
+    assert waits_s == pytest.approx([0, 600 + PATIENCE.keepalive_s - 610, 0], abs=0.1)
+
+
+def test_clients_of_a_gateway_service_leave_a_stopped_peer_at_once() -> None:
+    assert gateway_waits_s([610], peers={"peer0-org1": AWAY}) == pytest.approx([0], abs=0.1)
+
+
+def test_a_gateway_service_gets_no_block_before_the_surviving_peer() -> None:
+    waits_s = gateway_waits_s([610], peers={"peer0-org1": AWAY}, open={"deliver/peer1-org1": AWAY})
+    assert waits_s == pytest.approx([900 - 610], abs=0.1)

@@ -208,7 +208,7 @@ class Ledger:
     )
     event_peer: str = spec(
         doc="Service of the peer that the projector follows. A command is committed once this peer commits it. If it "
-        "selects several peers, clients wait until a failed one is no longer an endpoint",
+        "selects several peers, clients wait for the slowest, and for the keepalive after a node failure",
         names="Service",
     )
     projector: str = spec("", doc="Workload that builds the projection (namespace/name)", names="workload")

@@ -21,8 +21,8 @@ spec:
       assumes: a majority of Sentinels is up, and promotes any Ready replica in 5s; replication lag is not simulated
 ---
 # Both peers of org1 serve the submitter and the projector, as in test-network-k8s/docs/HIGH_AVAILABILITY.md of
-# fabric-samples. Their TLS certificates must include this name. Clients must detect a dead connection with gRPC keepalives,
-# and the projector must resume from a checkpoint.
+# fabric-samples. Their TLS certificates must include this name. Clients must detect a dead connection with gRPC keepalives
+# (60 s and a timeout of 20 s), and the projector must resume from a checkpoint.
 apiVersion: v1
 kind: Service
 metadata: {name: gateway-org1, namespace: fabric}
