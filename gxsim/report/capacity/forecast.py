@@ -7,7 +7,8 @@ from datetime import date, timedelta
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.forecast.forecast import EXPOSURES, MOVES, SECOND_LOSSES, STATEMENTS, StorageForecast
+from gxsim.analysis.forecast.forecast import StorageForecast
+from gxsim.analysis.forecast.storage_tables import EXPOSURES, MOVES, SECOND_LOSSES, STATEMENTS
 from gxsim.analysis.forecast.urgency import SOON_DAYS, YEAR_DAYS
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed
