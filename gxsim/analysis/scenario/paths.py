@@ -121,9 +121,10 @@ class PathsAnswer(CommandResult):
 
     @property
     def compares_regions(self) -> bool:
-        """True if the Model has several populations, network delays and all service times."""
+        """True if the Model has several populations, network delays and the service times of all Services."""
         model = self.case.model
-        return len(model.populations) > 1 and model.network is not None and not self.assumed_steps
+        has_service_times = set(self.assumed_steps) <= {edge.name for edge in model.edges}
+        return len(model.populations) > 1 and model.network is not None and has_service_times
 
     @property
     def is_baseline_up(self) -> bool:

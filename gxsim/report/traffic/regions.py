@@ -73,8 +73,9 @@ def local_routing_fixes(tables: Tables) -> Iterator[Fix]:
     if not services:
         return
     keys = [service["service"] for service in services]
+    action = "Set" if all(service["health_checked"] for service in services) else "Add node health checks, then set"
     sentences = [
-        f"Set externalTrafficPolicy: Local on {listed(keys, 2)}.",
+        f"{action} externalTrafficPolicy: Local on {listed(keys, 2)}.",
         *_describe_extremes(table_rows(tables, LOCAL_ROUTING.name)),
     ]
     old_rate, new_rate = services[0]["saturation_rate"], services[0]["local_saturation_rate"]
@@ -114,10 +115,9 @@ def _describe_risk(services: Sequence[Row]) -> str:
     """Say what happens to the users of a node that has no ready pod of one of the *services*."""
     unchecked = [service for service in services if not service["health_checked"]]
     is_single = any(service["min_pods"] == 1 for service in unchecked or services)
-    pods = "a node's only pod is" if is_single else "all pods of a node are"
-    if unchecked:
-        return f"Risk: if {pods} down or moved, its users fail; no health check sends them elsewhere."
-    return f"Risk: if {pods} down or moved, its users fail until a health check notices."
+    pods = "only pod" if is_single else "pods"
+    risk = f"Risk: if a drain moves a node's {pods}, its users fail until a health check notices."
+    return f"{risk} trafficDistribution: PreferClose (by zone) avoids that." if unchecked else risk
 
 
 def local_routing_grids(tables: Tables) -> Iterator[Grid]:

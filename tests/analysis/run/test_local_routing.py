@@ -72,6 +72,13 @@ def test_regions_are_shown_even_if_local_routing_is_no_gain_or_no_option(options
     assert {users["Users"] for users in grid_rows(render(result).table)} == {"easterners", "westerners"}
 
 
+def test_regions_are_compared_without_a_service_time_of_the_edge(tmp_path):
+    stations = [{"step": "default/*", "serviceTime": "5ms", "servers": 4, "source": "chosen"}]
+    result = gxsim.paths(exposed_world(tmp_path, stations=stations))
+    assert result.assumed_steps == ["proxy"]
+    assert "local_routing" in result.tables
+
+
 def test_no_advise_skips_the_trial(tmp_path):
     assert "local_routing" not in gxsim.paths(exposed_world(tmp_path), advise=False).tables
 
