@@ -70,6 +70,15 @@ def test_an_applied_dict_is_copied_and_lasts_into_a_scenario():
 
 
 @pytest.mark.slow
+def test_a_scenario_builds_on_the_bundled_cluster_unless_that_has_faults():
+    scenario = document("Scenario", horizon="1m", expect=["pending == 0"])
+    case = gxsim.cluster("gx").run(scenario, advise=False).answer.case
+    assert (case.scenario.base, case.scenario.horizon_s, len(case.cluster.nodes)) == ("gx", 60, 4)
+    with pytest.raises(gxsim.ScenarioError, match="second Scenario in addition to gx/node-loss"):
+        gxsim.cluster("gx/node-loss").run(scenario)
+
+
+@pytest.mark.slow
 def test_a_frame_is_replayed():
     time = pd.date_range("2026-03-09", periods=12, freq="5min")
     usage = pd.DataFrame({"time": time, "workload": "shop/web", "cpu": 1.5, "memory": 2**28})

@@ -24,7 +24,9 @@ from gxsim.loader.scenario.kinds import (
     CLUSTER,
     KINDS,
     bundled_files,
+    bundled_name,
     has_only_dependencies,
+    read_kind,
     suggest_scenario,
 )
 from gxsim.model.base.notes import NO_EFFECT, Note
@@ -227,7 +229,7 @@ class InputDocuments:
         documents = self.own[kind]
         named = self.explicitly_named(kind)
         if len(named) > 1 and kind == "Scenario":
-            raise named[1].error((), f"found a second Scenario in addition to {named[0].file}; pass only one")
+            return _build_on_example(*named)
         if named:
             chosen = named[-1]
         elif not documents:
@@ -353,6 +355,19 @@ def _normalize_path_in(folder: str, file: str) -> str:
 def _is_within(file: str, path: Input) -> bool:
     name, folder = _normalize_path(file), _normalize_path(str(path))
     return name == folder or name.startswith(folder + os.sep)
+
+
+def _build_on_example(first: Document, second: Document, *others: Document) -> Document:
+    """Return the Scenario *second* with the bundled cluster *first* as its base, as for ``-f gx -f reboot.yaml``.
+
+    Raises ScenarioError for any other combination of Scenarios.
+    """
+    name = bundled_name(first.file)
+    if name and not others and not read_kind(first, "Scenario").faults:
+        scenario = read_kind(second, "Scenario")
+        if not scenario.manifests and scenario.base in ("", name):
+            return second.with_value({**second.value, "spec": {**(second.value.get("spec") or {}), "base": name}})
+    raise second.error((), f"found a second Scenario in addition to {name or first.file}; pass only one")
 
 
 def _rank(file: str) -> tuple[int, int, str]:
