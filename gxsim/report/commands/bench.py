@@ -17,7 +17,7 @@ from gxsim.report.common.document import tables_document, to_json_types
 from gxsim.report.common.gaps import GapText, describe_gap
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
-from gxsim.util.units import counted
+from gxsim.util.units import counted, listed
 
 TONES: dict[str, Tone] = {
     **dict.fromkeys(("worse", "gone", "broken"), "bad"),
@@ -48,7 +48,11 @@ def bench_answer(result: BenchResult) -> Answer:
         status="FAILED" if failures else "",
         headline=_headline(result, failures),
         table=_changes_grid(changes) if changes else _metrics_grid(result.measured),
-        facts=[*([f"Checks: {summary}."] if summary else []), *idle_exceptions(result.exceptions)],
+        facts=[
+            *_describe_broken(failures),
+            *([f"Checks: {summary}."] if summary else []),
+            *idle_exceptions(result.exceptions),
+        ],
         fixes=[*_fixes(failures), *map(Fix, dict.fromkeys(text.remedy for text in _gap_texts(result)))],
         caveats=list(_caveats(result)),
         details=lambda: _detail_grids(result, changes),
@@ -68,6 +72,12 @@ def _headline(result: BenchResult, failures: Sequence[MetricComparison]) -> str:
     if len(headline) <= MAX_HEADLINE_LENGTH:
         return headline
     return f"{counted(len(failures), 'check')} failed, the first in case {failures[0].case}."
+
+
+def _describe_broken(failures: Sequence[MetricComparison]) -> Iterator[str]:
+    """Yield a sentence that names the objects which break an expectation."""
+    if details := list(dict.fromkeys(finding.detail for finding in failures if finding.verdict == "broken")):
+        yield f"Broken by {listed(details, 2)}."
 
 
 def _gap_texts(result: BenchResult) -> list[GapText]:

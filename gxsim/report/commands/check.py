@@ -107,7 +107,7 @@ def _fixes(checked: CheckResult, groups: Sequence[Group], failure: Finding | Non
     """Return up to ``MAX_FIXES`` fixes, at most one for each group of findings in *groups*.
 
     Errors come first, with one for each rule before any rule repeats. Next is *failure*, the worst finding about a node
-    failure, and then the first warning of each rule.
+    failure, and then the first warning of each rule. Of groups with the same fix, the one that covers most is used.
     """
     problems = [group for group in groups if group[0].severity in (ERROR, WARNING)]
     first_of_rule: dict[tuple[str, str], Group] = {}
@@ -115,7 +115,12 @@ def _fixes(checked: CheckResult, groups: Sequence[Group], failure: Finding | Non
         first_of_rule.setdefault((group[0].severity, group[0].rule), group)
     errors = [group for group in (*first_of_rule.values(), *problems) if group[0].severity == ERROR]
     failures = [group for group in problems if group[0] is failure]
-    fixes = (_group_fix(checked, group) for group in (*errors, *failures, *first_of_rule.values()))
+    by_remediation: dict[str, Group] = {}
+    for group in (*errors, *failures, *first_of_rule.values()):
+        earlier = by_remediation.setdefault(group[0].remediation, group)
+        if len(_names_to_repeat(group)) > len(_names_to_repeat(earlier)):
+            by_remediation[group[0].remediation] = group
+    fixes = (_group_fix(checked, group) for group in by_remediation.values())
     return list(dict.fromkeys(fixes))[:MAX_FIXES]
 
 

@@ -244,7 +244,7 @@ def capacity_grid(table: Table, populations: Sequence[Population] = ()) -> Grid:
         *headings(SATURATION, "step", "limit", "saturation_rate", "later_rate", "rate_without_cache", "peak_percent"),
         *headings(SATURATION, "rate_without_it", "worst_node"),
     )
-    legend = "Rates are the total requests, over all paths, that saturate the busiest pod."
+    legend = "Rates are the total requests, over all paths, that saturate the busiest pod. N-1 assumes no failover."
     title = f"Capacity{_describe_load(populations)}"
     return Grid(name="saturation", title=title, legend=legend, columns=columns, rows=rows)
 

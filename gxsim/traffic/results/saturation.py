@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 SATURATION = TableSchema(
     "saturation",
     "Total request rate that saturates the busiest pod of each step; the lowest is the bottleneck. N-1 rates assume "
-    "that the pods of the failed node are not replaced, and that its users move to the nearest other node",
+    "that the pods of the failed node are not replaced, that no standby is promoted, and that its users move to the "
+    "nearest other node",
     (
         Column("step", str, "Step of a request path; `A > B`: the connections of A to B", "Step"),
         Column("visits_per_request", float, "Mean calls to this step per request", "Calls per request"),

@@ -2,10 +2,13 @@
 
 from pathlib import Path
 
+import pytest
+
 import gxsim
 from gxsim.analysis.review.bench_baseline import write_baseline
+from tests.support import builders
 from tests.support.answers import assert_transcript, screen
-from tests.support.cases.diffs import SUITE_WEB, write_suite
+from tests.support.cases.diffs import SUITE_API, SUITE_WEB, write_suite
 
 
 def test_metrics_and_regression(tmp_path, monkeypatch, request):
@@ -15,3 +18,11 @@ def test_metrics_and_regression(tmp_path, monkeypatch, request):
     write_baseline("baseline.json", first.suite, first.measured)
     larger = write_suite(Path("new"), web=SUITE_WEB.replace('cpu: "1"', 'cpu: "2"'))
     assert_transcript(request, "bench_regression", screen(gxsim.bench(larger, baseline="baseline.json", speed=False)))
+
+
+@pytest.mark.slow
+def test_a_broken_expectation_names_its_object(tmp_path):
+    service = builders.dump_yaml([builders.service("default/api")])
+    suite = write_suite(tmp_path / "suite", api=f"{SUITE_API.replace('replicas: 2', 'replicas: 1')}---\n{service}")
+    suite.write_text(suite.read_text().replace("{name: all,", '{name: all, expect: ["unavailable(*) == 0s"],'))
+    assert "Broken by default/api" in screen(gxsim.bench(suite, speed=False))

@@ -93,3 +93,9 @@ def test_the_locations_of_a_snapshot_give_way_to_names(check):
         render(check(*snapshot(*NODES, *running(deployment(name), "ab"), pdb(name, minAvailable=2)))).table
     )
     assert ("Where" in row, row["Finding"].partition(":")[0]) == (False, name)
+
+
+@pytest.mark.slow
+def test_a_fix_for_a_node_failure_is_not_repeated_for_a_pod_failure():
+    fixes = [fix.text for fix in render(gxsim.check("gx/improved")).fixes]
+    assert sum("couchdb-peer0-org1" in text for text in fixes) == 1
