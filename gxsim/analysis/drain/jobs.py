@@ -30,6 +30,7 @@ DRAIN_JOBS = TableSchema(
     given_by=("gxsim drain", "gxsim drain --all"),
 )
 HOUR_S = 3600.0
+JOB_WORK = DEFAULT_WORK // 2  # what an upgrade may spend on Jobs that cannot change its verdict
 NO_FAILURES = dict.fromkeys(("failed", "fewest_failed", "most_failed", "runs_failed"), 0)
 
 
@@ -37,7 +38,7 @@ def affordable_jobs_s(cluster: Cluster) -> float:
     """Return how long the CronJobs of *cluster* take to start the Jobs that the work budget allows, in whole hours."""
     crons = (workload.cron for workload in cluster.workloads if workload.cron and not workload.cron.suspend)
     daily_work = WORK_PER_JOB * sum(starts_per_day(cron.schedule) for cron in crons)
-    return HOUR_S * math.ceil(24 * DEFAULT_WORK / daily_work) if daily_work else math.inf
+    return HOUR_S * math.ceil(24 * JOB_WORK / daily_work) if daily_work else math.inf
 
 
 def find_failed_jobs(start: SimulationStart, run: CompletedRun) -> Table:

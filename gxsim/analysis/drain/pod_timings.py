@@ -5,9 +5,10 @@ Without configured times, the slowest pod uses its whole grace period and become
 them. The range covers what was simulated and is not a proven bound.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from copy import copy
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -30,11 +31,11 @@ MARGIN_S = 1.0  # the application answers this long before a probe would restart
 class ExtremeTimings:
     """Variants of an initial state in which all pods start and stop at their fastest or slowest.
 
-    ``starts`` holds the variants, and is empty if no timing varies. ``stopping`` and ``starting`` name the workloads
+    ``variants`` builds each of them, and is empty if no timing varies. ``stopping`` and ``starting`` name the workloads
     whose shutdown or start-up time is assumed. ``sampled`` names those whose timings are configured as ranges.
     """
 
-    starts: tuple[SimulationStart, ...]
+    variants: tuple[Callable[[], SimulationStart], ...]
     stopping: tuple[str, ...]
     starting: tuple[str, ...]
     sampled: tuple[str, ...]
@@ -46,12 +47,12 @@ class ExtremeTimings:
 
     def limit_to(self, budget: WorkBudget, run_work: int, *, is_required: bool) -> "ExtremeTimings":
         """Charge a run of each variant to *budget*. If they are optional and do not all fit, return none of them."""
-        work = len(self.starts) * run_work
+        work = len(self.variants) * run_work
         if is_required or budget.can_afford(work):
             budget.charge(work)
             return self
         budget.note_skipped("pods start and stop quickly", "--runs 2 adds slower timings")
-        return ExtremeTimings(starts=(), stopping=(), starting=(), sampled=())
+        return ExtremeTimings(variants=(), stopping=(), starting=(), sampled=())
 
     def notes(self) -> Iterator[Note]:
         """Yield a note for each assumption behind the range, with the Model field that replaces it."""
@@ -109,7 +110,7 @@ def find_extreme_timings(
         (False, True): stop_varies and start_varies and in_turn,
     }
     return ExtremeTimings(
-        starts=tuple(_with_extreme_timings(start, *ends) for ends in is_needed if is_needed[ends]),
+        variants=tuple(partial(_with_extreme_timings, start, *ends) for ends in is_needed if is_needed[ends]),
         stopping=tuple(sorted(stopping)),
         starting=tuple(sorted(starting)),
         sampled=tuple(sorted({pod_workload_key(state, pod) for pod in ranges if ranges[pod]})),

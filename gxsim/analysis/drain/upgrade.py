@@ -277,9 +277,10 @@ def _simulate_plan(
         budget.note_skipped(skipped, "--runs 2 simulates them")
     timings = timings.limit_to(budget, run_work, is_required=not is_decided)
     plan = replace(plan, assumed=timings.assumed, is_drawn=bool(timings.sampled))
-    for number, extreme_start in enumerate(timings.starts):
+    for number, build_variant in enumerate(timings.variants):
+        extreme_start = build_variant()
         other = simulate(
-            extreme_start, progress=partial(_report_extremes_progress, progress, number, len(timings.starts))
+            extreme_start, progress=partial(_report_extremes_progress, progress, number, len(timings.variants))
         )
         plan = widen_upgrade_plan(plan, build_plan(extreme_start, other), is_run=False)
     if tables := pool_tables(simulated.run.state):

@@ -184,7 +184,7 @@ class ImpactClassifier:
             if template and IMPACT_CLASS_ANNOTATION in template.annotations:
                 yield workload, template.annotations[IMPACT_CLASS_ANNOTATION]
         for document in self.case.objects:
-            metadata = document.value.get("metadata")
+            metadata = document.outline.get("metadata")
             annotations = metadata.get("annotations") if isinstance(metadata, Mapping) else None
             if isinstance(annotations, Mapping) and IMPACT_CLASS_ANNOTATION in annotations:
                 vertex = Vertex(str(document.kind), metadata.get("namespace") or "default", str(metadata.get("name")))

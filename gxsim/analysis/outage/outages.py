@@ -26,7 +26,7 @@ from gxsim.simulation.dependencies.health import Health, HealthInterval
 from gxsim.simulation.dependencies.outages import Baseline, Outage, api_status, evaluated_groups, find_outages
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
-from gxsim.simulation.results.health import dependent_counts, failing_table
+from gxsim.simulation.results.health import count_dependents
 from gxsim.simulation.results.services import time_in_condition
 from gxsim.util.kernels.intervals import at, durations
 
@@ -215,7 +215,7 @@ class RunOutages:
         self, subjects: Sequence[OutageSubject], root_causes: Mapping[OutageSubject, OutageSubject]
     ) -> list[OutageSubject]:
         """Sort *subjects* by how many objects fail because of each, most first. Those with a root cause come last."""
-        counts = dependent_counts(failing_table(self.health, self.from_s).typed_rows() if subjects[1:] else ())
+        counts = count_dependents(self.health, self.from_s) if subjects[1:] else Counter[str]()
         counts |= Counter(self.vertex(cause).qualified_name for cause in root_causes.values())
         return sorted(
             subjects, key=lambda subject: (subject in root_causes, -counts[self.vertex(subject).qualified_name])

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import numpy as np
 from msgspec import Struct
 
-from gxsim.kube.state import PHASE_RUNNING, ClusterState
+from gxsim.kube.state import PHASE_RUNNING, PODS, ClusterState
 from gxsim.model.k8s.image_names import full_image_name
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
@@ -29,6 +29,8 @@ class ImageSizeCache(Struct):
     """State record that caches the image sizes, which copies of the state share."""
 
     sizes: ImageSizes | None = None
+    largest_pod_bytes: int = 0  # The most that the images of one pod take, among the first ``templates``.
+    templates: int = 0
 
 
 def has_small_disks(state: ClusterState) -> bool:
@@ -44,6 +46,9 @@ def explain_disk_shortage(
     disk_bytes, sizes = _disk_bytes(state.nodes[node]), _image_sizes(state)
     if not 0 < disk_bytes < sizes.total_bytes:
         return ""
+    pod_count = state.requested.item(node, PODS)
+    if pod_count * _largest_pod_bytes(state) + _total_bytes(_image_names([template]), sizes) <= disk_bytes:
+        return ""
     if sum(image.size_bytes for image in state.nodes[node].images) > disk_bytes:
         return ""  # they have a filesystem of their own, or share most of their layers
     if not any(name in sizes.by_name for name in _image_names([template])):
@@ -53,7 +58,7 @@ def explain_disk_shortage(
     pods = [pod for pod in rows[is_active].tolist() if pod not in ignored_pods]
     in_use = _image_names(state.templates[row] for row in set(state.pod_template[pods].tolist()))
     added = _image_names([template]) - in_use
-    added_bytes, used_bytes = (sum(sizes.by_name.get(name, 0) for name in names) for names in (added, in_use))
+    added_bytes, used_bytes = _total_bytes(added, sizes), _total_bytes(in_use, sizes)
     if not added_bytes or used_bytes + added_bytes <= disk_bytes:
         return ""
     needed, disk = human_bytes(used_bytes + added_bytes), human_bytes(disk_bytes)
@@ -70,6 +75,18 @@ def _image_names(templates: Iterable[PodTemplate]) -> set[str]:
         container for template in templates for container in (*template.init_containers, *template.containers)
     )
     return {full_image_name(container.image) for container in containers}
+
+
+def _total_bytes(names: Iterable[str], sizes: ImageSizes) -> int:
+    return sum(sizes.by_name.get(name, 0) for name in names)
+
+
+def _largest_pod_bytes(state: ClusterState) -> int:
+    cached, sizes = state.records.get_or_create(ImageSizeCache), _image_sizes(state)
+    for template in state.templates[cached.templates :]:
+        cached.largest_pod_bytes = max(cached.largest_pod_bytes, _total_bytes(_image_names([template]), sizes))
+    cached.templates = len(state.templates)
+    return cached.largest_pod_bytes
 
 
 def _image_sizes(state: ClusterState) -> ImageSizes:

@@ -352,8 +352,9 @@ def _find_current_replica_set(deployment: Owner, sets: Sequence[Owner], pods: di
     """
     revision = deployment.workload.update_revision
     same = [s for s in sets if _equals_ignoring_hash(deployment.template, s.template)]
-    similar = [s for s in sets if deployment.template.could_create(s.template)]
-    same = same or [s for s in similar if revision and s.workload.update_revision == revision] or similar
+    if not same:
+        similar = [s for s in sets if deployment.template.could_create(s.template)]
+        same = [s for s in similar if revision and s.workload.update_revision == revision] or similar
     if not same and _is_live(deployment.workload):
         same = [s for s in sets if s.workload.kind != "ReplicaSet"]
     newest = {s.name: max((pod.created_unix_s or 0.0 for pod in pods[s.name]), default=0.0) for s in same}

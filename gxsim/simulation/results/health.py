@@ -111,11 +111,7 @@ def _explanation_columns(
     finder: RootCauseFinder, vertex: Vertex, intervals: Sequence[HealthInterval]
 ) -> dict[str, Any]:
     """Return the columns of ``failing`` that explain why *vertex* is down in *intervals*."""
-    failed_dependency, cause = _root_cause_columns(finder, vertex, intervals[0].from_s)
-    if vertex.kind == PATH:
-        failed_dependency, cause = _main_root_cause(
-            finder, vertex, max(intervals, key=lambda interval: interval.to_s - interval.from_s)
-        )
+    failed_dependency, cause = _main_cause_columns(finder, vertex, intervals)
     cut = finder.describe_network_block(finder.chain(vertex, intervals[0].from_s)) if vertex.kind == CHANNEL else ""
     return {
         "needs": failed_dependency,
@@ -125,12 +121,28 @@ def _explanation_columns(
     }
 
 
+def _main_cause_columns(
+    finder: RootCauseFinder, vertex: Vertex, intervals: Sequence[HealthInterval]
+) -> tuple[str, dict[str, Any]]:
+    """Return the ``_root_cause_columns`` of the first of *intervals*, or for a request path of the longest."""
+    if vertex.kind == PATH:
+        return _main_root_cause(finder, vertex, max(intervals, key=lambda interval: interval.to_s - interval.from_s))
+    return _root_cause_columns(finder, vertex, intervals[0].from_s)
+
+
 def dependent_counts(failing: Iterable[Mapping[str, Any]]) -> Counter[str]:
     """Count, for each object, how many others are certainly down because of it, directly or indirectly.
 
     *failing* holds the rows of the table ``failing``, with ``chain`` as a list of items rather than text.
     """
     chains = (row["chain"].items for row in failing if row["chain"] and row["state"] == STATES[FAILS])
+    return Counter(name for chain in chains for name in chain[1:])
+
+
+def count_dependents(health: Health, from_s: float) -> Counter[str]:
+    """Return the ``dependent_counts`` of the outages from *from_s* on, without building the table ``failing``."""
+    finder, outages = RootCauseFinder(health), find_outages(health, from_s=from_s, vertices=called_or_dependent(health))
+    chains = (_main_cause_columns(finder, outage.vertex, outage.intervals)[1]["chain"].items for outage in outages)
     return Counter(name for chain in chains for name in chain[1:])
 
 

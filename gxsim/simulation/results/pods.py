@@ -1,7 +1,7 @@
 """The outcome for each pod that stopped serving: rescheduled, recovered in place, stuck or no longer wanted."""
 
 import math
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterator, Mapping
 from typing import Any
 
 import numpy as np
@@ -338,19 +338,25 @@ def _first_change_s(changes: Changes, row: int, value: int, after_s: float) -> f
 
 def _next_ready_s(timeline: Timeline, row: int, after_s: float) -> float | None:
     """Return the first time after *after_s* at which the pod in *row* is both serving and Ready, or None."""
-    series = [timeline.changes(quantity).for_row(row) for quantity in ("pod_serving", "pod_ready")]
-    grid = np.unique(np.concatenate([times for times, _ in series]))
-    both = np.logical_and(*(at(times, values, grid) > 0 for times, values in series))
-    answering_s = grid[both & (grid > after_s)]
-    return float(answering_s[0]) if len(answering_s) else None
+    return next((time_s for time_s, is_up in _readiness(timeline, row) if is_up and time_s > after_s), None)
 
 
 def _ready_from_s(timeline: Timeline, row: int, after_s: float) -> float | None:
     """Return the first time from *after_s* on, inclusive, at which the pod in *row* is serving and Ready, or None."""
-    already = all(
-        at(*timeline.changes(q).for_row(row), np.array([after_s]), 0)[0] > 0 for q in ("pod_serving", "pod_ready")
+    earlier = [is_up for time_s, is_up in _readiness(timeline, row) if time_s <= after_s]
+    return after_s if earlier and earlier[-1] else _next_ready_s(timeline, row, after_s)
+
+
+def _readiness(timeline: Timeline, row: int) -> Iterator[tuple[float, bool]]:
+    """Yield each time at which the pod in *row* starts or stops serving or being Ready, and whether it then is both."""
+    serving, ready = (
+        dict(zip(*(column.tolist() for column in timeline.changes(quantity).for_row(row)), strict=True))
+        for quantity in ("pod_serving", "pod_ready")
     )
-    return after_s if already else _next_ready_s(timeline, row, after_s)
+    is_serving = is_ready = False
+    for time_s in sorted(serving | ready):
+        is_serving, is_ready = serving.get(time_s, is_serving), ready.get(time_s, is_ready)
+        yield time_s, bool(is_serving and is_ready)
 
 
 def _node_name(state: ClusterState, node: int) -> str:

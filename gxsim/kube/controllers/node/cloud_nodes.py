@@ -21,6 +21,8 @@ class CloudNodes:
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Delete the Nodes that are not Ready and whose instance is gone. Return True if there were any."""
+        if not (self._gone or self._check_s):
+            return False
         terminated = [
             node for node in sorted(self._gone) if state.node_exists[node] and state.node_ready[node] != READY
         ]
