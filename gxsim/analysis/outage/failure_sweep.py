@@ -147,7 +147,8 @@ class FailureSweep:
 
     def run(self, faults: Sequence[Fault], horizon_s: float) -> Health:
         """Simulate arbitrary *faults* from the same initial state."""
-        gc.collect(1)  # the previous run may have left reference cycles, and the collector may be paused
+        if faults:
+            gc.collect(1)  # the previous run may have left reference cycles, and the collector may be paused
         run = next(simulate_failures(self.start, (), [RunSpec(faults=tuple(faults), horizon_s=horizon_s)]))
         return Health(run.timeline, self.start.case.model)
 
