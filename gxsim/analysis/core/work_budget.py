@@ -24,6 +24,7 @@ WORK_PER_JOB = 8  # estimated: the Events of a Job and its pod
 DEFAULT_WORK = 12_000 * LIMIT_FACTOR  # a few CPU seconds
 SWEEP_WORK = 5 * DEFAULT_WORK  # for commands whose subject is every failure
 FIX_WORK = DEFAULT_WORK // 3  # set aside for the search for fixes before optional runs begin
+OVERDRAFT_WORK = 2 * FIX_WORK  # lets the search for fixes simulate what it has found
 VERDICT_FACTOR = 5  # runs that may change the verdict can use this multiple of the limit
 NOTICEABLE_WORK = 8_000  # about two CPU seconds; a verdict that is certain is shown before this much further work
 
@@ -57,6 +58,10 @@ class WorkBudget:
     def can_afford(self, work: int) -> bool:
         """Return True if *work* fits in what remains."""
         return work <= self.remaining
+
+    def can_overdraw(self, work: int) -> bool:
+        """Return True if *work* fits in what remains plus ``OVERDRAFT_WORK``, which lets a search finish."""
+        return self.spent + work <= self.limit + OVERDRAFT_WORK
 
     def count_runs(self, run_work: int, wanted: int, *, decides_verdict: bool = False) -> int:
         """Return how many of the *wanted* runs fit if each takes *run_work*."""

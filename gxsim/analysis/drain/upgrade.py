@@ -4,7 +4,6 @@ import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
 from gxsim.analysis.core.arguments import parse_seconds
 from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
@@ -225,13 +224,14 @@ def _simulate_plan(
     get_graph(start.state, start.case.model)  # cached for all runs
     order = plan_upgrade_order(start, surge)
     check_jobs(start.case.cluster, SIMULATED_JOB_SHARE * len(order.batches) * away_s + SETTLE_S)
-    options: dict[str, Any] = {
-        "away_s": away_s,
-        "timeout_s": timeout_s,
-        "policies": policies,
-        "routine_jobs_until_s": routine_jobs_until_s,
-    }
-    simulate = partial(simulate_upgrade, order=order, **options)
+    simulate = partial(
+        simulate_upgrade,
+        order=order,
+        away_s=away_s,
+        timeout_s=timeout_s,
+        policies=policies,
+        routine_jobs_until_s=routine_jobs_until_s,
+    )
     simulated = simulate(order.start, progress=lambda fraction: progress(fraction / 3), with_details=True)
     evicted, rebooted = find_evicted_pods(simulated.run), order.start.state.pod_active.nonzero()[0].tolist()
     timings = find_extreme_timings(
@@ -296,7 +296,14 @@ def _simulate_plan(
         plan.jobs, order.start, lambda variant: simulate(variant, progress=lambda fraction: None).run
     )
     if build_advice:
-        replay = partial(rerun_upgrade, surge=surge, **options)
+        replay = partial(
+            rerun_upgrade,
+            surge=surge,
+            away_s=away_s,
+            timeout_s=timeout_s,
+            policies=policies,
+            routine_jobs_until_s=routine_jobs_until_s,
+        )
         plan = replace(
             plan,
             advice=build_advice(

@@ -4,7 +4,7 @@ Each workload has a queue of safe candidates. All current candidates are tried a
 to the next, unless a new node removes the objection. This repeats until the whole set passes, so the number of
 simulations depends on the length of the queues and not on the number of workloads.
 
-If a single trial exceeds the work budget, as after a zone failure in a large cluster, the fixes are only proposed.
+If the trials exceed the work budget, as after a zone failure in a large cluster, the fixes are only proposed.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from itertools import chain, dropwhile, takewhile
 from math import inf
 from typing import NamedTuple
 
-from gxsim.analysis.core.work_budget import DEFAULT_WORK, WorkBudget, estimate_work
+from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, QUORUM
 from gxsim.analysis.remediation.describe import FixDescriber
@@ -41,8 +41,11 @@ from gxsim.loader.scenario.targets import ObjectTarget
 
 REDUNDANCY_FIXES = frozenset({FixKind.REPLICA, *TOPOLOGY_KEYS})
 ROLLOUT_RUNS = 2  # a rollout and its new initial state cost about as much as this many node failures
+MIN_TRIALS = 2  # the first candidates rarely all pass
 # After these objections to a candidate, a stronger one may be proposed without a simulation.
 TOO_WEAK = frozenset({ObjectionCode.MOVES_RISK, ObjectionCode.NO_GAIN})
+# Harm of all candidates together that more nodes may remove. A proposed fix mentions it.
+LACK_OF_CAPACITY = frozenset({ObjectionCode.PREEMPTS, ObjectionCode.USES_HEADROOM, ObjectionCode.WORSE})
 
 
 class Candidate(NamedTuple):
@@ -57,6 +60,7 @@ class _Task:
     """The search for the fixes of one workload, or of the control plane.
 
     ``nodes`` were added for the ``current`` candidate. ``fallback`` is the best one that only shortens an outage.
+    ``joint_harm`` was found in a trial with other tasks, and the budget ended before it was traced to one.
     """
 
     problems: list[Problem]
@@ -68,6 +72,7 @@ class _Task:
     rejected: dict[Fixes, Objection] = field(default_factory=dict)
     is_settled: bool = False
     is_cut_short: bool = False
+    joint_harm: Objection | None = None
 
     @property
     def target(self) -> ObjectTarget | None:
@@ -156,7 +161,7 @@ class Planner:
         """Search for the plan, then measure what is left to decide. Call it once."""
         problems = self.scope.list_problems()
         tasks = _group_into_tasks(problems)[: self.most]
-        if not self._can_afford_trial:
+        if not self._can_afford(MIN_TRIALS):
             self._propose(tasks)
             plan = self.describer.build_plan(problems, self.base, self._verifier(self.base, ()))
             return replace(plan, decisions=self.describer.list_decisions(problems, plan))
@@ -174,15 +179,14 @@ class Planner:
         if any(task.current for task in undecided):
             self._record(undecided, self._solve(undecided, self._checks(with_guard=False)), ())
         if not isinstance(self.scope, AllFailures):
-            self._propose(task for task in tasks if task.is_cut_short and not task.current)
+            self._propose(task for task in tasks if (task.is_cut_short or task.joint_harm) and not task.current)
         return replace(plan, decisions=self.describer.list_decisions(problems, plan))
 
-    @property
-    def _can_afford_trial(self) -> bool:
-        """True if the fixes can be simulated at least once. A plan for all failures is always asked for explicitly."""
+    def _can_afford(self, trials: int) -> bool:
+        """Return True if so many more *trials* may run. A plan for all failures has no such limit."""
         if isinstance(self.scope, AllFailures):
             return True
-        return self._rollout_work + self.scope.work <= max(self.budget.remaining, DEFAULT_WORK)
+        return self.budget.can_overdraw(trials * (self._rollout_work + self.scope.work))
 
     @property
     def _rollout_work(self) -> int:
@@ -191,14 +195,20 @@ class Planner:
     def _propose(self, tasks: Iterable[_Task]) -> None:
         """Give *tasks* the safe fix that follows from the cause of each outage, without simulating it."""
         for task in tasks:
-            if not TOO_WEAK.issuperset(objection.code for objection in task.rejected.values()):
+            rejected = {
+                fixes: why.code for fixes, why in task.rejected.items() if why.code is not ObjectionCode.OVER_BUDGET
+            }
+            is_harmful = task.joint_harm is not None and task.joint_harm.code not in LACK_OF_CAPACITY
+            if is_harmful or not TOO_WEAK.issuperset(rejected.values()):
                 continue
             for problem in task.problems:
                 advice, proposals = problem.advice, filter(self.describer.has_patches, problem.routine_fixes())
-                advice.fixes = next((fixes for fixes in proposals if fixes not in task.rejected), ())
+                advice.fixes = next((fixes for fixes in proposals if fixes not in rejected), ())
                 if advice.fixes:
                     advice.is_tried, advice.obstacle, advice.after_s = False, None, None
                     self.describer.describe(problem, self.base, self.scope)
+                    if task.joint_harm:
+                        advice.caveats += (f"all fixes together failed a trial ({task.joint_harm})",)
                 elif not task.rejected and advice.subject != API:
                     advice.obstacle = problem.find_obstacle()
 
@@ -266,6 +276,10 @@ class Planner:
     def _solve(self, tasks: Sequence[_Task], checks: Sequence[Check]) -> Trial:
         """Advance *tasks* until their candidates pass all *checks* together, and return that trial."""
         while active := [task for task in tasks if task.current]:
+            if not self._can_afford(1):
+                for task in active:
+                    task.current, task.nodes, task.is_cut_short = None, (), True
+                break
             trial = self._try(active)
             stage, setback = _first_setback(checks, trial, active)
             if setback is None:
@@ -321,6 +335,8 @@ class Planner:
         """Find the first of *tasks* with which *check* finds harm. Without a budget, give up the less critical half."""
         assert setback.harm is not None
         if len(tasks) > 1 and not self._can_retry:
+            for task in tasks:
+                task.joint_harm = setback.harm
             return dict.fromkeys(tasks[len(tasks) // 2 :], Objection(ObjectionCode.OVER_BUDGET))
         harm_by_count = {len(tasks): setback.harm}
 
@@ -454,7 +470,7 @@ class Planner:
                 advice.obstacle = None
                 if not (advice.fixes or advice.rejected or advice.subject == API):
                     advice.obstacle = problem.find_obstacle()
-                    advice.is_tried = advice.obstacle is None or advice.obstacle.code is ObjectionCode.ONE_PRIMARY
+                    advice.is_tried &= advice.obstacle is None or advice.obstacle.code is ObjectionCode.ONE_PRIMARY
                 self.describer.describe(problem, trial, self.scope)
 
     def _verifier(self, trial: Trial, tasks: Sequence[_Task]) -> Callable[[Case], Verification]:

@@ -120,7 +120,7 @@ class PreemptionCandidate(Struct, frozen=True):
 class VictimsByNode(Struct, frozen=True):
     """The candidates of one preemption. The victims on ``nodes[i]`` are ``pods[bounds[i]:bounds[i + 1]]``."""
 
-    nodes: NDArray[np.int64]
+    nodes: NDArray[np.int32]
     pods: NDArray[np.intp]
     bounds: NDArray[np.intp]
     violations: NDArray[np.int64]

@@ -57,7 +57,7 @@ class PreemptionPDBs:
             self._selectors, self._index = selectors, build_selector_index(selectors)
             self._covering = self._covering[:0]
 
-    def _look_up(self, templates: NDArray[np.int64]) -> NDArray[np.intp]:
+    def _look_up(self, templates: NDArray[np.int32]) -> NDArray[np.intp]:
         """Return the rows of ``_covering`` for *templates*, and fill in those that are new."""
         if added := len(self._state.templates) - len(self._covering):
             self._covering = np.pad(self._covering, ((0, added), (0, 0)), constant_values=_UNSEEN)

@@ -16,7 +16,7 @@ from gxsim.kube.scheduler.status import ALL, Rejection
 _FEW_NODES = 2  # Up to this many nodes are faster to check one by one.
 
 
-def rank_in_runs(values: NDArray[np.int64]) -> NDArray[np.intp]:
+def rank_in_runs(values: NDArray[np.integer]) -> NDArray[np.intp]:
     """Return how many equal values precede each of the sorted *values*."""
     positions = np.arange(len(values))
     is_first = np.ones(len(values), bool)
@@ -152,7 +152,7 @@ class FitTrial:
         return rejection or is_victim
 
     def _victims_by_requests(
-        self, pods: NDArray[np.intp], nodes: NDArray[np.int64]
+        self, pods: NDArray[np.intp], nodes: NDArray[np.int32]
     ) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
         """Find the victims on all *nodes* at once, judging by the resource requests of their *pods* alone.
 

@@ -7,6 +7,7 @@ from benchmarks.production import write_cluster
 from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.remediation import planner
 from gxsim.analysis.remediation.advice_tables import advised_patches
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.plan import NOT_SIMULATED
 from gxsim.analysis.remediation.scopes import OneRun
 from gxsim.report.commands.lose import lose_answer
@@ -19,8 +20,7 @@ WEB = [*running(deployment("shop/web", cpu="100m"), "a"), service("shop/web")]
 
 @pytest.fixture
 def without_budget(monkeypatch):
-    monkeypatch.setattr(WorkBudget, "remaining", 0)
-    monkeypatch.setattr(planner, "DEFAULT_WORK", 0)
+    monkeypatch.setattr(WorkBudget, "can_overdraw", lambda *_: False)
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_an_unsafe_fix_is_not_proposed(tmp_path):
 
 
 def test_advise_simulates_whatever_the_budget(tmp_path, monkeypatch):
-    monkeypatch.setattr(planner, "DEFAULT_WORK", 0)
+    monkeypatch.setattr("gxsim.analysis.core.work_budget.OVERDRAFT_WORK", 0)
     monkeypatch.setattr("gxsim.analysis.lose.lose.FIX_WORK", 0)
     path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
     assert lose_answer(gxsim.lose(path, "node/a")).next_command[-1] == "--advise"
@@ -81,3 +81,22 @@ def test_proposed_fixes_end_their_outages_where_capacity_is_ample(simulate, tmp_
     changes = [value for row in rows for value in row["options"].split()[1::2]]
     after = simulate(tmp_path / "snapshot.json", changes=changes).advice["advice"]
     assert not set(after.columns["workload"]) & {row["workload"] for row in rows}
+
+
+def test_fixes_that_lack_capacity_together_say_so_when_the_budget_ends(tmp_path, monkeypatch):
+    nodes = [node(name, ready=True, cpu="4") for name in "abc"]
+    objects = [
+        obj
+        for name in "xy"
+        for obj in (*running(deployment(f"shop/{name}", cpu="1500m"), "a"), service(f"shop/{name}"))
+    ]
+    answers = iter([True, True])
+    monkeypatch.setattr(WorkBudget, "remaining", 0)
+    monkeypatch.setattr(WorkBudget, "can_overdraw", lambda *_: next(answers, False))
+    harm = planner._Setback(harm=Objection(ObjectionCode.USES_HEADROOM, "b"))
+    monkeypatch.setattr(planner, "_first_setback", lambda *_: (0, harm))
+    result = gxsim.lose(write_list(tmp_path / "cluster.json", snapshot(*nodes, *objects)), "a")
+    rows = list(result.advice["advice"].rows())
+    assert [(row["is_tried"], bool(row["change"])) for row in rows] == [(False, True)] * 2
+    assert all(str(harm.harm) in row["caveat"] for row in rows)
+    assert advised_patches(result.advice) == []
