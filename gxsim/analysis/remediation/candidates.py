@@ -21,7 +21,6 @@ from gxsim.analysis.remediation.fixes import (
 from gxsim.analysis.remediation.patches import other_platforms
 from gxsim.analysis.remediation.volume_moves import find_destination_nodes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.controllers.operators.failover import find_standby
 from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, has_persistent_data
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import pod_workload_key
@@ -140,7 +139,11 @@ class FixCandidates:
         """Return True if *subject* is a Service that follows a leader, and an unaffected pod can take that role."""
         state = self.run.state
         group = leader_services(state).get(subject.name) if subject.kind == SERVICE else None
-        return group is not None and find_standby(state, group, None, avoid=self.affected) is not None
+        if group is None:
+            return False
+        from gxsim.kube.controllers.operators.failover import find_standby  # deferred for a faster start-up
+
+        return find_standby(state, group, None, avoid=self.affected) is not None
 
     def has_pinned_volumes(self, subject: OutageSubject) -> bool:
         """Return True if volumes tie several pods of *subject* to the affected nodes."""

@@ -56,36 +56,41 @@ class WorkloadLookup:
             self._pods[pod.name][pod.template.namespace] = owning_workloads(pod, parents)
             owners = _owners(pod, parents)
             tops |= {owner: owners[0] for owner in owners if owner not in parents}
-        self._owners = defaultdict[str, list[tuple[Key, str]]](list)
+        # By namespace and name. The namespace "" has them all: a name such as "web" can recur in hundreds.
+        self._owners = defaultdict[str, defaultdict[str, list[tuple[Key, str]]]](lambda: defaultdict(list))
         for key, (_, namespace, name) in tops.items():
-            self._owners[key[2]].append((key, f"{namespace}/{name}"))
+            for scope in {"", key[1]}:
+                self._owners[scope][key[2]].append((key, f"{namespace}/{name}"))
 
     def by_existing_pod(self, name: str) -> Mapping[str, list[str]]:
         """Return the owning workloads of each existing pod called *name*, by namespace."""
         return self._pods.get(name, {})
 
-    def by_pod(self, name: str) -> Mapping[str, list[str]]:
-        """Return the workloads of a pod called *name*, by namespace.
+    def by_pod(self, name: str, scope: str = "") -> Mapping[str, list[str]]:
+        """Return the workloads of a pod called *name*, by namespace. *scope* limits the search to one namespace.
 
         Where no such pod exists, use the workload with the longest name that generates such pod names.
         """
-        by_namespace = {}
+        existing = self.by_existing_pod(name)
+        if scope in existing:
+            return {scope: existing[scope]}
+        by_namespace, owners = {}, self._owners[scope]
         for dash in re.finditer("-", name):
-            for (kind, namespace, _), workload in self._owners.get(name[: dash.start()], ()):
+            for (kind, namespace, _), workload in owners.get(name[: dash.start()], ()):
                 if kind in _POD_NAME_SUFFIXES and re.fullmatch(_POD_NAME_SUFFIXES[kind], name[dash.end() :]):
                     by_namespace[namespace] = [workload]
         if len(name) == MAX_NAME_LENGTH:
-            by_namespace = self._by_truncated_name(name[:MAX_BASE_LENGTH]) | by_namespace
-        return by_namespace | dict(self.by_existing_pod(name))
+            by_namespace = self._by_truncated_name(name[:MAX_BASE_LENGTH], scope) | by_namespace
+        return by_namespace if scope else by_namespace | dict(existing)
 
-    def by_workload(self, name: str) -> Mapping[str, list[str]]:
-        """Return the top-level workload of each workload called *name*, by namespace."""
-        return {namespace: [workload] for (_, namespace, _), workload in self._owners.get(name, ())}
+    def by_workload(self, name: str, scope: str = "") -> Mapping[str, list[str]]:
+        """Return the top-level workload of each workload called *name*, by namespace, or only that of *scope*."""
+        return {namespace: [workload] for (_, namespace, _), workload in self._owners[scope].get(name, ())}
 
-    def _by_truncated_name(self, base: str) -> dict[str, list[str]]:
+    def _by_truncated_name(self, base: str, scope: str) -> dict[str, list[str]]:
         """Return the workload whose pod names are truncated to *base*, for each namespace in which it is unique."""
         by_namespace = defaultdict[str, set[str]](set)
-        for name, owners in self._owners.items():
+        for name, owners in self._owners[scope].items():
             has_hash = base.startswith(f"{name}-") and re.fullmatch(f"{_LETTER}{{1,10}}", base[len(name) + 1 :])
             for (kind, namespace, _), workload in owners:
                 if f"{name}-".startswith(base) or (has_hash and kind in ("Deployment", "CronJob")):

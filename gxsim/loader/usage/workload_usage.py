@@ -157,7 +157,9 @@ def _key(subject: UsageSubject) -> str:
 
 
 def _workloads(names: WorkloadLookup, subject: UsageSubject) -> Mapping[str, list[str]]:
-    return names.by_pod(subject.pod) if subject.pod else names.by_workload(subject.workload)
+    if subject.pod:
+        return names.by_pod(subject.pod, subject.namespace)
+    return names.by_workload(subject.workload, subject.namespace)
 
 
 def _reinterpret_as_containers(
@@ -171,7 +173,7 @@ def _reinterpret_as_containers(
     pairs = [subject for subject in subjects if subject.namespace and not subject.container]
     if (
         sum(
-            bool(names.by_pod(subject.namespace)) - (subject.namespace in names.by_pod(subject.pod))
+            bool(names.by_pod(subject.namespace)) - bool(names.by_pod(subject.pod, subject.namespace))
             for subject in pairs
         )
         <= 0

@@ -90,6 +90,7 @@ def test_pods_that_are_gone_count_for_their_own_workload(tmp_path: Path) -> None
         "web-0": "",
     }
     assert {pod: names.by_pod(pod).get("s", [""])[0] for pod in expected} == expected
+    assert all(names.by_pod(pod, "s") == names.by_pod(pod) and not names.by_pod(pod, "other") for pod in expected)
 
 
 def test_without_namespaces_the_other_pods_tell_it_or_the_file_is_refused(tmp_path: Path) -> None:
