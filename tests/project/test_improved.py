@@ -134,4 +134,4 @@ def test_the_advice_knows_what_is_redundant_already() -> None:
     plan = gxsim.lose(scenario_case("gx/improved"), SERVERS[0]).advice.plan
     obstacles = {entry.subject.name: entry.obstacle.code for entry in plan.advice if entry.obstacle}
     assert obstacles["backend-mainnet/postgres-primary"] is ObjectionCode.FAILS_OVER
-    assert ObjectionCode.ONE_MEMBER in {decision.reason.code for decision in plan.decisions if decision.reason}
+    assert obstacles["fabric/couchdb-peer0-org1"] is ObjectionCode.ONE_MEMBER  # so no standby is credited with a gain

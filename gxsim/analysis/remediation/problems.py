@@ -48,7 +48,12 @@ class Problem:
         if target is None:
             yield from self.candidates.for_control_plane()
         elif not self.overload:
-            yield from self._filter(self.candidates.for_workload(self.advice.subject, target))
+            obstacle = self.find_obstacle()
+            has_other_members = obstacle is not None and obstacle.code is ObjectionCode.ONE_MEMBER
+            for fixes in self._filter(self.candidates.for_workload(self.advice.subject, target)):
+                adds_member = any(fix.kind in (FixKind.REPLICA, FixKind.STANDBY) for fix in fixes)
+                if not (adds_member and has_other_members):
+                    yield fixes
 
     def find_obstacle(self) -> Objection | None:
         """Return why the workload cannot simply be made redundant, if there is such a reason."""
