@@ -46,6 +46,7 @@ class Effect(StrEnum):
     NO_PODS = auto()
     READ_ONLY = auto()
     STALLS = auto()
+    FAILS_OVER = auto()  # a replicated store loses a member that may be its leader
     HANGS = auto()
     OVERLOADED = auto()
     # The scenario
