@@ -68,6 +68,7 @@ class Effect(StrEnum):
     # Quorums and ledgers
     SLOW_WRITES = auto()
     LOSES_VOTER = auto()
+    LOSES_MEMBER = auto()  # one member is down, and its group carries on
     BREAKS_QUORUM = auto()
     QUORUM_KEPT = auto()
     PROJECTION_LAGS = auto()
@@ -132,7 +133,7 @@ _EFFECTS_BY_VERDICT = {
     Verdict.OK: (
         *(Effect.REQUESTS_SUCCEED, Effect.QUORUM_KEPT, Effect.DRAINED, Effect.EVICTION_DELAYED, Effect.ROLLED_OUT),
         *(Effect.SCALED, Effect.WAITS_FOR_NODE, Effect.WAITS_FOR_REBOOT, Effect.JOB_COMPLETES, Effect.FEWER_ENDPOINTS),
-        Effect.EVICTED,
+        *(Effect.EVICTED, Effect.FAILS_OVER),
     ),
 }
 # Every other effect is a warning.
