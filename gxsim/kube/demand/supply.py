@@ -83,8 +83,7 @@ class CpuModel:
         """The usage of each pod that does not share work, before load factors. It is NaN for all other pods."""
         usage, own = PodUsage(self.demand.configured), np.full(len(self.rows), np.nan)
         for pod in np.flatnonzero(~self._is_shared).tolist():
-            if entry := usage.for_pod(self.state, pod):
-                own[pod] = entry.cpu_milli
+            own[pod] = usage.cpu_milli(self.state, pod)
         return own
 
     @cached_property

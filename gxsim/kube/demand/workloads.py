@@ -18,7 +18,7 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.catalogue.software import Category, Software
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
-from gxsim.model.k8s.metrics import MEASURED, CpuSeries, LoadFactors, Usage
+from gxsim.model.k8s.metrics import MEASURED, ContainerUsage, CpuSeries, LoadFactors, Usage, WorkloadUsage
 from gxsim.model.k8s.pod import Container, Pod
 from gxsim.model.spec.model import find_usage
 
@@ -26,6 +26,7 @@ STANDBY_RATIO = 4.0  # assumed: a pod that uses this many times the CPU of each 
 UNSHARED = (Category.DATASTORE, Category.MONITORING)  # Each replica holds data of its own, or does all of the work.
 ON_REQUEST_PATH = (Category.INGRESS, Category.DNS, Category.DATASTORE, Category.SIDECAR)
 HPA_STATUS = "the status of its HPA"
+_UNMEASURED = WorkloadUsage(pod=ContainerUsage())
 
 
 class WorkloadDemand(NamedTuple):
@@ -152,7 +153,7 @@ def keep_demand_for_new_nodes(state: ClusterState, earlier: Cluster) -> None:
 
 def build_demand(cluster: Cluster, configured: Sequence[Usage]) -> Demand:
     """Collect the demand of the long-running workloads of *cluster*, under the load factors ``cluster.load``."""
-    has_usage = configured or cluster.measured.workloads or cluster.measured.hpa_cpu_milli
+    has_usage = configured or cluster.measured.table or cluster.measured.hpa_cpu_milli
     entries = {entry.workload.key: entry for entry in _build_entries(cluster, configured)} if has_usage else {}
     return Demand(entries=tuple(entries.values()), load=cluster.load, configured=configured)
 
@@ -178,16 +179,19 @@ def _build_entries(cluster: Cluster, configured: Sequence[Usage]) -> Iterator[Wo
         replicas = measured.replicas.get(key, workload.replicas)
         in_model = find_usage(configured, workload.namespace, workload.name)
         # Manifests give an HPA's minReplicas, however many pods did the work when it was measured.
-        has_more_pods = not in_model and measured.pod_counts.get(key, 0) > replicas
+        usage = measured.table.get(key, _UNMEASURED)
+        has_more_pods = not (in_model or usage.pod.cpu) and (usage.coverage.pods or 0) > replicas
         if has_more_pods:
-            replicas = measured.pod_counts[key]
-        if usage := in_model or measured.workloads.get(key):
-            total_milli, source = float(usage.cpu_milli) * replicas, usage.source
+            replicas = usage.coverage.pods or 0
+        if in_model:
+            total_milli, source = float(in_model.cpu_milli) * replicas, in_model.source
+        elif usage.pod.cpu_milli is not None:
+            total_milli, source = float(round(usage.pod.cpu_milli)) * replicas, measured.source
         elif key in measured.hpa_cpu_milli:
             total_milli, source = measured.hpa_cpu_milli[key] * replicas, HPA_STATUS
         else:
             continue
-        by_pod = [] if in_model else [measured.pods[pod.key].cpu_milli for pod in pods if pod.key in measured.pods]
+        by_pod = [] if in_model else [usage.pod_cpu_milli[pod.key] for pod in pods if pod.key in usage.pod_cpu_milli]
         software = find_software(workload.template)
         entry = WorkloadDemand(
             workload=workload,
@@ -196,11 +200,11 @@ def _build_entries(cluster: Cluster, configured: Sequence[Usage]) -> Iterator[Wo
             source=source,
             shares_work=workload.full_key in autoscaled or _has_equal_replicas(workload, software, by_pod),
             follows_load=workload.full_key in autoscaled or _serves_requests(workload, software),
-            container_shares=measured.cpu_shares.get(key, {}),
-            is_current=source == HPA_STATUS or bool(by_pod and not has_more_pods and key not in measured.cpu_series),
+            container_shares=usage.cpu_shares,
+            is_current=source == HPA_STATUS or bool(by_pod and not has_more_pods and not usage.pod.cpu),
             injected=_find_injected_containers(workload, pods),
         )
-        if not in_model and (series := measured.cpu_series.get(key)):
+        if not in_model and (series := usage.pod.cpu):
             series = series.for_replicas(replicas)
             if (start_unix_s := measured.replay_start_unix_s) is None:
                 entry = _at_time(entry, series, *series.find_busy_time())
@@ -216,7 +220,7 @@ def _at_time(entry: WorkloadDemand, series: CpuSeries, unix_s: float, total_mill
     return entry._replace(series=series, busy_unix_s=unix_s, total_milli=total_milli, pods=pods, pod_scale=pod_scale)
 
 
-def _has_equal_replicas(workload: Workload, software: Software | None, usage_milli: Sequence[int]) -> bool:
+def _has_equal_replicas(workload: Workload, software: Software | None, usage_milli: Sequence[float]) -> bool:
     """Return True if any replica of *workload* can take over the work of another. *usage_milli* is per pod."""
     if workload.kind in ("DaemonSet", "StatefulSet"):
         return False

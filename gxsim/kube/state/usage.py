@@ -56,16 +56,29 @@ class PodUsage:
         workload = pod_workload_key(state, pod)
         return self._in_model(workload) or measured.pods.get(state.pod_key(pod)) or measured.workloads.get(workload)
 
+    def cpu_milli(self, state: ClusterState, pod: int) -> float:
+        """Return the CPU usage of *pod*, even if its memory is unknown, or NaN."""
+        if entry := self.for_pod(state, pod):
+            return entry.cpu_milli
+        table = state.cluster.measured.table
+        usage = table.get(pod_workload_key(state, pod)) if table else None
+        if usage is None or usage.pod.cpu_milli is None:
+            return math.nan
+        return usage.pod_cpu_milli.get(state.pod_key(pod), usage.pod.cpu_milli)
+
     def p95_for_workload(self, state: ClusterState, workload: str) -> Usage | None:
         """Return the measured p95 usage per pod of *workload*, or None if unknown or overridden by the Model."""
         return None if self._in_model(workload) else state.cluster.measured.p95.get(workload)
 
     def exceeds_limit(self, state: ClusterState, pod: int) -> bool:
         """Return True if a container's measured memory usage exceeds its limit in *pod*."""
-        if not state.cluster.measured.containers:
+        if not state.cluster.measured.table:
             return False
         workload = pod_workload_key(state, pod)
-        used = {} if self._in_model(workload) else state.cluster.measured.containers.get(workload, {})
+        usage = state.cluster.measured.table.get(workload)
+        if usage is None or self._in_model(workload):
+            return False
+        used = {name: container.steady_memory_bytes or 0 for name, container in usage.containers.items()}
         containers = state.templates[state.pod_template[pod]].containers
         return any(used.get(container.name, 0) > container.limits.get("memory", math.inf) for container in containers)
 

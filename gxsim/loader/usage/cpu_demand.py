@@ -1,51 +1,18 @@
-"""Derive the facts behind a workload's CPU demand: its total over time, and how many pods its usage describes."""
+"""Record the baseline of usage: how many pods it describes, and the usage in the status of HPAs."""
 
-import math
-from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
-
-import numpy as np
 
 from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.demand.containers import cpu_request_milli
 from gxsim.kube.demand.workloads import running_pods_by_workload
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.hpa import KIND
-from gxsim.loader.usage_formats.series import LOOKBACK_S, MAX_USAGE, UsageSamples
+from gxsim.loader.usage_formats.series import MAX_USAGE
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.metrics import CpuSeries
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.units import parse_quantity
-
-MAX_POINTS = 20_000  # per workload; more occur only if each pod is sampled at times of its own
-
-
-def sum_pod_series(pods: Sequence[UsageSamples]) -> CpuSeries:
-    """Add up the CPU usage of *pods*. Each counts from its first sample to its last, and is interpolated between."""
-    times_s = np.unique(np.concatenate([pod.times_s for pod in pods]))
-    times_s = times_s[:: math.ceil(len(times_s) / MAX_POINTS)]
-    total_milli, counts = np.zeros(len(times_s)), np.zeros(len(times_s), np.int32)
-    for pod in pods:
-        slack_s = np.diff(pod.times_s).min(initial=LOOKBACK_S) / 2  # Pods are not all scraped at the same moment.
-        alive = slice(*np.searchsorted(times_s, (pod.times_s[0] - slack_s, pod.times_s[-1] + slack_s)))
-        total_milli[alive] += np.interp(times_s[alive], pod.times_s, pod.values)
-        counts[alive] += 1
-    return CpuSeries(times_s=times_s, total_milli=total_milli, pods=counts)
-
-
-def find_container_shares(pods: Iterable[tuple[str, Mapping[str, float]]]) -> dict[str, dict[str, float]]:
-    """Return each container's fraction of its workload's CPU. *pods* holds (workload, usage by container name)."""
-    totals = defaultdict[str, Counter[str]](Counter)
-    for workload, containers in pods:
-        if "" not in containers:
-            totals[workload].update(containers)
-    return {
-        workload: {name: used / containers.total() for name, used in containers.items()}
-        for workload, containers in totals.items()
-        if containers.total()
-    }
 
 
 def with_usage_baseline(cluster: Cluster, documents: Iterable[Document]) -> Cluster:

@@ -13,21 +13,41 @@ from itertools import product
 
 import numpy as np
 from msgspec import Struct
+from numpy.typing import NDArray
 
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.files.typed_values import InvalidFieldError, convert_typed
 from gxsim.loader.objects.pod_owners import Key
-from gxsim.loader.usage.cpu_demand import find_container_shares
-from gxsim.loader.usage.pod_workloads import owning_workloads, workload_owners
-from gxsim.loader.usage.workload_usage import MAX_LISTED, Amounts, SampledUsage, summarize_series
-from gxsim.loader.usage_formats.series import MAX_USAGE, USAGE_SERIES, UsageFile
+from gxsim.loader.usage.pod_workloads import WorkloadLookup, owning_workloads, workload_owners
+from gxsim.loader.usage.table import Precedence, Reading, Readings, build_table
+from gxsim.loader.usage.workload_usage import MAX_LISTED, add_series
+from gxsim.loader.usage_formats.series import (
+    CPU,
+    MAX_USAGE,
+    MEMORY,
+    USAGE_SERIES,
+    UsageFile,
+    UsageSubject,
+)
 from gxsim.model.base.notes import ABOUT_USAGE, ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.metrics import GROUP, MEASURED, NODE_METRICS, POD_METRICS, HostUsage, MeasuredUsage, Usage
-from gxsim.model.k8s.pod import VPA_UPDATES, Pod
+from gxsim.model.k8s.metrics import (
+    GROUP,
+    MEASURED,
+    NODE_METRICS,
+    POD_METRICS,
+    WHOLE_POD,
+    HostUsage,
+    MeasuredUsage,
+    UsageFlaw,
+    build_usage,
+)
+from gxsim.model.k8s.pod import Pod
 from gxsim.util.units import counted, human_bytes, human_cpu, listed, parse_quantity
+
+Amounts = NDArray[np.float64]  # (2,) CPU in millicores and memory in bytes
 
 
 class _Amount(float):
@@ -42,6 +62,9 @@ class _Amount(float):
 class _Usage(Struct):
     cpu: _Amount
     memory: _Amount
+
+    def amount(self, resource: int) -> float:
+        return 1000 * self.cpu if resource == CPU else float(self.memory)
 
 
 class _Container(Struct):
@@ -76,9 +99,8 @@ class _Metrics(Struct):
         """The usage of the node, or of each container of the pod."""
         return [self.usage] if self.usage else [container.usage for container in self.containers or ()]
 
-    @property
-    def amounts(self) -> Amounts:
-        return np.array([(1000 * part.cpu, part.memory) for part in self.parts]).sum(axis=0)
+    def amount(self, resource: int) -> float:
+        return sum(part.amount(resource) for part in self.parts)
 
 
 def is_metrics(document: Document) -> bool:
@@ -90,95 +112,115 @@ def is_metrics(document: Document) -> bool:
 
 def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: ProblemCollector) -> Cluster:
     """Return *cluster* with the usage and the calls that *documents* have measured. *flaws* receives the notes."""
-    cluster = _with_usage(cluster, documents, flaws)
-    files: list[UsageFile] = [document.value["usage"] for document in documents if document.kind == USAGE_SERIES]
-    calls = tuple(sorted({call for file in files for call in file.calls or ()}))
-    return replace(cluster, measured=replace(cluster.measured, calls=calls)) if calls else cluster
-
-
-def _with_usage(cluster: Cluster, documents: Sequence[Document], flaws: ProblemCollector) -> Cluster:
-    """Return *cluster* with the measured usage of its running pods and nodes. Series override metrics objects.
-
-    *flaws* receives a note on the time of measurement, and the unreadable documents.
-    """
-    sampled = summarize_series(
-        cluster, [document for document in documents if document.kind == USAGE_SERIES], flaws.notes
-    )
-    metrics = _parse_metrics((document for document in documents if document.kind != USAGE_SERIES), flaws)
-    newest = {sample.key: sample for sample in sorted(metrics, key=lambda sample: sample.time)}
-    running = [pod for pod in cluster.pods if pod.node_name and pod.phase == "Running"]
-    pod_metrics = {pod.key: newest[pod.key] for pod in running if pod.key in newest}
-    node_metrics = {node.name: newest[node.name] for node in cluster.nodes if node.name in newest}
-    if newest and not (pod_metrics or node_metrics):
-        subject, reason = counted(len(newest), "measurement"), "they match no running pod or node in the input"
-        flaws.notes.append(Note(category=NO_EFFECT, subject=subject, reason=reason, first=True))
-    sampled_pods = {pod.key: sampled.pods[pod.key] for pod in running if pod.key in sampled.pods}
-    pods, nodes = (
-        _merge_complete(first, {key: sample.amounts for key, sample in second.items()})
-        for first, second in ((sampled_pods, pod_metrics), (sampled.nodes, node_metrics))
-    )
-    means = _merge_complete(sampled.workloads, _workload_means(cluster, running, pods))
-    incomplete = sampled.workloads.keys() & _top_workloads(cluster) - means.keys() if sampled.workloads else ()
-    flaws.notes += _notes_on_missing_resource({key: sampled.workloads[key] for key in incomplete})
-    if not (pods or nodes or means):
+    if not documents:
         return cluster
-    fully_sampled = {*_merge_complete(sampled_pods, {}), *_merge_complete(sampled.nodes, {})}
-    source = _source(
-        sampled, [sample.time for key, sample in (pod_metrics | node_metrics).items() if key not in fully_sampled]
+    supplied = [document for document in documents if document.kind == USAGE_SERIES]
+    files: list[UsageFile] = [document.value["usage"] for document in supplied]
+    running = [pod for pod in cluster.pods if pod.node_name and pod.phase == "Running"]
+    parents, by_workload = workload_owners(cluster), defaultdict[str, list[Pod]](list)
+    for pod in running:
+        for workload in owning_workloads(pod, parents):
+            by_workload[workload].append(pod)
+
+    readings = Readings()
+    metrics = _parse_metrics((document for document in documents if document.kind != USAGE_SERIES), flaws)
+    matched = _add_metrics(readings, cluster, running, metrics, flaws.notes)
+    unmatched = add_series(readings, cluster, supplied, flaws.notes) if supplied else set()
+    source = _describe_source(readings, matched)
+    templates = {workload.key: workload.template for workload in cluster.workloads}
+    measured = MeasuredUsage(
+        table=build_table(readings, by_workload, templates, source),
+        source=source,
+        requested_s=max((file.requested_s for file in files), default=0.0),
+        calls=tuple(sorted({call for file in files for call in file.calls or ()})),
     )
-    subject = f"usage of {counted(len(pods), 'pod')} and {counted(len(nodes), 'node')}"
-    if sampled.workloads:
-        subject = f"usage of {counted(len(means.keys() & _top_workloads(cluster)), 'workload')}"
-        if nodes:
-            subject += f" and {counted(len(nodes), 'node')}"
-    reason = f"as {source}; new pods use their workload's mean, or else their requests"
-    flaws.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_USAGE))
-    memory = {
-        key: {part.name: part.usage.memory for part in sample.containers or ()} for key, sample in pod_metrics.items()
-    }
-    containers = _max_container_memory(cluster, running, {**memory, **sampled.containers})
-    measured = _measured(cluster, running, pods=pods, means=means, nodes=nodes, source=source)
+    measured = replace(measured, flaws=dict(_find_flaws(cluster, measured, files, unmatched)))
+    measured = _with_pods_and_hosts(measured, cluster, running, readings)
+    flaws.notes += _notes_on_usage(cluster, measured, readings)
     flaws.notes += _notes_on_hosts(cluster, running, measured)
-    p95 = _entries(_merge_complete(sampled.p95, {}), source)
-    measured = replace(
-        measured,
-        containers=containers,
-        p95=p95,
-        max_memory_bytes=sampled.max_memory_bytes,
-        cpu_series={key: series for key, series in sampled.cpu_series.items() if key in means},
-        pod_counts=sampled.pod_counts,
-        cpu_shares=find_container_shares(_container_cpu(cluster, running, sampled, pod_metrics)),
-    )
     return replace(cluster, measured=measured)
 
 
-def _container_cpu(
-    cluster: Cluster, running: Sequence[Pod], sampled: SampledUsage, pod_metrics: Mapping[str, _Metrics]
-) -> Iterator[tuple[str, Mapping[str, float]]]:
-    """Yield the workload of each measured pod with several containers, and its millicores by container name."""
+def _add_metrics(
+    readings: Readings, cluster: Cluster, running: Sequence[Pod], metrics: Iterable[_Metrics], notes: list[Note]
+) -> list[_Metrics]:
+    """Add the newest of *metrics* for each node and *running* pod to *readings*, and return those."""
+    newest = {sample.key: sample for sample in sorted(metrics, key=lambda sample: sample.time)}
     parents = workload_owners(cluster)
-    for pod in running:
-        parts = pod_metrics[pod.key].containers if pod.key in pod_metrics else None
-        used = sampled.container_cpu.get(pod.key) or {part.name: 1000 * part.usage.cpu for part in parts or ()}
-        if len(used) > 1:
-            yield owning_workloads(pod, parents)[0], used
+    owners = {pod.key: owning_workloads(pod, parents) for pod in running if pod.key in newest}
+    if newest and not running:
+        names = WorkloadLookup(cluster)
+        for key, sample in newest.items():
+            name, namespace = sample.metadata.name, sample.metadata.namespace
+            if sample.kind == POD_METRICS and (workloads := names.by_pod(name, namespace).get(namespace)):
+                owners[key] = workloads
+    for key, resource in product(owners, (CPU, MEMORY)):
+        amounts = {part.name: part.usage.amount(resource) for part in newest[key].containers or ()}
+        amounts[WHOLE_POD] = newest[key].amount(resource)
+        containers = {name: Reading(key, Precedence.SNAPSHOT, amount, amount) for name, amount in amounts.items()}
+        readings.add(owners[key], resource, containers)
+    nodes = [node.name for node in cluster.nodes if node.name in newest]
+    for node in nodes:
+        readings.nodes[node] = [newest[node].amount(CPU), newest[node].amount(MEMORY)]
+    if newest and not (owners or nodes):
+        subject, reason = counted(len(newest), "measurement"), "they match no running pod or node in the input"
+        notes.append(Note(category=NO_EFFECT, subject=subject, reason=reason, first=True))
+    return [newest[key] for key in (*owners, *nodes)]
 
 
-def _merge_complete(first: Mapping[str, Amounts], second: Mapping[str, Amounts]) -> dict[str, Amounts]:
-    """Fill the gaps in *first* from *second*, and keep the entries that have both CPU and memory."""
-    amounts = {
-        **second,
-        **{key: np.where(np.isnan(values), second.get(key, values), values) for key, values in first.items()},
-    }
-    return {key: values for key, values in amounts.items() if not np.isnan(values).any()}
+def _find_flaws(
+    cluster: Cluster, measured: MeasuredUsage, files: Sequence[UsageFile], unmatched: Iterable[UsageSubject]
+) -> Iterator[tuple[str, UsageFlaw]]:
+    """Yield the workloads whose CPU usage *files* were meant to describe, but do not.
+
+    Usage may well cover only some namespaces, and a manifest may be newer than the measurement.
+    """
+    files = [file for file in files if _is_about_pods(file)]
+    if not files:
+        return
+    covered = {key.partition("/")[0] for key, usage in measured.table.items() if usage.is_supplied}
+    stray_names = " ".join(subject.key for subject in unmatched)
+    for workload in cluster.workloads:
+        usage = measured.table.get(workload.key)
+        if any(file.is_partial for file in files):
+            yield workload.key, UsageFlaw.PARTIAL_RESPONSE
+        elif usage and usage.is_supplied:
+            continue
+        elif any(len(file.clusters) > 1 for file in files):
+            yield workload.key, UsageFlaw.SEVERAL_CLUSTERS
+        elif usage and usage.pod.cpu_milli is not None:  # The snapshot has measured it.
+            if stray_names and not covered:
+                yield workload.key, UsageFlaw.UNMATCHED
+        elif not covered or workload.key in stray_names or (workload.uid and workload.namespace in covered):
+            yield workload.key, UsageFlaw.UNMATCHED
 
 
-def _notes_on_missing_resource(workloads: Mapping[str, Amounts]) -> Iterator[Note]:
-    """Yield a note that the usage of *workloads* is unknown because CPU or memory was not measured."""
-    for resource, name in enumerate(("CPU", "memory")):
-        if lacking := sorted(key for key, amounts in workloads.items() if np.isnan(amounts[resource])):
-            reason = f"both CPU and memory are required; add the {name} of {listed(lacking, MAX_LISTED // 3)}"
-            yield Note(category=UNKNOWN, subject="usage", reason=reason, first=True)
+def _is_about_pods(file: UsageFile) -> bool:
+    """Return False if *file* measures only nodes, disks or calls."""
+    if file.requested_s or (not file.series and file.calls is None):
+        return True
+    return any(series.subject.pod or series.subject.workload for series in file.series)
+
+
+def _notes_on_usage(cluster: Cluster, measured: MeasuredUsage, readings: Readings) -> Iterator[Note]:
+    """Yield notes on what was measured and when, and on the workloads that lack CPU or memory."""
+    table = {key: measured.table[key] for key in sorted(measured.table.keys() & _top_workloads(cluster))}
+    without_cpu = [key for key, usage in table.items() if usage.pod.cpu_milli is None]
+    without_memory = [key for key, usage in table.items() if usage.pod.memory_bytes is None]
+    for name, lacking in (("CPU", without_cpu), ("memory", without_memory)):
+        if lacking:
+            reason = f"not measured; add the {name} of {listed(lacking, MAX_LISTED // 3)}"
+            yield Note(category=UNKNOWN, subject=f"{name} usage", reason=reason, first=True)
+    if not (table or measured.hosts):
+        return
+    nodes = counted(len(measured.hosts), "node")
+    subject = f"usage of {counted(len(readings.pods), 'pod')} and {nodes}"
+    if any(usage.is_supplied for usage in table.values()):
+        subject = f"usage of {counted(len(table), 'workload')}"
+        if measured.hosts:
+            subject += f" and {nodes}"
+    reason = f"as {measured.source}; new pods use their workload's mean, or else their requests"
+    yield Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_USAGE)
 
 
 def _notes_on_hosts(cluster: Cluster, running: Sequence[Pod], measured: MeasuredUsage) -> Iterator[Note]:
@@ -200,13 +242,16 @@ def _top_workloads(cluster: Cluster) -> set[str]:
     return tops | {owning_workloads(pod, parents)[0] for pod in cluster.pods}
 
 
-def _source(sampled: SampledUsage, times: Sequence[datetime]) -> str:
-    """Describe when the series and the metrics objects at *times* were measured."""
-    period = [datetime.fromtimestamp(time_s, UTC) for time_s in sampled.period_s]
+def _describe_source(readings: Readings, metrics: Sequence[_Metrics]) -> str:
+    """Describe when the series in *readings* were measured, and those of *metrics* that no series overrides."""
+    whole_pods = (reading for cpu, _ in readings.workloads.values() for reading in cpu.get(WHOLE_POD, ()))
+    overridden = {reading.pod for reading in whole_pods if reading.samples}
+    times = [sample.time for sample in metrics if sample.key not in overridden]
+    period = [datetime.fromtimestamp(time_s, UTC) for time_s in readings.period_s]
     parts = [_format_period(instants) for instants in (period, times) if instants]
-    if sampled.has_untimed_samples:
+    if Precedence.UNTIMED in readings.rounds:
         parts.append("at an unknown time")
-    return f"{MEASURED} {' and '.join(parts)}"
+    return f"{MEASURED} {' and '.join(parts)}".rstrip()
 
 
 def _parse_metrics(documents: Iterable[Document], flaws: ProblemCollector) -> Iterator[_Metrics]:
@@ -228,79 +273,39 @@ def _format_period(times: Sequence[datetime]) -> str:
     return f"at {last} UTC" if is_instant else f"from {first} to {last} UTC"
 
 
-def _workload_means(cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, Amounts]) -> dict[str, Amounts]:
-    """Return the mean usage of each workload's measured *pods*."""
-    parents, by_workload = workload_owners(cluster), defaultdict[str, list[Amounts]](list)
-    for pod in running:
-        for workload in owning_workloads(pod, parents) if pod.key in pods else ():
-            by_workload[workload].append(pods[pod.key])
-    return {workload: np.mean(amounts, axis=0) for workload, amounts in by_workload.items()}
-
-
-def _measured(
-    cluster: Cluster,
-    running: Sequence[Pod],
-    *,
-    pods: dict[str, Amounts],
-    means: Mapping[str, Amounts],
-    nodes: Mapping[str, Amounts],
-    source: str,
+def _with_pods_and_hosts(
+    measured: MeasuredUsage, cluster: Cluster, running: Sequence[Pod], readings: Readings
 ) -> MeasuredUsage:
-    """Build the usage of pods, workloads and hosts. Node usage that no pod accounts for is host overhead.
+    """Add the usage of the *running* pods and of hosts. Node usage that no pod accounts for is host overhead.
 
-    *pods*, *means* (per workload) and *nodes* hold (millicores, bytes), and *source* says when they were measured. The
-    usage of unmeasured pods is estimated. Estimates that do not fit within their node's measurement are scaled down and
-    added to *pods* in place.
+    The usage of unmeasured pods is estimated. Estimates that exceed their node's measurement are scaled down.
     """
+    pods = _complete({pod.key: readings.pods[pod.key] for pod in running if pod.key in readings.pods})
     parents, on_node = workload_owners(cluster), defaultdict[str, list[Pod]](list)
     for pod in running:
         on_node[pod.node_name].append(pod)
     hosts = {}
-    for node, total in nodes.items():
+    for node, total in _complete(readings.nodes).items():
         rest = np.maximum(total - sum(pods[pod.key] for pod in on_node[node] if pod.key in pods), 0)
-        unmeasured = {pod.key: _estimate_usage(pod, parents, means) for pod in on_node[node] if pod.key not in pods}
+        unmeasured = {pod.key: _estimate_usage(pod, parents, measured) for pod in on_node[node] if pod.key not in pods}
         estimated = sum(unmeasured.values(), np.zeros(2))
         share = np.minimum(rest / np.maximum(estimated, 1), 1)
         pods |= {key: share * amounts for key, amounts in unmeasured.items() if (share * amounts < amounts).any()}
         cpu_milli, memory_bytes = map(round, rest - share * estimated)
-        hosts[node] = HostUsage(cpu_milli=cpu_milli, memory_bytes=memory_bytes, source=source)
-    return MeasuredUsage(pods=_entries(pods, source), workloads=_entries(means, source), hosts=hosts)
+        hosts[node] = HostUsage(cpu_milli=cpu_milli, memory_bytes=memory_bytes, source=measured.source)
+    entries = {key: build_usage(key, cpu, memory, measured.source) for key, (cpu, memory) in pods.items()}
+    return replace(measured, pods=entries, hosts=hosts)
 
 
-def _max_container_memory(
-    cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, Mapping[str, float]]
-) -> dict[str, dict[str, int]]:
-    """Return the highest memory usage of each container, capped at its limit, by workload and container name.
-
-    *pods* has the usage by pod and container, where "" is the pod's total. Pods that a VerticalPodAutoscaler resized
-    are skipped, because new pods get other limits than their template has.
-    """
-    parents, highest = workload_owners(cluster), defaultdict[str, dict[str, int]](dict)
-    for pod in running:
-        if pod.key not in pods or VPA_UPDATES in pod.template.annotations:
-            continue
-        limits = {container.name: container.limits.get("memory", math.inf) for container in pod.template.containers}
-        memory = pods[pod.key]
-        if [*memory] == [""] and len(limits) == 1 and not pod.template.init_containers:
-            memory = dict.fromkeys(limits, memory[""])
-        for workload, name in product(owning_workloads(pod, parents), memory):
-            used = round(min(memory[name], limits.get(name, math.inf)))
-            highest[workload][name] = max(used, highest[workload].get(name, 0))
-    return dict(highest)
+def _complete(amounts: Mapping[str, Sequence[float]]) -> dict[str, Amounts]:
+    """Return those *amounts* that have both CPU and memory."""
+    return {key: np.array(values) for key, values in amounts.items() if not math.isnan(sum(values))}
 
 
-def _estimate_usage(pod: Pod, parents: Mapping[Key, Key | None], means: Mapping[str, Amounts]) -> Amounts:
+def _estimate_usage(pod: Pod, parents: Mapping[Key, Key | None], measured: MeasuredUsage) -> Amounts:
     """Estimate an unmeasured pod's usage as its workload's mean, or else its requests."""
-    requests = np.array([pod.template.requests.get(name, 0) for name in ("cpu", "memory")], float)
-    return means.get(owning_workloads(pod, parents)[0], requests)
-
-
-def _entries(amounts: Mapping[str, Amounts], source: str) -> dict[str, Usage]:
-    """Convert (millicores, bytes) *amounts*, keyed by ``namespace/name``, to Usage records with the same keys."""
-    entries = {}
-    for key, (cpu, memory) in amounts.items():
-        namespace, _, name = key.partition("/")
-        entries[key] = Usage(
-            namespace=namespace, workload=name, cpu_milli=round(cpu), memory_bytes=round(memory), source=source
-        )
-    return entries
+    amounts = np.array([pod.template.requests.get(name, 0) for name in ("cpu", "memory")], float)
+    if usage := measured.table.get(owning_workloads(pod, parents)[0]):
+        means = np.array([usage.pod.cpu_milli, usage.pod.memory_bytes], float)
+        return np.where(np.isnan(means), amounts, means)
+    return amounts

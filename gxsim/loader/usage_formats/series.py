@@ -9,23 +9,30 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.model.k8s.metrics import ObservedCall
+from gxsim.model.k8s.metrics import ObservedCall, Series
 
 USAGE_SERIES = "UsageSeries"  # the kind of the document that holds a UsageFile
-CPU, MEMORY = 0, 1
+CPU, MEMORY, DISK_USED, DISK_AVAILABLE, DISK_CAPACITY = range(5)
+DISK_RESOURCES = DISK_USED, DISK_AVAILABLE, DISK_CAPACITY
 MAX_USAGE = 2.0**56  # of either resource: more than any machine has, yet a hundred of them fit in int64
 LOOKBACK_S = 300  # how long a sample stays valid: Prometheus' --query.lookback-delta
 PAUSE = "POD"  # the name of the pause container in cAdvisor and kubectl top
 
 
 class UsageSubject(NamedTuple):
-    """The object measured: a ``pod`` or its ``container``, any pod of a ``workload``, or a ``node``."""
+    """The object measured: a ``pod`` or its ``container``, any pod of a ``workload``, a ``node`` or a ``pvc``."""
 
     namespace: str = ""
     pod: str = ""
     container: str = ""
     workload: str = ""
     node: str = ""
+    pvc: str = ""
+
+    @property
+    def key(self) -> str:
+        """The name of a node, and otherwise ``namespace/name``."""
+        return self.node or f"{self.namespace}/{self.pod or self.workload or self.pvc}"
 
 
 class UsageSeries(NamedTuple):
@@ -37,19 +44,14 @@ class UsageSeries(NamedTuple):
     values: NDArray[np.float64]
 
 
-class UsageSamples(NamedTuple):
-    """Known ``values`` at strictly increasing ``times_s``."""
-
-    times_s: NDArray[np.float64]
-    values: NDArray[np.float64]
-
-
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class UsageFile:
     """The ``series`` of one file or server. Unless it ``has_times``, their times only number the samples.
 
     ``may_be_containers`` means that it has no header, so the namespace and pod columns may really be pod and container.
     ``assumed`` and ``unknown`` are reasons to report as notes. ``calls`` is None unless it holds call metrics.
+    ``clusters`` has a selector for each cluster that it names. A server was asked for a period of ``requested_s``, and
+    may have said that its response ``is_partial``.
     """
 
     series: Sequence[UsageSeries] = field(repr=False)
@@ -58,6 +60,9 @@ class UsageFile:
     assumed: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
     calls: tuple[ObservedCall, ...] | None = None
+    clusters: tuple[str, ...] = ()
+    requested_s: float = 0.0
+    is_partial: bool = False
 
 
 class UsageRows:
@@ -80,7 +85,7 @@ class UsageRows:
         ]
 
 
-def merge_series(parts: Iterable[UsageSeries]) -> UsageSamples:
+def merge_series(parts: Iterable[UsageSeries]) -> Series:
     """Merge the known samples of *parts*, which measure the same thing. At equal times, keep the largest.
 
     A container has two series while it restarts, or if it is scraped twice.
@@ -89,20 +94,22 @@ def merge_series(parts: Iterable[UsageSeries]) -> UsageSamples:
     is_known = (values >= 0) & (values < MAX_USAGE)
     times_s, values = times_s[is_known], values[is_known]
     if (np.diff(times_s) > 0).all():
-        return UsageSamples(times_s, values)
+        return Series(times_s, values)
     order = np.lexsort((-values, times_s))
     times_s, first = np.unique(times_s[order], return_index=True)
-    return UsageSamples(times_s, values[order][first])
+    return Series(times_s, values[order][first])
 
 
-def pod_total(containers: Mapping[str, UsageSamples]) -> UsageSamples:
+def pod_total(containers: Mapping[str, Series]) -> Series:
     """Sum the samples of a pod's *containers*. The unnamed total is used only if there are no named ones.
 
     Times at which a usually present container has no sample are dropped, because the sum would be too low.
     """
     parts = [samples for name, samples in containers.items() if name] or [containers[""]]
+    if len(parts) == 1:
+        return parts[0]
     if all(np.array_equal(part.times_s, parts[0].times_s) for part in parts[1:]):
-        return UsageSamples(parts[0].times_s, np.sum([part.values for part in parts], axis=0))
+        return Series(parts[0].times_s, np.sum([part.values for part in parts], axis=0))
     times_s = reduce(np.union1d, (part.times_s for part in parts))
     total, is_complete = np.zeros(len(times_s)), np.ones(len(times_s), bool)
     for part in parts:
@@ -110,4 +117,4 @@ def pod_total(containers: Mapping[str, UsageSamples]) -> UsageSamples:
         is_fresh = (last >= 0) & (times_s - part.times_s[last] < LOOKBACK_S)
         total += np.where(is_fresh, part.values[last], 0)
         is_complete &= is_fresh | (is_fresh.mean() <= 0.5)
-    return UsageSamples(times_s[is_complete], total[is_complete]) if is_complete.any() else UsageSamples(times_s, total)
+    return Series(times_s[is_complete], total[is_complete]) if is_complete.any() else Series(times_s, total)

@@ -61,6 +61,7 @@ class Action(Flag):
     STOP = auto()  # takes down some of its pods
     STOP_MAJORITY = auto()  # leaves no majority of its pods up
     CALL = auto()  # sends requests to it
+    MEASURE = auto()  # relies on its measured usage
     POWER_OFF = auto()  # lets a node fail or reboot
 
 

@@ -1,7 +1,10 @@
-"""CPU and memory usage of pods and nodes, at one instant or over a period."""
+"""What a cluster has measured: the usage table by workload, container and time, and the levels of its disks."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from functools import cached_property
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -12,6 +15,7 @@ GROUP = "metrics.k8s.io"
 POD_METRICS, NODE_METRICS = "PodMetrics", "NodeMetrics"
 MEASURED = "measured"  # prefix of each measured entry's source
 TAKE_USAGE = "gxsim snapshot records it from kubectl top"
+WHOLE_POD = ""  # stands for all containers where a container name is expected
 MIN_P95_SAMPLES = 20  # samples needed for a 95th percentile
 BUSY_WINDOW_S = 900.0  # assumed: shorter peaks, such as those of starting pods, do not make a busy time
 
@@ -43,6 +47,13 @@ class HostUsage:
     source: str = spec(doc="Source of these values")
 
 
+class Series(NamedTuple):
+    """Known ``values`` at strictly increasing ``times_s``."""
+
+    times_s: NDArray[np.float64]
+    values: NDArray[np.float64]
+
+
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class CpuSeries:
     """The CPU usage of all ``pods`` of a workload together, at increasing Unix times.
@@ -61,6 +72,13 @@ class CpuSeries:
         pods = np.full(len(self.times_s), replicas, np.int32)
         return replace(self, total_milli=self.total_milli * replicas, pods=pods)
 
+    def with_at_least(self, expected: NDArray[np.integer] | int) -> "CpuSeries":
+        """Return the series for the *expected* pods at each time. One without samples uses the mean of the others."""
+        if self.pods is None or (self.pods >= expected).all():
+            return self
+        pods = np.maximum(self.pods, expected).astype(np.int32)
+        return replace(self, total_milli=self.total_milli * pods / np.maximum(self.pods, 1), pods=pods)
+
     def at(self, unix_s: float) -> float:
         """Return the millicores at *unix_s*, interpolated between samples."""
         return float(np.interp(unix_s, self.times_s, self.total_milli))
@@ -78,15 +96,18 @@ class CpuSeries:
         """Return the millicores at each of *unix_s* if every sample holds until the next."""
         return self.total_milli[self.last_samples(unix_s)]
 
-    def find_busy_time(self) -> tuple[float, float]:
-        """Return the start of the ``BUSY_WINDOW_S`` with the highest mean usage, and that mean in millicores."""
+    def window_means(self, values: NDArray[np.float64]) -> NDArray[np.float64]:
+        """Return the mean of *values* over the ``BUSY_WINDOW_S`` from each sample on, up to the last full window."""
         first = np.arange(len(self.times_s))
         past = np.searchsorted(self.times_s, self.times_s + BUSY_WINDOW_S)
-        sums = np.append(0.0, np.cumsum(self.total_milli))
+        sums = np.append(0.0, np.cumsum(values))
         means = np.round((sums[past] - sums[first]) / (past - first), 3)
-        last_full = int(np.argmax(past == len(first)))  # Later windows are only the tail of this one.
-        busiest = int(means[: last_full + 1].argmax())
-        return float(self.times_s[busiest]), float(means[busiest])
+        return means[: int(np.argmax(past == len(first))) + 1]
+
+    def find_busy_time(self) -> tuple[float, float]:
+        """Return the start of the ``BUSY_WINDOW_S`` with the highest mean usage, and that mean in millicores."""
+        means = self.window_means(self.total_milli)
+        return float(self.times_s[means.argmax()]), float(means.max())
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,27 +154,149 @@ class ObservedCall:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class MeasuredUsage:
-    """Measured usage of ``pods`` and mean usage of ``workloads``, by ``namespace/name``, and of ``hosts``, by node.
+class ContainerUsage:
+    """The usage of one container of a workload, or of its whole pods. What was not measured is None.
 
-    Each entry's ``source`` says when it was measured. The remaining fields are keyed by workload: ``containers`` has
-    the highest memory in bytes per container name, ``p95`` the 95th percentile per pod, and ``max_memory_bytes`` the
-    largest sample. ``cpu_series`` is the total CPU over time, ``cpu_shares`` each container's fraction of it, and
-    ``hpa_cpu_milli`` the usage per pod that an HPA reports. ``replicas`` is the number of pods before any change, to
-    which usage per pod refers, unless ``pod_counts`` shows that more were measured. ``calls`` come from tracing or a
-    service mesh. ``replay_start_unix_s`` is set only in a replay, whose demand follows ``cpu_series`` from then on.
+    Attributes
+    ----------
+    cpu_milli, memory_bytes
+        The mean per pod.
+    peak_memory_bytes
+        The largest sample of any pod.
+    steady_memory_bytes
+        The highest mean of any pod, up to the limit that it ran under. A lower limit kills the container at once.
+    cpu
+        The total of all pods over time, with the recorded replicas.
+    memory
+        The highest value of any pod over time.
     """
 
-    replay_start_unix_s: float | None = None
+    cpu_milli: float | None = None
+    memory_bytes: float | None = None
+    peak_memory_bytes: int | None = None
+    steady_memory_bytes: int | None = None
+    cpu: CpuSeries | None = field(default=None, compare=False)
+    memory: Series | None = field(default=None, compare=False)
+
+
+class Coverage(NamedTuple):
+    """How completely the CPU of a workload was measured.
+
+    ``pods`` is the most that were measured together, or None if the input describes one typical pod. The snapshot
+    shows that ``expected_pods`` ran then, and that one ran for ``expected_s`` of the measured period. Manifests show
+    neither, so that they have None and 0.
+    """
+
+    pods: int | None = None
+    expected_pods: int | None = None
+    measured_s: float = 0.0
+    expected_s: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WorkloadUsage:
+    """One workload in the usage table: its whole ``pod``, and those ``containers`` whose own usage is known.
+
+    ``pod_cpu_milli`` has the mean of each measured pod, by ``namespace/name``. ``p95`` is the 95th percentile per pod.
+    Unless it ``is_supplied`` by a file or server, its CPU usage came with the snapshot.
+    """
+
+    pod: ContainerUsage
+    containers: Mapping[str, ContainerUsage] = field(default_factory=dict)
+    pod_cpu_milli: Mapping[str, float] = field(default_factory=dict)
+    p95: Usage | None = None
+    coverage: Coverage = field(default_factory=Coverage)
+    is_supplied: bool = False
+
+    @property
+    def cpu_shares(self) -> dict[str, float]:
+        """Each container's fraction of the CPU usage; empty if it is unknown."""
+        used = {name: usage.cpu_milli for name, usage in self.containers.items() if usage.cpu_milli is not None}
+        total_milli = sum(used.values())
+        return {name: milli / total_milli for name, milli in used.items()} if total_milli else {}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DiskUsage:
+    """The bytes ``used`` on a PVC or a node's disk over time, and the level at which it is full now, if known."""
+
+    used: Series = field(compare=False)
+    capacity_bytes: float | None = None
+
+
+class UsageFlaw(Enum):
+    """Why usage that was supplied does not describe a workload."""
+
+    UNMATCHED = auto()
+    PARTIAL_RESPONSE = auto()
+    SEVERAL_CLUSTERS = auto()
+
+
+@dataclass(frozen=True, kw_only=True)
+class MeasuredUsage:
+    """Everything that was measured. Workloads, pods and PVCs are keyed by ``namespace/name``.
+
+    Attributes
+    ----------
+    table, source
+        The usage of each workload, and when it was measured. The properties are views of it.
+    pods, hosts
+        The mean usage of each running pod, and of each node outside its pods.
+    volumes, node_disks
+        The levels of PVCs, and of each node's file system.
+    flaws
+        The workloads that the supplied usage should describe, but does not.
+    requested_s
+        The length of the period that a server was asked for, or 0.
+    hpa_cpu_milli, hpa_memory_bytes
+        The usage per pod in the status of a workload's HPA.
+    replicas
+        The number of pods before any change, to which usage per pod refers unless more were measured.
+    calls
+        Calls that tracing or a service mesh has recorded.
+    replay_start_unix_s
+        Set only in a replay, whose demand follows the series from then on.
+    """
+
+    table: Mapping[str, WorkloadUsage] = field(default_factory=dict)
+    source: str = MEASURED
     pods: Mapping[str, Usage] = field(default_factory=dict)
-    workloads: Mapping[str, Usage] = field(default_factory=dict)
     hosts: Mapping[str, HostUsage] = field(default_factory=dict)
-    containers: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
-    p95: Mapping[str, Usage] = field(default_factory=dict)
-    max_memory_bytes: Mapping[str, int] = field(default_factory=dict)
-    cpu_series: Mapping[str, CpuSeries] = field(default_factory=dict, compare=False)
-    cpu_shares: Mapping[str, Mapping[str, float]] = field(default_factory=dict, compare=False)
+    volumes: Mapping[str, DiskUsage] = field(default_factory=dict)
+    node_disks: Mapping[str, DiskUsage] = field(default_factory=dict)
+    flaws: Mapping[str, UsageFlaw] = field(default_factory=dict)
+    requested_s: float = 0.0
     hpa_cpu_milli: Mapping[str, float] = field(default_factory=dict)
-    calls: tuple[ObservedCall, ...] = ()
+    hpa_memory_bytes: Mapping[str, float] = field(default_factory=dict)
     replicas: Mapping[str, int] = field(default_factory=dict, compare=False)
-    pod_counts: Mapping[str, int] = field(default_factory=dict, compare=False)
+    calls: tuple[ObservedCall, ...] = ()
+    replay_start_unix_s: float | None = None
+
+    @cached_property
+    def workloads(self) -> Mapping[str, Usage]:
+        """The mean usage per pod of the workloads with both CPU and memory."""
+        return {
+            key: build_usage(key, usage.pod.cpu_milli, usage.pod.memory_bytes, self.source)
+            for key, usage in self.table.items()
+            if usage.pod.cpu_milli is not None and usage.pod.memory_bytes is not None
+        }
+
+    @cached_property
+    def p95(self) -> Mapping[str, Usage]:
+        return {key: usage.p95 for key, usage in self.table.items() if usage.p95}
+
+    @cached_property
+    def max_memory_bytes(self) -> Mapping[str, int]:
+        return {key: usage.pod.peak_memory_bytes for key, usage in self.table.items() if usage.pod.peak_memory_bytes}
+
+    @cached_property
+    def cpu_series(self) -> Mapping[str, CpuSeries]:
+        return {key: usage.pod.cpu for key, usage in self.table.items() if usage.pod.cpu}
+
+
+def build_usage(key: str, cpu_milli: float, memory_bytes: float, source: str) -> Usage:
+    """Build the rounded usage of the pod or workload *key*, which is ``namespace/name``."""
+    namespace, _, name = key.partition("/")
+    return Usage(
+        namespace=namespace, workload=name, cpu_milli=round(cpu_milli), memory_bytes=round(memory_bytes), source=source
+    )

@@ -88,7 +88,8 @@ def _memory_near_limit(measured: MeasuredUsage, workload: Key, template: PodTemp
 
 def _memory_and_limits(measured: MeasuredUsage, name: str, template: PodTemplate) -> Iterator[tuple[int, int]]:
     """Yield the highest measured bytes and the limit (0 for none) of each container, then of the whole pod."""
-    by_container = measured.containers.get(name, {})
+    containers = measured.table[name].containers if name in measured.table else {}
+    by_container = {container: usage.peak_memory_bytes or 0 for container, usage in containers.items()}
     for container in (*template.containers, *template.init_containers):
         yield by_container.get(container.name, 0), container.limits.get("memory", 0)
     if all("memory" in container.limits for container in template.containers):
