@@ -644,7 +644,7 @@ try:
 except SystemExit:
     pass
 heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", *{unneeded!r})
-assert "gxsim.analysis.scenario.denied_connections" in sys.modules  # the policies are judged
+assert "gxsim.analysis.outage.denied_connections" in sys.modules  # the policies are judged
 print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
 """
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)

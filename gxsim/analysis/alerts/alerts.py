@@ -16,9 +16,9 @@ from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict, derive_verdict, qualify_verdict
 from gxsim.analysis.outage import standard_failures as standard
+from gxsim.analysis.outage.denied_connections import denied_monitoring_table, uncertain_denial_notes
 from gxsim.analysis.outage.standard_failures import standard_failures, standard_faults
 from gxsim.analysis.scenario.alert_runs import AbsentPrometheus, AlertRuns
-from gxsim.analysis.scenario.denied_connections import denied_monitoring_table, uncertain_denial_notes
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.scenario.monitored import summarise_monitored_input
 from gxsim.errors import Argument, ScenarioError

@@ -12,6 +12,7 @@ from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.node_pool import find_pool, is_spot
 
 BEGIN_S = 1.0  # when a failure begins; time 0 records the initial state
+MAX_WARM_UP_S = 60.0  # a failure that waits this long for starting pods still counts as immediate
 
 
 class FailureKind(StrEnum):

@@ -1,7 +1,7 @@
 """Simulate the failure of nodes, zones, workloads or Services, and report what goes down, for how long and why.
 
-``lose`` resolves the targets and runs a ``SimulatedFailure``. ``ResultBuilder`` then collects the analyses of the
-``outage`` package in a ``LossAnswer``.
+``lose`` resolves the targets and has a ``FailureSweep`` simulate them. ``ResultBuilder`` then collects what the
+detectors find, with its details, in a ``LossAnswer``.
 
 The failure begins one second after the start, so that it hits the cluster as the snapshot shows it.
 """
@@ -26,6 +26,7 @@ from gxsim.analysis.core.work_budget import FIX_WORK, WorkBudget, count_work
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact, find_immediate_impact
 from gxsim.analysis.lose.result import LossAnswer, extract_failure_metrics
 from gxsim.analysis.lose.result_builder import ResultBuilder
+from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure, build_target_faults, failure_horizon_s
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
@@ -132,9 +133,8 @@ def lose(
 
     simulate = partial(_simulate_failure, targets=targets, duration_s=failure_s, at=at, namespace=namespace)
     with start_extra_runs(partial(_measure_seed, simulate, fixed_case), case.scenario.seed, runs) as extra_runs:
-        failure = simulate(start if start and start.case is fixed_case else fixed_case)
-        builder = ResultBuilder(failure)
-        result = builder.build()
+        builder = simulate(start if start and start.case is fixed_case else fixed_case)
+        failure, result = builder.failure, builder.build()
         budget = WorkBudget(spent=count_work(failure.timeline))
         fix_budget = budget.reserve(FIX_WORK)
         races = failure.find_races(budget, decides_verdict=runs > 1 or not result.verdict.is_error)
@@ -178,15 +178,15 @@ def _prepare_advice(
     )
 
 
-def _measure_seed(simulate: Callable[[Case], SimulatedFailure], case: Case, seed: int) -> tuple[RunMetrics, bool]:
+def _measure_seed(simulate: Callable[[Case], ResultBuilder], case: Case, seed: int) -> tuple[RunMetrics, bool]:
     """Simulate the failure with *seed*. Return the run's metrics and whether it has an outage."""
-    result = ResultBuilder(simulate(case.with_seed(seed))).build()
+    result = simulate(case.with_seed(seed)).build()
     return extract_failure_metrics(result), result.is_outage
 
 
 def _simulate_failure(
     case: Case | SimulationStart, *, targets: str | Sequence[str], duration_s: float | None, at: str, namespace: str
-) -> SimulatedFailure:
+) -> ResultBuilder:
     """Resolve the names in *targets* and simulate their failure. Raise ScenarioError if nothing can fail."""
     start = case if isinstance(case, SimulationStart) else SimulationStart(case)
     case = start.case
@@ -201,7 +201,8 @@ def _simulate_failure(
         resolved = tuple(dict.fromkeys(find_target(start.state, name, namespace, domains=domains) for name in names))
     if not resolved:
         raise ScenarioError("lose", "name a node, a zone, a workload or a Service, or select nodes with -l")
-    return SimulatedFailure(start, resolved, failure_start_s(case, at), duration_s, namespace)
+    sweep = FailureSweep(start, namespace=namespace, at_s=failure_start_s(case, at), duration_s=duration_s)
+    return ResultBuilder(sweep.inspect_targets(resolved), sweep.classifier)
 
 
 def failure_start_s(case: Case, at: str) -> float:

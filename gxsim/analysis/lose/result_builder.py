@@ -5,11 +5,9 @@ The failure is not blamed for what also goes wrong in the baseline, a run of the
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
-from operator import itemgetter
 from typing import Any
 
 import numpy as np
@@ -20,6 +18,7 @@ from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preemp
 from gxsim.analysis.core.races import pending_at_end_table
 from gxsim.analysis.lose.impacts import with_impacts
 from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, WORKLOADS_WITHOUT_SERVICE, LossAnswer
+from gxsim.analysis.outage.detectors import detect_impacts, find_emptied_directories, find_new_denials
 from gxsim.analysis.outage.failed_jobs import (
     failed_jobs_table,
     failed_pods_table,
@@ -27,26 +26,23 @@ from gxsim.analysis.outage.failed_jobs import (
     scoped_job_tables,
 )
 from gxsim.analysis.outage.find_impacts import outage_impacts
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.impact import Effect, Impact
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.lost_data import LostData
 from gxsim.analysis.outage.missing_pods import missing_pods_table
 from gxsim.analysis.outage.out_of_memory import out_of_memory_table
-from gxsim.analysis.outage.outage_reasons import OutageReasons
-from gxsim.analysis.outage.overloads import overload_impacts
+from gxsim.analysis.outage.outage_reasons import OutageReasons, find_endpoint_losses, find_uncertain_recoveries
 from gxsim.analysis.outage.quorum_loss import (
     LOST_QUORUMS,
-    LOST_VOTERS,
     find_group_clients,
+    find_lost_quorums,
+    find_lost_voters,
     find_workloads_with_hung_volumes,
-    lost_quorums_table,
-    lost_voters_table,
 )
-from gxsim.analysis.outage.roles import failover_remarks
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.outage.webhook_rejections import webhook_rejections_table
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table
-from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_kind
 from gxsim.kube.state.selection import (
     ONLY_WITH_SERVICE,
     all_member_pods,
@@ -75,26 +71,24 @@ from gxsim.simulation.dependencies.graph import (
     CONTROL_PLANE,
     DNS,
     ENTRY,
-    GROUP,
     NODE,
     PATH,
     SERVICE,
     Vertex,
     service_vertex,
 )
-from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent, find_outages
-from gxsim.simulation.dependencies.propagation import DEGRADED, is_selector
+from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
-from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
+from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.simulation.results.health import outage_table
 from gxsim.simulation.results.lags import lag_table
-from gxsim.simulation.results.node_pools import pool_tables, uncertain_workloads
+from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.recovery_order import RETURNS, returns_table
 from gxsim.simulation.results.scalings import SCALINGS, scaling_table
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.simulation.results.services import service_table
+from gxsim.simulation.results.workloads import node_failure_table
 
 KINDS_WITH_PODS = (OutageKind.SERVICE, OutageKind.WORKLOAD)
 CLUSTER_SCOPED_KINDS = (PATH, ENTRY, CHANNEL, DNS.kind)
@@ -106,17 +100,11 @@ class ResultBuilder:
     Several methods take a mapping from the name of a Service or workload to the rows of its pods.
     """
 
-    def __init__(self, failure: SimulatedFailure):
+    def __init__(self, failure: SimulatedFailure, classifier: ImpactClassifier):
+        self._classifier = classifier
         self.failure, self.state, self.timeline = failure, failure.state, failure.timeline
         self.data_loss = LostData(failure)
-        self.all_outages = find_outages(
-            failure.health,
-            lambda: self._baseline,
-            from_s=failure.lost_s,
-            include_at_risk=True,
-            include_preexisting=True,
-        )
-        self.new_outages = [outage for outage in self.all_outages if not outage.is_preexisting]
+        self.new_outages = [outage for outage in self.failure.outages if not outage.is_preexisting]
         self.directly_down = {
             outage.name for outage in self.new_outages if outage.is_direct and outage.kind in KINDS_WITH_PODS
         }
@@ -128,25 +116,21 @@ class ResultBuilder:
 
     def with_impacts(self, result: LossAnswer) -> LossAnswer:
         """Return *result* with its impacts. Call it again after adding the tables ``races`` or ``ranges``."""
-        return with_impacts(result, self._outage_impacts, self._overload_impacts, self._classifier)
+        return with_impacts(result, self._observed, self._classifier)
 
     @cached_property
-    def _classifier(self) -> ImpactClassifier:
-        return ImpactClassifier(self.failure.start.case, self.failure.start.state)
+    def _observed(self) -> list[Impact]:
+        """What the detectors find, except for outages that rest on unknown nodes, and what was down already."""
+        failure, unconfirmed = self.failure, set(self.new_outages).difference(self._known_outages)
+        preexisting = outage_impacts((outage for outage in failure.outages if outage.is_preexisting), failure.health)
+        return [*(impact for impact in detect_impacts(failure) if impact.outage not in unconfirmed), *preexisting]
 
-    @cached_property
-    def _outage_impacts(self) -> list[Impact]:
-        """The new and the pre-existing outages in all namespaces."""
-        health, preexisting = self.failure.health, (outage for outage in self.all_outages if outage.is_preexisting)
-        return list(outage_impacts([*self._known_outages, *preexisting], health))
-
-    @cached_property
-    def _overload_impacts(self) -> list[Impact]:
-        failure = self.failure
-        overloads = overload_impacts(
-            failure.start.case, self.timeline, failure.lost_s, baseline=lambda: failure.baseline.timeline
-        )
-        return list(overloads)
+    def _explain(self, vertex: Vertex, pods: Sequence[int], row: Mapping[str, Any]) -> Reason | str:
+        """Return the cause of the downtime in *row*, even if it is no outage."""
+        if not row["none_s"]:
+            return ""
+        loss = self.failure.derive(find_endpoint_losses).get(vertex)
+        return loss.why if loss else self.reasons.explain(pods, row) or ""
 
     def _collect_tables(self) -> LossAnswer:
         state, case, lost_s = self.state, self.failure.start.case, self.failure.lost_s
@@ -179,27 +163,19 @@ class ResultBuilder:
         )
         services = self._services_table(service_series, service_pods)
         workloads = self._workloads_table(workload_series, workload_pods)
-        quorums = lost_quorums_table(self.failure.health, lost_s, lambda: self._baseline)
-        jobs, cron_jobs = scoped_job_tables(self.failure, self.failure.run)
+        quorums = self.failure.derive(find_lost_quorums)
+        jobs, cron_jobs = scoped_job_tables(self.failure, self.failure)
         unknown, as_placed = self._find_on_unknown_nodes({*service_pods, *workload_pods})
-        down_at_end = self._workloads_down_at_end(services, service_pods)
-        down_at_end |= self._workloads_down_at_end(workloads, workload_pods)
-        missing = missing_pods_table(self.failure, down_at_end)
         # Connections to these Services do not depend on when the control plane detects the failure.
         fixed_or_headless = {
             service.key for service in state.cluster.services if service.selector is None or service.headless
         }
         new_nodes, refusals = pool_tables(state) or (None, None)
         refusals = refusals and refusals.where(lambda row: self._is_in_scope(row["workload"]))
-        uncertain = uncertain_workloads(refusals)
         return LossAnswer(
             new_nodes=new_nodes,
             pool_refusals=refusals,
-            on_unknown_pools=frozenset(
-                name
-                for name, pods in (service_pods | workload_pods).items()
-                if uncertain and uncertain.intersection(pod_workload_key(state, pod) for pod in pods) & down_at_end
-            ),
+            on_unknown_pools=frozenset(vertex.key for vertex in find_uncertain_recoveries(self.failure)),
             health=self.failure.health,
             outages=tuple(outage for outage in outages if outage.is_certain),
             on_unknown_nodes=unknown,
@@ -214,11 +190,11 @@ class ResultBuilder:
             services=services,
             workloads=workloads,
             lost_majorities=LOST_QUORUMS.table(row for row in quorums.rows() if self._is_in_scope(row["workload"])),
-            lost_voters=self._lost_voters_table(),
+            lost_voters=self.failure.derive(find_lost_voters),
             hanging=tuple(
                 filter(self._is_in_scope, find_workloads_with_hung_volumes(self.failure.start.state, quorums))
             ),
-            failed_jobs=failed_jobs_table(self.failure),
+            failed_jobs=self.failure.derive(failed_jobs_table),
             failed_pods=failed_pods_table(
                 self.timeline, float(np.nextafter(self.failure.lost_s, 0.0)), self.failure.namespace
             ),
@@ -233,18 +209,18 @@ class ResultBuilder:
             played_s=self.timeline.horizon_s,
             out_of_memory=out_of_memory_table(self.failure),
             refused_by_webhooks=webhook_rejections_table(self.failure),
-            missing_pods=missing,
+            missing_pods=self.failure.derive(missing_pods_table),
             not_restartable=build_not_restartable_table(case, self.failure.start.state, self.failure.restart_checks),
-            refused_connections=self._newly_denied_connections(),
-            node_losses=self.failure.run.tables["node_losses"],
-            pods=self.failure.run.tables["pods"].where(lambda row: self._is_in_scope(row["workload"])),
+            refused_connections=self.failure.derive(find_new_denials),
+            node_losses=node_failure_table(self.timeline),
+            pods=self.failure.pods.where(lambda row: self._is_in_scope(row["workload"])),
             volumes=self.data_loss.local_volumes_table(),
             host_paths=self.data_loss.host_paths_table(),
             required_paths=self.data_loss.required_paths_by_workload(),
             unknown_copies=self.data_loss.systems_with_unknown_replicas(),
             cluster_state_lost=self.data_loss.is_cluster_state_lost(),
             unknown_volumes=len(self.data_loss.pvcs_without_pv),
-            empty_dirs=self._empty_dirs_table(missing),
+            empty_dirs=self.failure.derive(find_emptied_directories),
             emptied=len(self.data_loss.cleared_empty_dirs),
             control_plane_down=self._is_control_plane_down(),
             failing={
@@ -259,7 +235,11 @@ class ResultBuilder:
             outlasting=self._reasons_after_endpoint_recovery(failing, services),
             returns=self._recovery_order_table(),
             lags=lag_table(self.failure.health).where(lambda row: self._is_in_scope(row["workload"])),
-            degraded=self._find_degraded(service_pods, failing),
+            degraded={
+                impact.name: str(impact.dependency)
+                for impact in self._observed
+                if impact.effect is Effect.LOSES_DEPENDENCY and impact.name in service_pods
+            },
             pending=pending_at_end_table(self.timeline).where(lambda row: self._is_in_scope(row["workload"])),
             partly_evicted=self.failure.is_partly_evicted(),
             on_new_nodes=self._find_waiting_for_nodes(services, service_pods)
@@ -273,49 +253,11 @@ class ResultBuilder:
 
     def _services_table(self, series: list[ServiceSeries], service_pods: Mapping[str, list[int]]) -> Table:
         """Tabulate the endpoints and downtime of each Service, with the cause of the downtime."""
-        rows = list(service_table(series, self.timeline.horizon_s, self.failure.health).rows())
-        down = {row["service"] for row in rows if row["none_s"]}
-        remarks_by_service = failover_remarks(self.state, down, self.failure.surviving_pods())
-        explained = []
-        for row in rows:
-            why = self.reasons.explain(service_pods[row["service"]], row)
-            explained.append({**row, "why": _append_remark(why, remarks_by_service.get(row["service"], ""))})
+        explained = (
+            {**row, "why": self._explain(service_vertex(row["service"]), service_pods[row["service"]], row)}
+            for row in service_table(series, self.timeline.horizon_s, self.failure.health).rows()
+        )
         return SERVICES_AFTER_LOSS.table(explained)
-
-    def _workloads_down_at_end(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> set[str]:
-        """Return the workloads behind the rows of *table* that are still down when the run ends."""
-        name_column = next(iter(table.columns))
-        down = (row[name_column] for row in table.rows() if row["none_s"] and row["none_to_s"] is None)
-        return {pod_workload_key(self.state, pod) for name in down for pod in pods_by_name[name]}
-
-    def _empty_dirs_table(self, missing: Table) -> Table:
-        """Build the table ``empty_dirs``, leaving out workloads whose affected pods are all permanently *missing*."""
-        never_replaced = Counter[str]()
-        for row in missing.rows():
-            if row["for_good"]:
-                never_replaced[row["workload"]] += row["pods"]
-        restarting = (
-            Counter(pod_workload_key(self.state, pod) for pod in self.failure.pods_on_failed_nodes) - never_replaced
-        )
-        return self.data_loss.empty_dirs_table().where(lambda row: row["workload"] in restarting)
-
-    def _newly_denied_connections(self) -> Table | None:
-        """Tabulate the connections that NetworkPolicies deny only because of the failure; None without policies."""
-        if not self.failure.health.denials:
-            return None
-        # Imported late, because most runs have no policy.
-        from gxsim.analysis.scenario.denied_connections import denied_connections_table
-
-        case, connection_key = self.failure.start.case, itemgetter("kind", "caller", "target", "port", "is_certain")
-        denied = denied_connections_table(case, self.failure.health)[0].where(
-            lambda row: (
-                row["from_s"] >= self.failure.lost_s and any(map(self._is_in_scope, (row["caller"], row["target"])))
-            )
-        )
-        in_baseline = (
-            set(map(connection_key, denied_connections_table(case, self._baseline)[0].rows())) if len(denied) else set()
-        )
-        return denied.where(lambda row: connection_key(row) not in in_baseline)
 
     def _reasons_after_repair(
         self, failing: Table, workloads: Table, workload_pods: Mapping[str, list[int]]
@@ -376,26 +318,6 @@ class ResultBuilder:
             if not (outage.is_direct and outage.vertex in workloads)
             and unknown.isdisjoint(link.vertex for link in causes.chain(outage.vertex, outage.start_s))
         ]
-
-    def _find_degraded(self, services: Collection[str], failing: Table) -> dict[str, str]:
-        """Map each of *services* that stays up but loses an optional dependency to the name of that dependency."""
-        health, degraded = self.failure.health, dict[str, str]()
-        causes = RootCauseFinder(health)
-        down = set(failing.columns["object"])
-        for name in services:
-            if name in down:
-                continue
-            times_s, states = health.states.from_dependencies(service_vertex(name))
-            degraded_at_s = times_s[(states == DEGRADED) & (times_s >= self.failure.lost_s)]
-            if not len(degraded_at_s):
-                continue
-            dependencies = (link.dependency for link in causes.chain(service_vertex(name), degraded_at_s[0]))
-            lacking = next(
-                (dependency.target for dependency in dependencies if dependency and not is_selector(dependency)), None
-            )
-            if lacking and lacking.kind != GROUP:
-                degraded[name] = lacking.key
-        return degraded
 
     def _summarise_input(self) -> InputSummary:
         """Summarise the input, keeping only the notes that matter to this failure."""
@@ -506,11 +428,11 @@ class ResultBuilder:
         interrupted = {series.name: series for series in unready if series.name in self.directly_down}
         if not interrupted:
             return {}
-        service_pods, workload_pods = self._group_pods(self._baseline.timeline.state)
+        service_pods, workload_pods = self._group_pods(self.failure.baseline.timeline.state)
         pods = {name: rows for name, rows in (workload_pods | service_pods).items() if name in interrupted}
         return {
             series.name: replace(interrupted[series.name], answering_at_start=int(series.answering.max()))
-            for series in ready_series(self._baseline.timeline, pods)
+            for series in ready_series(self.failure.baseline.timeline, pods)
         }
 
     def _find_waiting_for_nodes(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> frozenset[str]:
@@ -544,7 +466,7 @@ class ResultBuilder:
                     "none_s": row["none_s"],
                     "none_from_s": row["none_from_s"],
                     "none_to_s": row["none_to_s"],
-                    "why": self.reasons.explain(workload_pods[series.name], row) or "",
+                    "why": self._explain(Vertex(kind, *split_key(series.name)), workload_pods[series.name], row),
                 }
             )
         return WORKLOADS_WITHOUT_SERVICE.table(rows)
@@ -552,28 +474,8 @@ class ResultBuilder:
     def _is_in_scope(self, name: str) -> bool:
         return is_in_namespace(name, self.failure.namespace)
 
-    def _lost_voters_table(self) -> Table:
-        """Tabulate the members that lose their Raft log because of the failure."""
-        voters = lost_voters_table(self.failure.health, self.failure.lost_s)
-        in_baseline = lost_voters_table(self._baseline, self.failure.lost_s).columns["pod"] if len(voters) else ()
-        return LOST_VOTERS.table(
-            row for row in voters.rows() if row["pod"] not in in_baseline and self._is_in_scope(row["pod"])
-        )
-
-    @cached_property
-    def _baseline(self) -> Health:
-        """The status of every object in the run without the failure."""
-        return Health(self.failure.baseline.timeline, self.failure.start.case.model)
-
     def _is_control_plane_down(self) -> bool:
-        return any(outage.kind is OutageKind.CONTROL_PLANE for outage in self.all_outages)
-
-
-def _append_remark(why: Reason | None, remark: str) -> Reason | str:
-    """Return *why* followed by *remark*, or whichever of the two is given."""
-    if why is None or not remark:
-        return why or remark
-    return why.also(Reason(ReasonCode.VERBATIM, details={"message": remark}))
+        return any(outage.kind is OutageKind.CONTROL_PLANE for outage in self.failure.outages)
 
 
 def _count_dead_endpoints(series: ServiceSeries) -> tuple[int, int]:

@@ -6,8 +6,10 @@ from operator import itemgetter
 
 import numpy as np
 
-from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.runner import CompletedRun, simulate_failures
+from gxsim.analysis.core.failures import MAX_WARM_UP_S
+from gxsim.analysis.core.runner import simulate_failures
+from gxsim.analysis.outage.impact import Effect, Impact, object_ref
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
 from gxsim.kube.state.operators import returns_with_node
@@ -64,12 +66,21 @@ def job_failure_events(events: Iterable[Event]) -> Iterator[Event]:
     return iter(by_job.values())
 
 
-def failed_jobs_table(failure: SimulatedFailure) -> Table:
-    """Tabulate the Jobs that fail permanently after the failure but not in the baseline."""
-    certain, possible = _find_job_failures(failure, failure.run), _find_possible_job_failures(failure)
-    in_baseline = (
-        {event.name for event in job_failure_events(failure.baseline.timeline.events)} if certain or possible else set()
-    )
+def detect_failed_jobs(run: ObservedRun) -> Iterator[Impact]:
+    """Yield the Jobs that fail permanently, and the run-to-completion pods without a Job that fail."""
+    for job in run.derive(failed_jobs_table).rows():
+        yield Impact(object_ref(job["job"], "Job"), Effect.JOB_FAILS, job["decided_by"], job)
+    for pod in failed_pods_table(run.timeline, float(np.nextafter(run.from_s, 0.0)), run.namespace).rows():
+        yield Impact(object_ref(pod["pod"], "Pod"), Effect.POD_DELETED, details=pod)
+
+
+def failed_jobs_table(run: ObservedRun) -> Table:
+    """Tabulate the Jobs that fail permanently in *run* but not in its baseline."""
+    certain = _find_job_failures(run, run.timeline)
+    possible = _find_possible_job_failures(run) if isinstance(run, SimulatedFailure) else {}
+    in_baseline = set[str]()
+    if (certain or possible) and run.baseline:
+        in_baseline = {event.name for event in job_failure_events(run.baseline.timeline.events)}
     return FAILED_JOBS.table(
         {
             "job": name,
@@ -82,10 +93,10 @@ def failed_jobs_table(failure: SimulatedFailure) -> Table:
     )
 
 
-def _find_job_failures(failure: SimulatedFailure, run: CompletedRun) -> dict[str, Event]:
-    """Map each Job that fails permanently in *run*, once the failure has begun, to its Event."""
-    events = [event for event in job_failure_events(run.timeline.events) if event.time_s >= failure.lost_s]
-    return {event.name: event for event in events if is_in_namespace(event.name, failure.namespace)}
+def _find_job_failures(run: ObservedRun, timeline: Timeline) -> dict[str, Event]:
+    """Map each Job that fails permanently in *timeline*, once *run* is disturbed, to its Event."""
+    events = [event for event in job_failure_events(timeline.events) if event.time_s >= run.from_s]
+    return {event.name: event for event in events if is_in_namespace(event.name, run.namespace)}
 
 
 def _find_possible_job_failures(failure: SimulatedFailure) -> dict[str, Event]:
@@ -95,18 +106,18 @@ def _find_possible_job_failures(failure: SimulatedFailure) -> dict[str, Event]:
     under its name, because it is unknown which of them would be running.
     """
     notes = failure.start.state.notes
-    if failure.lost_s == BEGIN_S or not any(
+    if failure.lost_s <= MAX_WARM_UP_S or not any(
         note.about == ABOUT_RUN_TIMES and note.category == UNKNOWN for note in notes
     ):
         return {}
     run = next(simulate_failures(failure.start.with_endless_jobs(), (), [failure.run.spec]))
-    events, owners = _find_job_failures(failure, run), run.state.owners
+    events, owners = _find_job_failures(failure, run.timeline), run.state.owners
     jobs = {owner.key: owner for owner in owners if owner.kind == "Job"}
     top_owners = {name: job if job.parent == NO_OWNER else owners[job.parent] for name, job in jobs.items()}
     return {top_owners[name].key: event for name, event in events.items() if event.reason != "DeadlineExceeded"}
 
 
-def scoped_job_tables(failure: SimulatedFailure, run: CompletedRun) -> list[Table]:
+def scoped_job_tables(failure: SimulatedFailure, run: ObservedRun) -> list[Table]:
     """Build the tables ``jobs`` and ``cron_jobs`` of *run*, limited to the failure's namespace."""
     case = failure.start.case
     return [

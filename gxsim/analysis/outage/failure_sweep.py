@@ -1,31 +1,44 @@
-"""Try many failures on one cluster: choose them, simulate each from the same state, and cache the outages."""
+"""The failure evaluator: every command asks a ``FailureSweep`` what a failure does.
+
+The size of a cluster decides only how many failures are simulated. Each of the others is proven or unknown.
+"""
 
 import gc
 import math
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any, TypeVar
 
 import numpy as np
 
 from gxsim.analysis.core.failures import BEGIN_S, Failure, FailureKind, fail_nodes
+from gxsim.analysis.core.missing_kinds import has_preempted
 from gxsim.analysis.core.parallel import parallel_map
 from gxsim.analysis.core.reschedule import choose_node_sets
-from gxsim.analysis.core.runner import RunSpec, SimulationStart, simulate_failures
-from gxsim.analysis.core.work_budget import WORK_PER_DISPLACED_POD, count_work
+from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
+from gxsim.analysis.core.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, count_work
 from gxsim.analysis.outage import simulated_failure
+from gxsim.analysis.outage.damage import Damage, EvaluationMethod
+from gxsim.analysis.outage.detectors import detect_impacts
 from gxsim.analysis.outage.failure_screen import FailureScreen
+from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.immediate_failure import record_immediate_failure
+from gxsim.analysis.outage.impact import Effect, Impact, is_route, sort_impacts
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.engine.components import ETCD
+from gxsim.util.progress import SIMULATE, step
 
 Result = TypeVar("Result")
 MAX_EXHAUSTIVE = 64  # up to this many failures of one kind are simulated even if the screen shows no harm
@@ -33,38 +46,162 @@ MAX_ENUMERATED = 5_000  # sets of nodes that are screened one by one: all pairs 
 
 
 class FailureSweep:
-    """Simulate failures of the cluster at *start*, one per run.
+    """Evaluate failures of the cluster at *start*. ``simulated`` holds the outcomes of all runs so far.
 
     Parameters
     ----------
     start
         The initial state, which no run changes.
-    duration_s
-        How long each failure lasts. None is until repair.
+    namespace
+        Report only the impacts on this namespace and on cluster-wide objects.
+    at_s, duration_s
+        When each failure begins, and how long it lasts. None is until repair.
     horizon_s
         When each run ends. By default it is as long as in ``lose``.
     warm_up_s
-        If pods start or stop by themselves before this time, failures begin then. Otherwise they begin at ``BEGIN_S``.
+        If pods start or stop by themselves before this time, failures begin then. Otherwise they begin at *at_s*.
     jobs
         Worker processes for ``map``. With 0, workers start only if they save time.
+    measure
+        Computes ``Damage.metrics`` while the run is at hand. The function and its result must be picklable.
+    progress
+        Called with the number of finished and of planned simulations.
     """
 
     def __init__(
         self,
         start: SimulationStart,
         *,
+        namespace: str = "",
+        at_s: float = BEGIN_S,
         duration_s: float | None = None,
         horizon_s: float | None = None,
         warm_up_s: float = BEGIN_S,
         jobs: int = 1,
+        measure: Callable[[SimulatedFailure], Mapping[str, Any]] | None = None,
+        progress: Callable[[int, int], None] | None = None,
     ):
         self.start, self.duration_s, self.jobs = start, duration_s, jobs
-        self._horizon_s, self._warm_up_s = horizon_s, max(warm_up_s, BEGIN_S)
-        self._outages: dict[Hashable, list[Outage]] = {}
+        self.namespace, self._measure, self._progress = namespace, measure, progress
+        self._at_s, self._horizon_s, self._warm_up_s = at_s, horizon_s, max(warm_up_s, at_s)
+        self.simulated: dict[Failure, Damage] = {}
+        self._runs: dict[Hashable, Damage] = {}  # a zone shares its run with the same set of nodes
+        self._predicted: dict[Failure, Damage] = {}
 
     def __getstate__(self) -> dict[str, Any]:
         # A Health is large and compares its states by identity, so a worker that needs one simulates its own.
-        return {name: value for name, value in vars(self).items() if name not in ("baseline", "screen", "classifier")}
+        rebuilt = ("baseline", "observed_baseline", "screen", "classifier")
+        kept = {name: value for name, value in vars(self).items() if name not in rebuilt}
+        return kept | {"simulated": {}, "_runs": {}, "_predicted": {}, "_progress": None}
+
+    # ---- outcomes -----------------------------------------------------------------------------------------------
+
+    def evaluate(self, failure: Failure) -> Damage:
+        """Return the outcome of *failure*, simulating it once."""
+        if failure not in self.simulated:
+            self._record(failure, self._runs.get(self.run_key(failure)) or self._simulate_damage(failure))
+        return self.simulated[failure]
+
+    def evaluate_all(
+        self, failures: Sequence[Failure], budget: WorkBudget | None = None, subject: str = "failures"
+    ) -> list[Damage]:
+        """Simulate *failures* whatever they cost, in parallel, and report progress as *subject*.
+
+        Their estimated work is charged to *budget*, so that later choices do not depend on worker processes.
+        """
+        pending = [failure for failure in dict.fromkeys(failures) if failure not in self.simulated]
+        new = {self.run_key(failure): failure for failure in pending if self.run_key(failure) not in self._runs}
+        if budget:
+            budget.charge(sum(map(self.estimate_work, new.values())))
+        planned = len(self.simulated) + len(pending)
+        results = self.map(FailureSweep._simulate_damage, list(new.values()))
+        with step(SIMULATE, subject) as progress:
+            for done, failure in enumerate(pending):
+                progress.advance(done, len(pending))
+                self._record(failure, self._runs.get(self.run_key(failure)) or next(results))
+                if self._progress is not None:
+                    self._progress(len(self.simulated), planned)
+        next(results, None)  # ends the workers
+        return [self.simulated[failure] for failure in failures]
+
+    def cover(
+        self,
+        failures: Sequence[Failure],
+        budget: WorkBudget,
+        needs_run: Callable[[Damage], bool] | None = None,
+        *,
+        decides_verdict: bool = True,
+        subject: str = "failures",
+    ) -> list[Damage]:
+        """Return an outcome for each of the node or zone *failures*, simulating in their order while *budget* lasts.
+
+        A failure is simulated if its prediction cannot be proven, or if it *needs_run*, for example for its downtimes.
+        """
+        work = budget.remaining_for_verdict if decides_verdict else budget.remaining
+        wanted = (f for f in failures if (needs_run and needs_run(self.predict(f))) or self.prove(f).is_unknown)
+        if not self.start.case.cluster.has_placeholder_nodes:
+            self.evaluate_all(self.select_affordable(wanted, work), budget, subject)
+        return [self.prove(failure) for failure in failures]
+
+    def predict(self, failure: Failure) -> Damage:
+        """Return what is known about a failure of nodes without a further run: its outcome, or what the graph shows."""
+        if failure in self.simulated:
+            return self.simulated[failure]
+        if failure.kind == FailureKind.NODES:  # not cached, because it takes over the downtimes of its nodes
+            return self._predict_damage(failure)
+        if failure not in self._predicted:
+            self._predicted[failure] = self._predict_damage(failure)
+        return self._predicted[failure]
+
+    def prove(self, failure: Failure) -> Damage:
+        """Like ``predict``, but mark the outcome as proven if a simulation would find no more."""
+        damage = self.predict(failure)
+        if damage.is_unknown and self.screen.is_conclusive(failure.nodes):
+            return replace(damage, method=EvaluationMethod.SCREENED)
+        return damage
+
+    def _record(self, failure: Failure, damage: Damage) -> None:
+        self._runs[self.run_key(failure)] = damage
+        self.simulated[failure] = replace(damage, failure=failure)
+
+    def _simulate_damage(self, failure: Failure) -> Damage:
+        run = self.inspect(failure)
+        caused = (impact for impact in detect_impacts(run) if not impact.is_preexisting)
+        return Damage(
+            failure=failure,
+            nodes=self._node_names(failure),
+            method=EvaluationMethod.SIMULATED,
+            impacts=find_impacts(caused, self.classifier, self.namespace),
+            has_preemption=has_preempted(run.timeline),
+            metrics=self._measure(run) if self._measure else {},
+        )
+
+    def _predict_damage(self, failure: Failure) -> Damage:
+        down, at_risk = self.screen.added_outages(failure)
+        observed = [Impact(ObjectRef(*vertex), Effect.DOWN) for vertex in sorted(down)]
+        observed += [Impact(ObjectRef(*vertex), Effect.AT_RISK) for vertex in sorted(at_risk)]
+        impacts = list(find_impacts(observed, self.classifier, self.namespace)) if observed else []
+        for node in failure.nodes if failure.kind == FailureKind.NODES else ():
+            alone = self.predict(fail_nodes(self.start.state, (node,)))
+            impacts += (impact for impact in alone.impacts if impact.effect in (Effect.DOWN, Effect.AT_RISK))
+        impacts.sort(key=lambda impact: (impact.is_down, impact.observed_s))
+        worst = {impact.object: impact for impact in impacts}
+        return Damage(
+            failure=failure,
+            nodes=self._node_names(failure),
+            method=EvaluationMethod.INCONCLUSIVE,
+            impacts=sort_impacts(worst.values()),
+        )
+
+    def _node_names(self, failure: Failure) -> tuple[str, ...]:
+        return tuple(self.start.state.nodes[node].name for node in failure.nodes)
+
+    # ---- the cluster without a failure --------------------------------------------------------------------------
+
+    @cached_property
+    def observed_baseline(self) -> ObservedRun:
+        """The ``baseline`` with what detectors have derived from it, which all failures share."""
+        return ObservedRun(self.start, self.baseline, self.begin_s)
 
     @cached_property
     def baseline(self) -> Health:
@@ -74,12 +211,12 @@ class FailureSweep:
     @cached_property
     def begin_s(self) -> float:
         """The time at which each failure begins."""
-        if self._warm_up_s == BEGIN_S:
-            return BEGIN_S
+        if self._warm_up_s == self._at_s:
+            return self._at_s
         times_s, pods, _ = self.baseline.intrinsic.serving_changes
         is_early = (times_s > 0) & (times_s <= self._warm_up_s) & ~one_off_pods(self.baseline.timeline.state)[pods]
         kinds = {self.baseline.intrinsic.pod_workloads[pod].kind for pod in pods[is_early].tolist()}
-        return self._warm_up_s if kinds.difference(BATCH_KINDS) else BEGIN_S
+        return self._warm_up_s if kinds.difference(BATCH_KINDS) else self._at_s
 
     @cached_property
     def screen(self) -> FailureScreen:
@@ -91,6 +228,8 @@ class FailureSweep:
     def classifier(self) -> ImpactClassifier:
         """The entry points and impact classes of the cluster, for ``find_impacts``."""
         return ImpactClassifier(self.start.case, self.start.state)
+
+    # ---- choosing failures --------------------------------------------------------------------------------------
 
     def node_sets(self, size: int, limit: int = 0) -> list[Failure]:
         """List the failures of *size* nodes at once, provided that a node remains.
@@ -112,6 +251,17 @@ class FailureSweep:
             return list(failures)
         flagged = [failure for failure in failures if any(self.screen.added_outages(failure))]
         return self.rank(flagged if len(flagged) >= limit else failures)[:limit]  # spares the others' capacity bounds
+
+    def select_affordable(self, failures: Iterable[Failure], work: float) -> list[Failure]:
+        """Return as many of the unsimulated *failures*, in order, as fit in *work*."""
+        chosen = []
+        for failure in failures:
+            if failure not in self.simulated:
+                work -= self.estimate_work(failure)
+                if work < 0:
+                    break
+                chosen.append(failure)
+        return chosen
 
     def rank(self, failures: Sequence[Failure]) -> list[Failure]:
         """Sort node failures by risk, then by the quorums, other objects and pods that they take down."""
@@ -135,6 +285,29 @@ class FailureSweep:
         state = self.start.state
         return np.bincount(state.pod_node[state.pod_active & state.pod_running], minlength=len(state.nodes)).tolist()
 
+    # ---- runs ---------------------------------------------------------------------------------------------------
+
+    def inspect(self, failure: Failure) -> SimulatedFailure:
+        """Simulate *failure* and return the whole run, which is not cached."""
+        faults = build_faults(self.start.settled, failure, self.begin_s, self.duration_s)
+        return self._observe((_as_target(failure),), faults)
+
+    def inspect_targets(self, targets: tuple[ObjectTarget, ...]) -> SimulatedFailure:
+        """Like ``inspect``, for any nodes, zones and workloads that fail together."""
+        faults = simulated_failure.build_target_faults(self.start.state, targets, self.begin_s, self.duration_s)
+        return self._observe(targets, faults)
+
+    def _observe(self, targets: tuple[ObjectTarget, ...], faults: Sequence[Fault]) -> SimulatedFailure:
+        return SimulatedFailure(
+            self.start,
+            self._complete(faults, self._end_s(self.begin_s)),
+            targets,
+            lost_s=self.begin_s,
+            duration_s=self.duration_s,
+            baseline=lambda: self.observed_baseline,
+            namespace=self.namespace,
+        )
+
     def simulate(self, failure: Failure) -> Health:
         """Simulate *failure*. The result holds a whole cluster state and is not cached."""
         faults = build_faults(self.start.settled, failure, self.begin_s, self.duration_s)
@@ -147,10 +320,12 @@ class FailureSweep:
 
     def run(self, faults: Sequence[Fault], horizon_s: float) -> Health:
         """Simulate arbitrary *faults* from the same initial state."""
+        return Health(self._complete(faults, horizon_s).timeline, self.start.case.model)
+
+    def _complete(self, faults: Sequence[Fault], horizon_s: float) -> CompletedRun:
         if faults:
             gc.collect(1)  # the previous run may have left reference cycles, and the collector may be paused
-        run = next(simulate_failures(self.start, (), [RunSpec(faults=tuple(faults), horizon_s=horizon_s)]))
-        return Health(run.timeline, self.start.case.model)
+        return next(simulate_failures(self.start, (), [RunSpec(faults=tuple(faults), horizon_s=horizon_s)]))
 
     def find_outages(self, health: Health, **options: Any) -> list[Outage]:
         """Call ``find_outages`` on a run of this sweep, with its baseline and start time."""
@@ -158,9 +333,7 @@ class FailureSweep:
 
     def outages(self, failure: Failure) -> list[Outage]:
         """Return the outages that *failure* causes, simulating it once."""
-        if (key := self.run_key(failure)) not in self._outages:
-            self._outages[key] = self.find_outages(self.simulate(failure))
-        return self._outages[key]
+        return [impact.outage for impact in self.evaluate(failure).down if impact.outage and not is_route(impact)]
 
     def map(
         self, measure: Callable[["FailureSweep", Failure], Result], failures: Sequence[Failure]
@@ -198,8 +371,11 @@ def build_faults(state: ClusterState, failure: Failure, at_s: float, duration_s:
     if failure.kind == FailureKind.SPOT:
         selector = FaultSelector(nodes=tuple(state.nodes[node].name for node in failure.nodes))
         return (fault(kind="NodeChaos", action="spot-interruption", selector=selector, duration_s=None),)
-    target = ObjectTarget(kind=failure.kind, name=failure.name, nodes=failure.nodes, pods=failure.pods)
-    faults = simulated_failure.build_target_faults(state, [target], at_s, duration_s)
+    faults = simulated_failure.build_target_faults(state, [_as_target(failure)], at_s, duration_s)
     if failure.kind == FailureKind.CRASH_LOOP:
         return (fault(kind="PodChaos", action="crash-loop", selector=faults[0].selector),)
     return faults
+
+
+def _as_target(failure: Failure) -> ObjectTarget:
+    return ObjectTarget(kind=failure.kind.capitalize(), name=failure.name, nodes=failure.nodes, pods=failure.pods)

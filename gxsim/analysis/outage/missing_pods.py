@@ -1,11 +1,14 @@
 """Find the pods that are not replaced after a failure, even if their Service keeps an endpoint."""
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
-from gxsim.analysis.outage.simulated_failure import RECOVERY_S, SimulatedFailure
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.impact import Effect, Impact, object_ref
+from gxsim.analysis.outage.outage_reasons import find_endpoint_losses, find_uncertain_workloads
+from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.placement.admission_denials import describe_denial, find_permanent_denial, locate_denial
 from gxsim.analysis.placement.replacement_fit import KUBELET
 from gxsim.analysis.placement.restart_tables import describe_restart_obstacle
@@ -18,9 +21,10 @@ from gxsim.kube.state import NO_OWNER, pod_workload_key
 from gxsim.kube.state.operators import template_of
 from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.denial import QUOTA_EXCEEDED, WEBHOOK
 from gxsim.model.k8s.names import is_in_namespace, split_key
-from gxsim.simulation.dependencies.graph import group_vertex
+from gxsim.simulation.dependencies.graph import Vertex, group_vertex
 from gxsim.simulation.dependencies.outages import evaluated_groups
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES
@@ -62,12 +66,37 @@ CAUSE_BY_STAGE = {
 }
 
 
-def missing_pods_table(failure: SimulatedFailure, down: Collection[str]) -> Table:
-    """Tabulate the pods that are not replaced, by workload and cause.
+def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
+    """Yield the workloads that lack pods at the end. Pods that only wait for the repair of their node do no harm."""
+    uncertain, missing = failure.derive(find_uncertain_workloads), failure.derive(missing_pods_table)
+    for pods in missing.typed_rows():
+        severity = Verdict.UNKNOWN if pods["workload"] in uncertain else None
+        yield Impact(object_ref(pods["workload"]), Effect.PODS_MISSING, pods["why"], pods, severity=severity)
+    replicas = [row for row in failure.unrecovered if row["kind"] in SCALABLE_KINDS and _has_stopped(failure, row)]
+    first_rows = {row["workload"]: row for row in reversed(replicas)}
+    stopped = _count_by_workload([{**row, "pods": row["pods"] - row["never_up"]} for row in replicas])
+    for workload, count in (stopped - _count_by_workload(list(missing.rows()))).items():
+        if workload in failure.derive(_find_worse_than_baseline):
+            row = first_rows[workload]
+            details = {"pods": count, "kind": row["kind"], "cause": row["cause"]}
+            yield Impact(object_ref(workload), Effect.PODS_MISSING, row["why"], details, severity=Verdict.OK)
 
-    *down* names the workloads that, or whose Service, are down at the end of the run.
-    """
+
+def missing_pods_table(failure: SimulatedFailure) -> Table:
+    """Tabulate the pods that are not replaced, by workload and cause."""
+    losses = failure.derive(find_endpoint_losses).values()
+    down = {workload for loss in losses if loss.is_permanent for workload in loss.workloads}
     return MISSING_PODS.table(_MissingPodFinder(failure).rows(down))
+
+
+def _has_stopped(failure: SimulatedFailure, unrecovered: Mapping[str, Any]) -> bool:
+    """Return True if a row of the table ``unrecovered`` has a replica that served until the failure or later."""
+    return bool(unrecovered["pods"] > unrecovered["never_up"] and unrecovered["since_s"] >= failure.lost_s)
+
+
+def _find_worse_than_baseline(failure: SimulatedFailure) -> Collection[str]:
+    """Return the workloads that lack more pods at the end than they do in the baseline."""
+    return _count_by_workload(failure.unrecovered) - _count_by_workload(failure.baseline.unrecovered)
 
 
 def is_waiting_for_repair(unrecovered: Mapping[str, Any]) -> bool:
@@ -82,18 +111,19 @@ class _MissingPodFinder:
 
     def __init__(self, failure: SimulatedFailure):
         self.failure, self.state = failure, failure.state
-        owners = enumerate(self.state.owners)
-        self.owners = {(owner.kind, owner.key): row for row, owner in owners if owner.parent == NO_OWNER}
+
+    def _find_owner(self, unrecovered: Mapping[str, Any]) -> int:
+        workload = Vertex(unrecovered["kind"], *split_key(unrecovered["workload"]))
+        return max(self.failure.health.graph.workloads.get(workload, ()), default=NO_OWNER)
 
     def rows(self, down: Collection[str]) -> list[dict[str, Any]]:
         """Return one row per workload and cause, permanently missing pods first."""
         failure, is_repaired = self.failure, self.failure.duration_s is not None
         on_unknown_nodes = {pod_workload_key(self.state, pod) for pod in failure.on_unknown_node.nonzero()[0].tolist()}
-        unrecovered_rows = failure.unrecovered_after(RECOVERY_S)
         groups: dict[tuple[str, str, str], dict[str, Any]] = {}
-        for unrecovered in unrecovered_rows:
+        for unrecovered in failure.unrecovered:
             name, count = unrecovered["workload"], unrecovered["pods"] - unrecovered["never_up"]
-            if not count or unrecovered["since_s"] < failure.lost_s:
+            if not _has_stopped(failure, unrecovered):
                 continue
             if name in on_unknown_nodes or not is_in_namespace(name, failure.namespace):
                 continue
@@ -122,10 +152,7 @@ class _MissingPodFinder:
                     "is_outage": name in down and (cause == unrecovered["cause"] or not (denial or obstacle)),
                 }
             groups[key]["pods"] += count
-        if not groups:
-            return []
-        worse_than_baseline = _count_by_workload(unrecovered_rows) - _count_by_workload(failure.unrecovered_in_baseline)
-        rows = (row for row in groups.values() if row["workload"] in worse_than_baseline)
+        rows = (row for row in groups.values() if row["workload"] in failure.derive(_find_worse_than_baseline))
         return sorted(rows, key=lambda row: (not row["for_good"], not row["leaves"], row["workload"]))
 
     def _pinned_by_operator(self, unrecovered: Mapping[str, Any]) -> Reason | None:
@@ -166,7 +193,7 @@ class _MissingPodFinder:
 
         For a Terminating pod, this is what would block the replacement once the pod is gone.
         """
-        owner = self.owners.get((unrecovered["kind"], unrecovered["workload"]), NO_OWNER)
+        owner = self._find_owner(unrecovered)
         if (
             unrecovered["cause"] in ADMISSION_CAUSES
             and owner != NO_OWNER
@@ -215,8 +242,9 @@ class _MissingPodFinder:
 
     @cached_property
     def _pods(self) -> dict[tuple[str, str], int]:
-        """The rows of the pods that exist at the end, by workload and pod name."""
-        pods = self.state.pod_exists.nonzero()[0].tolist()
+        """The rows of the pods that exist but do not serve at the end, by workload and pod name."""
+        is_serving = self.state.pod_active & self.state.pod_ready & self.state.pod_serving
+        pods = (self.state.pod_exists & ~is_serving).nonzero()[0].tolist()
         return {(pod_workload_key(self.state, pod), self.state.pod_names[pod]): pod for pod in pods}
 
     @cached_property

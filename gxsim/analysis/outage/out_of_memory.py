@@ -1,6 +1,10 @@
 """Find the pods that are OOMKilled or evicted under memory pressure after a failure has displaced other pods."""
 
-from gxsim.analysis.outage.simulated_failure import SimulatedFailure
+from collections.abc import Iterator
+
+from gxsim.analysis.outage.impact import Effect, Impact, object_ref
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.kube.state import Event
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.results.events import memory_events
@@ -19,10 +23,21 @@ OUT_OF_MEMORY = TableSchema(
 )
 
 
-def out_of_memory_table(failure: SimulatedFailure) -> Table:
-    """Tabulate the OOM kills and memory evictions that the baseline does not have, by node and workload."""
-    events_by_workload = memory_events(failure.timeline, failure.lost_s)
-    in_baseline = memory_events(failure.baseline.timeline, failure.lost_s) if events_by_workload else {}
+def detect_out_of_memory(run: ObservedRun) -> Iterator[Impact]:
+    """Yield an impact for each workload and node on which its pods are OOMKilled or evicted for memory."""
+    for killed in out_of_memory_table(run).rows():
+        yield Impact(object_ref(killed["workload"]), Effect.OUT_OF_MEMORY, details=killed)
+
+
+def find_memory_kills(run: ObservedRun) -> dict[tuple[str, str], list[Event]]:
+    """Return the OOM kills and memory evictions that the baseline does not have, by node and workload."""
+    events = memory_events(run.timeline, run.from_s)
+    in_baseline = run.baseline.derive(find_memory_kills) if events and run.baseline else {}
+    return {key: kills for key, kills in events.items() if key not in in_baseline}
+
+
+def out_of_memory_table(run: ObservedRun) -> Table:
+    """Build the table ``out_of_memory``."""
     return OUT_OF_MEMORY.table(
         {
             "node": node,
@@ -31,6 +46,6 @@ def out_of_memory_table(failure: SimulatedFailure) -> Table:
             "evicted": sum(event.reason == "Evicted" for event in events),
             "first_s": events[0].time_s,
         }
-        for (node, workload), events in events_by_workload.items()
-        if (node, workload) not in in_baseline and is_in_namespace(workload, failure.namespace)
+        for (node, workload), events in run.derive(find_memory_kills).items()
+        if is_in_namespace(workload, run.namespace)
     )

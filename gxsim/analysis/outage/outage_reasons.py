@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import cached_property
 from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.outage.lost_data import LostData, persistent_pvc_keys
-from gxsim.analysis.outage.roles import explain_failover
+from gxsim.analysis.outage.roles import explain_failover, failover_remarks
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, RECOVERY_S, SimulatedFailure
 from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.placement.unschedulable import (
@@ -25,17 +26,21 @@ from gxsim.kube.state import pod_top_owners, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.operators import managed_groups
 from gxsim.kube.state.ownership import describe_unsimulated_owner
 from gxsim.kube.state.roles import follows_role
-from gxsim.kube.state.selection import service_membership
+from gxsim.kube.state.selection import all_member_pods, long_running_services, service_membership
 from gxsim.model.k8s.cluster import Service
-from gxsim.model.k8s.names import name_in
+from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.model.k8s.pod import DEFAULT_TOLERATION_S
+from gxsim.simulation.dependencies.endpoints import ready_series, series_since
 from gxsim.simulation.dependencies.graph import Vertex, service_vertex
+from gxsim.simulation.dependencies.outages import OutageKind
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.dependencies.root_cause import immediate_reason as first_reason
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.results.cached_images import find_cached_image_recoveries
 from gxsim.simulation.results.events import is_out_of_memory
+from gxsim.simulation.results.node_pools import pool_tables, uncertain_workloads
+from gxsim.simulation.results.services import service_table
 from gxsim.util.units import listed
 
 MAX_REASONS = 3
@@ -96,6 +101,54 @@ SELF_CONTAINED_CODES = {
     ReasonCode.NO_NODE_FITS,
     ReasonCode.SELECTOR_MATCHES_NO_NODE,
 }
+
+
+class EndpointLoss(NamedTuple):
+    """Why a Service or workload has no ready pod for a time, the *workloads* behind it, and whether that lasts."""
+
+    why: Reason
+    workloads: frozenset[str]
+    is_permanent: bool
+
+
+def find_endpoint_losses(failure: SimulatedFailure) -> dict[Vertex, EndpointLoss]:
+    """Explain each outage in the failure's namespace in which a Service or workload loses its last ready pod."""
+    state, intrinsic = failure.state, failure.health.intrinsic
+    outages = [o for o in failure.outages if o.is_direct and is_in_namespace(o.name, failure.namespace)]
+    workloads = {o.name: intrinsic.pods(o.vertex) for o in outages if o.kind is OutageKind.WORKLOAD}
+    of_workloads = {series.name: series for series in ready_series(failure.timeline, workloads)} if workloads else {}
+    series_by_kind = {OutageKind.SERVICE: intrinsic.series, OutageKind.WORKLOAD: of_workloads}
+    services = {outage.name for outage in outages if outage.kind is OutageKind.SERVICE}
+    members = long_running_services(state) if services else {}
+    remarks = failover_remarks(state, services, failure.surviving_pods())
+    reasons, losses = OutageReasons(failure, LostData(failure)), {}
+    for outage in outages:
+        if not (series := series_by_kind.get(outage.kind, {}).get(outage.name)):
+            continue
+        series = series_since(series, failure.lost_s)
+        if not (series.answering_at_start or outage.is_preexisting):  # the failure interrupts its start-up
+            series = replace(series, answering_at_start=1)
+        (row,) = service_table([series], failure.timeline.horizon_s).rows()
+        is_service = outage.kind is OutageKind.SERVICE
+        pods = all_member_pods(members[outage.name]) if is_service else workloads[outage.name]
+        if why := reasons.explain(pods, row):
+            if is_service and outage.name in remarks:
+                why = why.also(Reason(ReasonCode.VERBATIM, details={"message": remarks[outage.name]}))
+            owners = frozenset(pod_workload_key(state, pod) for pod in pods)
+            losses[outage.vertex] = EndpointLoss(why, owners, is_permanent=row["none_to_s"] is None)
+    return losses
+
+
+def find_uncertain_workloads(failure: SimulatedFailure) -> frozenset[str]:
+    """Return the workloads whose Pending pods may get a node from a pool that is not fully known."""
+    _, refusals = pool_tables(failure.state) or (None, None)
+    return uncertain_workloads(refusals)
+
+
+def find_uncertain_recoveries(failure: SimulatedFailure) -> set[Vertex]:
+    """Return the Services and workloads that stay down unless a pool that is not fully known adds a node."""
+    uncertain, losses = failure.derive(find_uncertain_workloads), failure.derive(find_endpoint_losses)
+    return {vertex for vertex, loss in losses.items() if loss.is_permanent and uncertain & loss.workloads}
 
 
 class OutageReasons:

@@ -17,7 +17,7 @@ def overload_impacts(
     timeline: Timeline,
     from_s: float = 0.0,
     *,
-    baseline: Callable[[], Timeline] | None = None,
+    baseline: Callable[[], Timeline | None] | None = None,
     excuses_preexisting: bool = True,
 ) -> Iterator[Impact]:
     """Yield an impact for each workload that is overloaded in *timeline* from *from_s* on.
@@ -27,8 +27,8 @@ def overload_impacts(
     """
     overloads = find_overloads(timeline, case.model, case.began_unix_s, from_s)
     without_failure = []
-    if overloads and baseline and case.model.populations:
-        without_failure = find_overloads(baseline(), case.model, case.began_unix_s, from_s)
+    if overloads and baseline and case.model.populations and (undisturbed := baseline()):
+        without_failure = find_overloads(undisturbed, case.model, case.began_unix_s, from_s)
     for overload in overloads:
         is_unrelated = overload.is_preexisting or any(_covers(other, overload) for other in without_failure)
         yield Impact(

@@ -3,12 +3,16 @@
 A lost quorum is an outage even if members keep running, because clients cannot write.
 """
 
+from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
 
+from gxsim.analysis.outage.impact import Effect, Impact, object_ref
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, series_since
 from gxsim.simulation.dependencies.graph import FROM_MODEL, GROUP, group_vertex
 from gxsim.simulation.dependencies.health import Health
@@ -49,6 +53,31 @@ LOST_VOTERS = TableSchema(
     ),
     given_by=("gxsim lose",),
 )
+
+
+def detect_quorum_damage(run: ObservedRun) -> Iterator[Impact]:
+    """Yield the groups that lose a voter, and the workloads that hang on storage without quorum but are not down."""
+    for voter in run.derive(find_lost_voters).typed_rows():
+        yield Impact(object_ref(voter["group"], GROUP), Effect.LOSES_VOTER, voter["why"], {"pod": voter["pod"]})
+    if hanging := find_workloads_with_hung_volumes(run.start.state, run.derive(find_lost_quorums)):
+        intrinsic = run.health.intrinsic
+        down = (outage.vertex for outage in run.outages if outage.is_certain and not outage.is_preexisting)
+        reported = {intrinsic.pod_workloads[pod].key for vertex in down for pod in intrinsic.pods(vertex)}
+        yield from (Impact(object_ref(workload), Effect.HANGS) for workload in hanging if workload not in reported)
+
+
+def find_lost_voters(run: ObservedRun) -> Table:
+    """Tabulate the members that lose their Raft log in *run* but not in its baseline."""
+    voters = lost_voters_table(run.health, run.from_s)
+    in_baseline = run.baseline.derive(find_lost_voters).columns["pod"] if len(voters) and run.baseline else ()
+    return voters.where(lambda row: row["pod"] not in in_baseline and is_in_namespace(row["pod"], run.namespace))
+
+
+def find_lost_quorums(run: ObservedRun) -> Table:
+    """Tabulate the datastores of all namespaces that lose quorum in *run* but not in its baseline."""
+    if not any(outage.vertex.kind == GROUP for outage in run.outages):
+        return LOST_QUORUMS.table(())
+    return lost_quorums_table(run.health, run.from_s, lambda: run.baseline.health if run.baseline else None)
 
 
 def lost_quorums_table(health: Health, lost_s: float, baseline: Baseline = None) -> Table:

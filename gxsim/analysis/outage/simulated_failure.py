@@ -1,9 +1,9 @@
-"""Simulate one failure and track what happens to the affected pods. All explanations of ``lose`` build on this."""
+"""Simulate one failure and track what happens to the affected pods. All explanations of a failure build on this."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -15,6 +15,7 @@ from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.races import find_races, races_in_namespace
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.core.work_budget import WorkBudget
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.placement.new_node import is_fargate_pod
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
@@ -44,8 +45,8 @@ class NotReplaced(NamedTuple):
     why: Reason | str
 
 
-class SimulatedFailure:
-    """The simulated failure of *targets* at *lost_s*. The run happens when the object is constructed.
+class SimulatedFailure(ObservedRun):
+    """The simulated failure of *targets* at *lost_s*. Get one from ``FailureSweep.inspect``.
 
     Further runs, such as the baseline, are simulated on demand. Pods and nodes are identified by their rows.
 
@@ -61,29 +62,30 @@ class SimulatedFailure:
         Masks of the pods that were serving just before the failure, and of those that ran without serving.
     """
 
+    baseline: ObservedRun
+
     def __init__(
         self,
         start: SimulationStart,
+        run: CompletedRun,
         targets: tuple[ObjectTarget, ...],
+        *,
         lost_s: float,
         duration_s: float | None,
+        baseline: Callable[[], ObservedRun],
         namespace: str,
     ):
-        self.start, self.targets, self.namespace = start, targets, namespace
+        super().__init__(start, Health(run.timeline, start.case.model), lost_s, baseline, namespace)
+        self.run, self.targets = run, targets
         self.lost_s, self.duration_s = lost_s, duration_s
         self.ends_s = np.inf if duration_s is None else lost_s + duration_s
         self.nodes = sorted({row for target in targets for row in target.nodes})
         self.failed_pods = {pod for target in targets for pod in target.pods}
-        self.run = self._simulate(duration_s, ("node_losses", "pods"))
-        self.state, self.timeline = self.run.state, self.run.timeline
         self.ready, self.unready = self._readiness_before()
         self._unrecovered_cache: dict[float, list[dict[str, Any]]] = {}
 
-    def _simulate(self, duration_s: float | None, table_names: Sequence[str], *, until_s: float = 0.0) -> CompletedRun:
-        """Simulate the failure with the given duration, up to *until_s* or else the default horizon."""
-        faults = build_target_faults(self.start.state, self.targets, self.lost_s, duration_s)
-        spec = RunSpec(faults=faults, horizon_s=until_s or failure_horizon_s(self.lost_s, duration_s))
-        return next(simulate_failures(self.start, (), [spec], table_names))
+    def _repeat(self, faults: Sequence[Fault], until_s: float) -> CompletedRun:
+        return next(simulate_failures(self.start, (), [RunSpec(faults=tuple(faults), horizon_s=until_s)]))
 
     def _readiness_before(self) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
         """Return masks of the pods that were serving just before the failure, and of those running but not serving.
@@ -118,11 +120,6 @@ class SimulatedFailure:
         owned = (pod for pod in pods if self.is_in_scope(pod) and self.state.pod_owner[pod] != NO_OWNER)
         return check_restarts(self.start.case, state, owned)
 
-    @cached_property
-    def baseline(self) -> CompletedRun:
-        """The baseline: a run of the same length without the failure."""
-        return next(simulate_failures(self.start, (), [RunSpec(faults=(), horizon_s=self.timeline.horizon_s)]))
-
     def surviving_pods(self) -> NDArray[np.bool_]:
         """Return a mask of the pods that were serving before the failure and are not hit by it."""
         surviving = self.ready & ~np.isin(self.timeline.at("pod_node", self.lost_s), self.nodes)
@@ -144,24 +141,19 @@ class SimulatedFailure:
         return toleration_s(self.state.templates[self.state.pod_template[pod]].tolerations, [UNREACHABLE])
 
     @cached_property
-    def pod_reasons(self) -> PodReasons:
-        """The reasons why pods are not serving, derived from the whole run."""
-        return PodReasons(self.timeline, self.health)
-
-    @cached_property
-    def health(self) -> Health:
-        """The status of every object over the course of the run."""
-        return Health(self.timeline, self.start.case.model)
-
-    @cached_property
     def fates(self) -> dict[int, dict[str, Any]]:
         """The outcome of each serving pod that the failure stopped: its row of the table ``pods``, by pod index."""
-        serving_pods = {pod: self.state.pod_key(pod) for pod in np.flatnonzero(self.ready).tolist()}
+        serving_pods = {pod: self.state.pod_key(pod) for pod in self._find_ready_pods(self.pods.columns["pod"])}
         by_name: dict[str, dict[str, Any]] = {}
-        for row in self.run.tables["pods"].rows():
+        for row in self.pods.rows():
             if row["lost_s"] >= self.lost_s:
                 by_name.setdefault(pod_key_in_row(row), row)
         return {pod: by_name[name] for pod, name in serving_pods.items() if name in by_name}
+
+    def _find_ready_pods(self, names: Sequence[str]) -> list[int]:
+        """Return the pods with one of *names*, in any namespace, that were serving just before the failure."""
+        wanted = set(names)
+        return [pod for pod, name in enumerate(self.state.pod_names) if name in wanted and self.ready[pod]]
 
     @property
     def location_phrase(self) -> str:
@@ -178,13 +170,14 @@ class SimulatedFailure:
         """The run up to the moment of the repair, or the whole run if there is no repair."""
         if self.duration_s is None:
             return self.run
-        return self._simulate(None, (), until_s=self.lost_s + max(self.duration_s, BEGIN_S))
+        unrepaired = [replace(fault, duration_s=None) for fault in self.run.spec.faults]
+        return self._repeat(unrepaired, self.lost_s + max(self.duration_s, BEGIN_S))
 
     def unrecovered_after(self, after_s: float) -> list[dict[str, Any]]:
         """Return the rows of the table ``unrecovered`` at *after_s* after the repair, at most ``RECOVERY_S``."""
         if after_s not in self._unrecovered_cache:
             is_end = after_s >= RECOVERY_S
-            run = self.run if is_end else self._simulate(self.duration_s, (), until_s=self.ends_s + after_s)
+            run = self.run if is_end else self._repeat(self.run.spec.faults, self.ends_s + after_s)
             self._unrecovered_cache[after_s] = self._unrecovered_rows(run)
         return self._unrecovered_cache[after_s]
 
@@ -269,7 +262,7 @@ class SimulatedFailure:
     @cached_property
     def not_replaced_by_pod(self) -> dict[tuple[str, str], NotReplaced]:
         """The reason why each formerly ready pod with a stable name is not replaced, by (workload, pod name)."""
-        pods = np.flatnonzero(self.ready).tolist()
+        pods = self._find_ready_pods([row["pod"] for row in self._unrecovered_at_repair])
         ready = {(pod_workload_key(self.state, pod), self.state.pod_names[pod]) for pod in pods}
         reasons = {
             (row["workload"], row["pod"]): NotReplaced(row["cause"], row["why"]) for row in self._unrecovered_at_repair
@@ -280,16 +273,11 @@ class SimulatedFailure:
     def _unrecovered_at_repair(self) -> list[dict[str, Any]]:
         return self._unrecovered_rows(self.run_until_repair)
 
-    @cached_property
-    def unrecovered_in_baseline(self) -> list[dict[str, Any]]:
-        """The rows of the table ``unrecovered`` at the end of the baseline."""
-        return self._unrecovered_rows(self.baseline)
-
     def _unrecovered_rows(self, run: CompletedRun) -> list[dict[str, Any]]:
         """Return the rows of the table ``unrecovered``: the pods that are not serving at the end of *run*."""
-        from gxsim.analysis.core.tables import RunTables  # deferred: it imports all result tables
-
-        return list(RunTables(self.start.case, run.timeline)["unrecovered"].typed_rows())
+        if run is self.run:
+            return self.unrecovered
+        return ObservedRun(self.start, Health(run.timeline, self.case.model), self.lost_s).unrecovered
 
     @cached_property
     def pods_on_failed_nodes(self) -> list[int]:

@@ -13,7 +13,6 @@ from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.headroom.quality import measure_quality
 from gxsim.analysis.headroom.requested_increment import median_pod, pod_of_size
 from gxsim.analysis.optimise.optimality_gap import measure_optimality_gap
-from gxsim.analysis.outage.damage import simulate_damage
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.review.base.change import ClusterView
@@ -30,6 +29,7 @@ from gxsim.analysis.review.suite.suite import (
     BenchCaseError,
     load_case,
 )
+from gxsim.analysis.survive.measures import measure_failure
 from gxsim.analysis.survive.survive import HORIZON_S, WARM_UP_S, list_domains
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Action
@@ -136,13 +136,13 @@ def _recovery_metrics(case: Case, max_failures: int) -> dict[str, float]:
     At most *max_failures* nodes are failed; 0 means the default budget. Services that are down before any failure do
     not count, to stay comparable with stored baselines.
     """
-    sweep = FailureSweep(SimulationStart(case), horizon_s=HORIZON_S, warm_up_s=WARM_UP_S)
+    sweep = FailureSweep(SimulationStart(case), horizon_s=HORIZON_S, warm_up_s=WARM_UP_S, measure=measure_failure)
     state = sweep.start.state
     sample_size = max(MIN_SAMPLED_NODES, SAMPLED_POD_FAILURES // max(1, int(state.pod_active.sum())))
     largest = choose_node_sets(state, 1, max_failures or sample_size)
     regions, _ = list_domains(sweep.start, "", with_zones=False)
     failures = [fail_nodes(state, nodes) for nodes in largest] + regions.get(FailureKind.REGION, [])
-    damages = list(sweep.map(simulate_damage, failures))
+    damages = sweep.evaluate_all(failures)
     return {
         "clock_quorum_lost": sum(bool(damage.metrics["quorum_lost"]) for damage in damages),
         "clock_services_lost": sum(outage.is_permanent for damage in damages for outage in damage.services),

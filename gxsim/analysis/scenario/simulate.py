@@ -272,7 +272,7 @@ def _add_denied_connections(tables: RunTables, results: data_plane.DataPlaneResu
     """Add the table ``refused_connections`` and its notes to *results*, if the run has NetworkPolicies."""
     if not tables.health.denials:
         return results
-    from gxsim.analysis.scenario.denied_connections import (
+    from gxsim.analysis.outage.denied_connections import (
         denied_connections_table,  # deferred: most runs have no policy
     )
 

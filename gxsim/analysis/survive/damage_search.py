@@ -1,15 +1,15 @@
 """Choose which failures ``survive`` simulates within its ``WorkBudget``. The others are screened on the graph."""
 
 import math
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 
-from gxsim.analysis.core.failures import BEGIN_S, Failure, FailureKind
+from gxsim.analysis.core.failures import BEGIN_S, Failure
 from gxsim.analysis.core.races import Outcome, find_races, race_objects, races_in_namespace
 from gxsim.analysis.core.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.core.work_budget import WorkBudget
-from gxsim.analysis.outage.damage import Damage, confirm_prediction, predict_damage, simulate_damage, sort_worst_first
+from gxsim.analysis.outage.damage import Damage, sort_worst_first
 from gxsim.analysis.outage.failure_screen import FailureRisk
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep, build_faults
 from gxsim.analysis.outage.impact import weigh_impacts
@@ -22,42 +22,18 @@ PRINTED_ROWS = 14  # what the default table shows on a screen of 24 lines
 
 
 class DamageSearch:
-    """The damage of failures to *namespace*: simulated for those chosen so far, and screened for any other.
+    """Spends *budget* on the failures that the verdict and the tables of ``survive`` need most."""
 
-    Work is charged as estimated before each batch of runs, so the choice does not depend on worker processes.
-    *progress* is called with the number of finished and of planned simulations.
-    """
-
-    def __init__(
-        self,
-        sweep: FailureSweep,
-        budget: WorkBudget,
-        namespace: str = "",
-        progress: Callable[[int, int], None] | None = None,
-    ):
-        self.sweep, self.budget, self.namespace, self._progress = sweep, budget, namespace, progress
-        self.simulated: dict[Failure, Damage] = {}
-        self._predicted_nodes: dict[Failure, Damage] = {}
-        self._runs: dict[Hashable, Damage] = {}  # a zone shares its run with the same set of nodes
+    def __init__(self, sweep: FailureSweep, budget: WorkBudget):
+        self.sweep, self.budget, self.namespace, self.simulated = sweep, budget, sweep.namespace, sweep.simulated
 
     def damages(self, failures: Iterable[Failure]) -> list[Damage]:
-        """Return the damage of each of *failures*. Single nodes must come first: larger sets reuse their outages."""
-        return [
-            damage if damage.failure in self.simulated else confirm_prediction(self.sweep, damage)
-            for damage in self.quick_damages(failures)
-        ]
+        """Return the outcome of each of *failures*, without further runs."""
+        return list(map(self.sweep.prove, failures))
 
     def quick_damages(self, failures: Iterable[Failure]) -> list[Damage]:
-        """Like ``damages``, but every failure that is not simulated counts as inconclusive."""
-        damages, singles = list[Damage](), dict[int, Damage]()
-        for failure in failures:
-            damage = self.simulated.get(failure) or self._predicted_nodes.get(failure)
-            if damage is None:
-                damage = predict_damage(self.sweep, failure, singles, self.namespace)
-            if failure.kind == FailureKind.NODE:
-                singles[failure.nodes[0]] = self._predicted_nodes[failure] = damage
-            damages.append(damage)
-        return damages
+        """Like ``damages``, but every failure that is not simulated counts as unknown."""
+        return list(map(self.sweep.predict, failures))
 
     def impacts_for_score(self) -> dict[Failure, ServiceImpact]:
         """Return the impacts of the simulated failures, if they began and lasted like those of the score.
@@ -68,7 +44,7 @@ class DamageSearch:
         lasts_an_hour = sweep.duration_s is None and sweep.baseline.timeline.horizon_s == DURATION_S
         if not lasts_an_hour or sweep.begin_s != BEGIN_S:
             return {}
-        return {failure: damage.service_impact for failure, damage in self.simulated.items()}
+        return {failure: damage.metrics["service_impact"] for failure, damage in self.simulated.items()}
 
     def estimate_work(self, failures: Iterable[Failure]) -> int:
         """Estimate the work of simulating those of *failures* that are not simulated yet."""
@@ -79,30 +55,13 @@ class DamageSearch:
 
     def simulate(self, failures: Iterable[Failure], subject: str) -> None:
         """Simulate *failures* whatever the budget, and report progress as *subject*."""
-        failures, run_key = self._unsimulated(failures), self.sweep.run_key
-        new = {run_key(failure): failure for failure in failures if run_key(failure) not in self._runs}
-        self.budget.charge(self.estimate_work(new.values()))
-        planned = len(self.simulated) + len(failures)
-        results = self.sweep.map(partial(simulate_damage, namespace=self.namespace), list(new.values()))
-        with step(SIMULATE, subject) as progress:
-            for done, failure in enumerate(failures):
-                progress.advance(done, len(failures))
-                if run_key(failure) not in self._runs:
-                    self._runs[run_key(failure)] = next(results)
-                self.simulated[failure] = replace(self._runs[run_key(failure)], failure=failure)
-                if self._progress is not None:
-                    self._progress(len(self.simulated), planned)
-        next(results, None)  # ends the workers
+        self.sweep.evaluate_all(list(failures), self.budget, subject)
 
-    def _affordable(self, failures: Iterable[Failure], work: float) -> list[Failure]:
-        """Return as many of the unsimulated *failures*, in order, as fit in *work*."""
-        chosen = []
-        for failure in self._unsimulated(failures):
-            work -= self.sweep.estimate_work(failure)
-            if work < 0:
-                break
-            chosen.append(failure)
-        return chosen
+    def simulate_needed(self, failures: Sequence[Failure], needs_run: Callable[[Damage], bool]) -> None:
+        """Simulate those of *failures* that are not proven or whose prediction *needs_run*, whatever the budget."""
+        unlimited = WorkBudget(math.inf)
+        self.sweep.cover(failures, unlimited, needs_run, subject="node failures")
+        self.budget.charge(unlimited.spent)
 
     def _worth_simulating(self, failures: Sequence[Failure]) -> list[Failure]:
         """Return all of a few *failures*, and of many only those that the screen does not prove harmless."""
@@ -136,7 +95,7 @@ class DamageSearch:
         work = self.budget.remaining_for_verdict if decides_verdict else self.budget.remaining
         if work and self._unsimulated(nodes):
             ranked = self.sweep.rank(self._unsimulated(self._worth_simulating(nodes)))
-            self.simulate(self._affordable(ranked, work), "node failures")
+            self.simulate(self.sweep.select_affordable(ranked, work), "node failures")
 
     def simulate_sets(self, sets: Sequence[Failure], *, are_printed: bool) -> None:
         """Simulate failures of several nodes with at most half of what remains, which leaves work for the score.
@@ -148,7 +107,7 @@ class DamageSearch:
             return
         wanted = self._worth_simulating(sets)
         if self.estimate_work(wanted) > work:
-            wanted = self._affordable(self.sweep.rank(wanted), work) if are_printed else []
+            wanted = self.sweep.select_affordable(self.sweep.rank(wanted), work) if are_printed else []
         self.simulate(wanted, "failures of several nodes")
 
     def compare_orders(self, nodes: Sequence[Failure]) -> tuple[dict[str, tuple[str, ...]], tuple[str, ...]]:

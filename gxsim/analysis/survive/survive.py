@@ -11,7 +11,7 @@ from typing import Any
 from gxsim.analysis.core.arguments import check_namespace, parse_seconds, unknown_label_error
 from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
-from gxsim.analysis.core.failures import Failure, FailureKind, domain_failures, fail_nodes, spot_failures
+from gxsim.analysis.core.failures import MAX_WARM_UP_S, Failure, FailureKind, domain_failures, fail_nodes, spot_failures
 from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.core.owner_labels import owners_by_label
@@ -40,6 +40,7 @@ from gxsim.analysis.remediation.cluster_plan import LazyPlan
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.survive.damage_search import DamageSearch
 from gxsim.analysis.survive.drift import find_source_drift
+from gxsim.analysis.survive.measures import measure_failure
 from gxsim.analysis.survive.result import (
     EMPTY_ROW,
     FAILING_BEFORE,
@@ -74,7 +75,7 @@ from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted
 
 HORIZON_S = 3600.0
-WARM_UP_S = 60.0  # time for starting pods to become ready before a Service counts as down
+WARM_UP_S = MAX_WARM_UP_S  # time for starting pods to become ready before a Service counts as down
 MIN_LISTED_SETS = 64  # of the sets that remove the most capacity, if there are too many to screen each
 
 
@@ -167,9 +168,16 @@ def survive(
         raise ScenarioError("survive", "the input has no node; add some, for example ", EXAMPLE)
     check_namespace(case, namespace)
     sweep = FailureSweep(
-        start, duration_s=failure_s, horizon_s=until_s, warm_up_s=min(WARM_UP_S, until_s / 2), jobs=jobs
+        start,
+        duration_s=failure_s,
+        horizon_s=until_s,
+        warm_up_s=min(WARM_UP_S, until_s / 2),
+        jobs=jobs,
+        namespace=namespace,
+        measure=measure_failure,
+        progress=progress,
     )
-    search = DamageSearch(sweep, WorkBudget(SWEEP_WORK), namespace, progress)
+    search = DamageSearch(sweep, WorkBudget(SWEEP_WORK))
     if case.cluster.has_placeholder_nodes:
         return _screen_placeholder_nodes(search, owner_label)
     domains, warnings = list_domains(start, label, with_zones=sizes != [1] if zones is None else zones)
@@ -451,7 +459,7 @@ def _pool_tables_by_loss(damages: Sequence[Damage]) -> list[Table]:
 def _build_row(survival: Survival, damage: Damage, rank: int) -> dict[str, Any]:
     """Build the row of the table ``survival``. A screened failure leaves most cells empty."""
     if damage.method == EvaluationMethod.SIMULATED:
-        metrics = {**damage.metrics, "pods_short": damage.pods_short}
+        metrics = {name: damage.metrics.get(name) for name in EMPTY_ROW} | {"pods_short": damage.pods_short}
     else:
         metrics = EMPTY_ROW | {
             "quorum_lost": ", ".join(outage.name for outage in damage.outages if outage.vertex.kind == GROUP),

@@ -475,7 +475,7 @@ def _describe_lesser(result: LossAnswer, impact: Impact) -> tuple[str, str, str]
             return overload_label(impact, until_the_end(result)), overload_cause(impact), reason
         case Effect.HANGS:
             return "hangs", "its storage has lost quorum", ""
-        case Effect.PODS_MISSING if not details["is_outage"]:
+        case Effect.PODS_MISSING if impact.verdict is not Verdict.OK and not details["is_outage"]:
             detail = "; ".join(filter(None, [reason, details["leaves"]]))
             if details["for_good"]:
                 detail = f"not replaced even after repair: {detail}"

@@ -24,7 +24,7 @@ from gxsim.util.kernels.intervals import at, total_duration_s
 BASELINE_MARGIN_S = 10.0
 BASELINE_MARGIN_RATIO = 0.1
 
-Baseline = Health | Callable[[], Health] | None
+Baseline = Health | Callable[[], Health | None] | None
 
 
 class OutageKind(Enum):

@@ -1,7 +1,7 @@
 """The replicas that are still down at the end of a run: since when, why, and the fix."""
 
 from collections import Counter, defaultdict
-from collections.abc import Container, Iterator
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -62,16 +62,16 @@ class DownReplica(NamedTuple):
     has_answered: bool = False
 
 
-def unrecovered_table(timeline: Timeline, reasons: PodReasons, *, with_daemon_sets: bool = True) -> Table:
+def unrecovered_table(timeline: Timeline, reasons: PodReasons, fates: Table | None = None) -> Table:
     """Build the table ``unrecovered``: one row per pod that is down, and one per workload with missing pods.
 
     ``since_s`` is when the replica went down or, if it never served, when its workload was created or scaled up. It is
-    at least 0. Pass ``with_daemon_sets=False`` to leave out the DaemonSet pods.
+    at least 0. Pass the table ``pods`` as *fates* if it is at hand.
     """
-    ignored_kinds = BATCH_KINDS if with_daemon_sets else (*BATCH_KINDS, "DaemonSet")
-    if not (replicas := list(_find_down_replicas(timeline, reasons, ignored_kinds))):
+    if not (replicas := list(_find_down_replicas(timeline, reasons))):
         return UNRECOVERED.table(())
-    fates = pod_table(timeline, reasons, {replica.workload for replica in replicas})
+    if fates is None:
+        fates = pod_table(timeline, reasons, {replica.workload for replica in replicas})
     down_since_s = {
         (row["workload"], row["successor"] or row["pod"]): row["lost_s"]
         for row in fates.rows()
@@ -113,15 +113,13 @@ def unrecovered_table(timeline: Timeline, reasons: PodReasons, *, with_daemon_se
     return UNRECOVERED.table(rows)
 
 
-def _find_down_replicas(
-    timeline: Timeline, reasons: PodReasons, ignored_kinds: Container[str]
-) -> Iterator[DownReplica]:
-    """Yield every replica that should serve at the end of the run but does not, except those of *ignored_kinds*."""
+def _find_down_replicas(timeline: Timeline, reasons: PodReasons) -> Iterator[DownReplica]:
+    """Yield every replica that should serve at the end of the run but does not, except those of Jobs."""
     state = timeline.state
     root, is_one_off = pod_top_owners(state), one_off_pods(state)
     answering = state.pod_active & state.pod_ready & state.pod_serving
     for pod in np.flatnonzero(state.pod_active & ~answering & ~is_one_off).tolist():
-        if pod_workload_kind(state, pod) not in ignored_kinds:
+        if pod_workload_kind(state, pod) not in BATCH_KINDS:
             yield _down_pod(timeline, pod, reasons)
     is_active = state.pod_active & (root != NO_OWNER)
     active_counts = np.bincount(root[is_active], minlength=len(state.owners)).tolist()

@@ -12,10 +12,11 @@ from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.core.work_budget import WorkBudget
-from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, EvaluationMethod, simulate_damage
+from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, EvaluationMethod
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.survive import damage_search
 from gxsim.analysis.survive.damage_search import DamageSearch
+from gxsim.analysis.survive.measures import measure_failure
 from gxsim.analysis.survive.score import compute_score
 from gxsim.cli import app
 from tests.support import builders
@@ -45,7 +46,7 @@ def test_screened_failures_match_their_simulation(tmp_path, cpu_percent, seed, s
     sweep = FailureSweep(SimulationStart(case), horizon_s=900)
     damages, missed = DamageSearch(sweep, WorkBudget(0)).damages(sweep.node_sets(1)), 0
     for predicted in damages:
-        simulated = simulate_damage(sweep, predicted.failure)
+        simulated = sweep.evaluate(predicted.failure)
         predicted_down, down = ({outage.object for outage in damage.outages} for damage in (predicted, simulated))
         assert predicted_down <= down, predicted.label
         if predicted.method == EvaluationMethod.SCREENED:
@@ -139,7 +140,7 @@ def test_other_scheduling_orders_leave_the_budget_to_the_tables(tmp_path):
     high = {"priority": 9, "priorityClassName": "high"}
     objects = [*workload("web", "ab", cpu="3", pod_spec=high), *workload("api", "cd", cpu="3")]
     path = write_snapshot(tmp_path, [builders.priority_class("high", 9), *objects], "abcd")
-    sweep = FailureSweep(SimulationStart(resolve_case(path)))
+    sweep = FailureSweep(SimulationStart(resolve_case(path)), measure=measure_failure)
     search, nodes = DamageSearch(sweep, WorkBudget()), sweep.node_sets(1)
     search.simulate(nodes, "node failures")
     spent = search.budget.spent
@@ -159,5 +160,5 @@ def test_a_later_job_may_preempt_after_a_failure(tmp_path, job_cpu, preempts):
     objects += [*workload("one", "a", cpu="3"), *workload("two", "b", cpu="3")]
     sweep = FailureSweep(SimulationStart(resolve_case(write_snapshot(tmp_path, objects, "abc"))))
     empty_node = sweep.node_sets(1)[2]
-    assert simulate_damage(sweep, empty_node).has_preemption == preempts
+    assert sweep.evaluate(empty_node).has_preemption == preempts
     assert sweep.screen.is_conclusive(empty_node.nodes) != preempts

@@ -6,13 +6,13 @@ from dataclasses import dataclass, replace
 
 from gxsim.analysis.connectivity.connection import DENIED
 from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer
+from gxsim.analysis.outage.denied_connections import denied_links_table
 from gxsim.analysis.review.base.network import DNS_PORTS, ClusterNetwork
 from gxsim.analysis.review.diff_rules.connection_changes import ConnectionChange
 from gxsim.analysis.review.diff_rules.explicit_allows import find_revoked_allows
 from gxsim.analysis.review.diff_rules.network_change import NetworkChange
 from gxsim.analysis.review.diff_rules.node_dependent_connections import find_node_dependent_denials
 from gxsim.analysis.review.findings import ERROR, WARNING, Key
-from gxsim.analysis.scenario.denied_connections import denied_links_table
 from gxsim.analysis.scenario.request_model import complete_ignoring_policies, evaluate_path_denials
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import UNKNOWN, Note

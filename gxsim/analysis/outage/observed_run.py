@@ -1,0 +1,75 @@
+"""A finished run together with its baseline. This is what a detector reads."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cached_property
+from typing import Any, TypeVar
+
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.model.base.table import Table
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.outages import Outage, find_outages
+from gxsim.simulation.results.pod_reasons import PodReasons
+from gxsim.simulation.results.pods import pod_table
+from gxsim.simulation.results.unrecovered import unrecovered_table
+
+Derived = TypeVar("Derived")
+
+
+class ObservedRun:
+    """A run from *start* that a failure, a drain or a Scenario disturbs from *from_s* on.
+
+    *baseline* returns an undisturbed run of the same length. It is called only if something goes wrong. Without one,
+    everything in the run counts as an effect. Tables cover only *namespace*, if one is given.
+    """
+
+    def __init__(
+        self,
+        start: SimulationStart,
+        health: Health,
+        from_s: float,
+        baseline: Callable[[], ObservedRun] | None = None,
+        namespace: str = "",
+    ):
+        self.start, self.case, self.from_s, self.namespace = start, start.case, from_s, namespace
+        self.health, self.timeline, self.state = health, health.timeline, health.timeline.state
+        self._simulate_baseline = baseline
+        self._derived: dict[Callable[..., Any], Any] = {}
+
+    @cached_property
+    def baseline(self) -> ObservedRun | None:
+        return self._simulate_baseline() if self._simulate_baseline else None
+
+    def derive(self, analyse: Callable[[Any], Derived]) -> Derived:
+        """Return ``analyse(self)``, computed once. A detector and a result table thereby show the same facts."""
+        if analyse not in self._derived:
+            self._derived[analyse] = analyse(self)
+        derived: Derived = self._derived[analyse]
+        return derived
+
+    @cached_property
+    def outages(self) -> list[Outage]:
+        """The certain, possible and pre-existing outages in all namespaces."""
+        return find_outages(
+            self.health,
+            lambda: self.baseline.health if self.baseline else None,
+            from_s=self.from_s,
+            include_at_risk=True,
+            include_preexisting=True,
+        )
+
+    @cached_property
+    def pod_reasons(self) -> PodReasons:
+        """The reasons why pods are not serving, derived from the whole run."""
+        return PodReasons(self.timeline, self.health)
+
+    @cached_property
+    def pods(self) -> Table:
+        """The table ``pods``: what became of each pod that stopped serving."""
+        return pod_table(self.timeline, self.pod_reasons)
+
+    @cached_property
+    def unrecovered(self) -> list[dict[str, Any]]:
+        """The typed rows of the table ``unrecovered``: the pods that are not serving at the end."""
+        return list(unrecovered_table(self.timeline, self.pod_reasons, self.pods).typed_rows())
