@@ -16,7 +16,6 @@ from gxsim.analysis.placement.place import Placed
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.names import split_key
 from gxsim.notebook.pictures import cluster_image, failure_image
-from gxsim.report.charts.sheet import text_width
 from gxsim.report.common.caveats import ranked_caveats
 from gxsim.report.html import MAX_ROWS, cell_html, code, paragraph, table_html, verdict_html
 from gxsim.report.render import render
@@ -29,7 +28,7 @@ if TYPE_CHECKING:
 
 MAX_GROWTH_PERCENT = 300
 MAX_CACHED = 16  # changed clusters, and answers
-CONTROL_WIDTH_PX, CONTROL_FONT_PX = 300, 13  # the defaults of ipywidgets
+CONTROL_WIDTH_PX, LETTER_WIDTH_PX = 300, 8  # with the defaults of ipywidgets
 LABEL_WIDTH_PX = 120  # of a control's label and arrow
 HINT = "Ctrl-click or ⌘-click to fail several nodes, or to restore one."
 BUSY = "Simulating… The answer below is out of date."
@@ -194,7 +193,7 @@ def _cached(cache: dict[tuple[Any, ...], T], key: tuple[Any, ...], compute: Call
 
 def _layout_for(names: Iterable[str]) -> ipywidgets.Layout:
     """Return the layout of a control that is wide enough for the longest of *names*."""
-    widest = max((text_width(name, CONTROL_FONT_PX) for name in names), default=0)
+    widest = LETTER_WIDTH_PX * max(map(len, names), default=0)
     return ipywidgets.Layout(width=f"{max(CONTROL_WIDTH_PX, LABEL_WIDTH_PX + widest):.0f}px", max_width="98%")
 
 

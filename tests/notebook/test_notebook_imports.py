@@ -8,13 +8,14 @@ import pytest
 
 from tests.support.small_runs import app, node, write
 
-UNNEEDED = ("simpy", "pandas", "matplotlib", "networkx", "gxsim.analysis.drain.drain", "gxsim.report.commands.run")
+UNNEEDED = ("simpy", "pandas", "networkx", "gxsim.analysis.drain.drain", "gxsim.report.commands.run")
 PROGRAM = f"""
 import sys, gxsim
 print("numpy" in sys.modules)
 c = gxsim.cluster(sys.argv[1])
-print("gxsim.notebook.pictures" in sys.modules)
-c._repr_html_(), c.headroom()._repr_html_()
+c.headroom()._repr_html_()
+print("matplotlib" in sys.modules)
+c._repr_html_()
 print([name for name in {UNNEEDED} if name in sys.modules])
 """
 

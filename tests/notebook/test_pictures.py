@@ -1,4 +1,4 @@
-"""The pictures of a cluster and its answers: what they say, and that their texts have room."""
+"""The pictures of a cluster and its answers: what they say, and that their texts fit."""
 
 import base64
 import io
@@ -7,25 +7,29 @@ import json
 import re
 from dataclasses import replace
 from datetime import date
+from functools import partial
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
+import matplotlib
 import pytest
+from matplotlib.dates import num2date
+from matplotlib.figure import Figure
 
 import gxsim
 from gxsim.analysis.headroom.free_capacity import SEARCH_LIMIT
 from gxsim.errors import ScenarioError
-from gxsim.notebook.pictures import cluster_image, draw_picture, failure_image
+from gxsim.notebook.pictures import cluster_image, failure_image
 from gxsim.report.capacity.devices import DeviceTotals
-from gxsim.report.capacity.node_blocks import NAMESPACE_COLOURS, nodes_picture
+from gxsim.report.capacity.node_blocks import draw_nodes
 from gxsim.report.capacity.node_contents import LOST, Block, Contents, NodeContents, contents_after
-from gxsim.report.charts.bar_rows import Bar, BarRow, count_scale, draw_rows
-from gxsim.report.charts.shapes import Picture
-from gxsim.report.charts.sheet import PAPERS, Key, Sheet, fit_title, text_width
+from gxsim.report.charts.canvas import SIZES_INCHES, draw_chart, wrap_title
+from gxsim.report.charts.figure_svg import render_svg
 from gxsim.util.units import human_duration
 from tests.support import builders
 from tests.support.cases.usage import cluster, history, written
+from tests.support.figures import assert_fits, figure_texts, plotted_bars, plotted_lines
 from tests.support.paths import ROOT
 
 GI = 2**30
@@ -49,29 +53,18 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Any:
     return gxsim.cluster(file)
 
 
-def texts(picture: Picture) -> list[str]:
-    return [text.text for text in picture.texts]
+def nodes_figure(contents, size="notebook"):
+    return draw_chart(partial(draw_nodes, [contents]), "A title", size)
 
 
 def drawn(answer: Any) -> list[str]:
-    return texts(draw_picture(answer, PAPERS["notebook"]))
+    return figure_texts(answer.plot())
 
 
 def image_texts(html: str) -> list[str]:
     """The texts of the one image that *html* is; parsing fails where a name breaks it."""
     svg = ElementTree.fromstring(base64.b64decode(re.findall(r'^<img src="[^"]*base64,([^"]*)"[^<>]*>$', html)[0]))
-    return [element.text or "" for element in svg.findall("{*}text")]
-
-
-def assert_texts_have_room(picture: Picture) -> None:
-    boxes = []
-    for text in picture.texts:
-        width = text_width(text.text, text.size)
-        left = text.at[0] - width * {"left": 0, "center": 0.5, "right": 1}[text.align]
-        boxes.append((left, left + width, text.at[1] - 0.4 * text.size, text.at[1] + 0.4 * text.size, text.text))
-    assert not [b for b in boxes if min(b[:4]) < 0 or b[1] > picture.x_limits[1] or b[3] > picture.y_limits[0]]
-    pairs = itertools.combinations(boxes, 2)
-    assert not [(a, b) for a, b in pairs if a[0] < b[1] and b[0] < a[1] and a[2] < b[3] and b[2] < a[3]]
+    return [element.text or "" for element in svg.findall(".//{*}text")]
 
 
 def eks(count: int) -> Contents:
@@ -80,39 +73,69 @@ def eks(count: int) -> Contents:
     return Contents([NodeContents(name, (3920, 15 * GI), blocks) for name in names], [])
 
 
-@pytest.mark.parametrize("size", PAPERS)
-@pytest.mark.parametrize("count", [0, 1, 5, 40, 100, 1000])
-def test_nodes_are_named_up_to_forty_and_a_heat_map_beyond(count: int, size: str) -> None:
-    picture = nodes_picture([eks(count)], PAPERS[size], "A title")
-    assert len({text for text in texts(picture) if text.startswith("ip-10-100-")}) == (count if count <= 40 else 0)
-    assert ("from 90%" in texts(picture)) == (count > 40)
-    assert_texts_have_room(picture)
+@pytest.mark.slow
+@pytest.mark.parametrize(("count", "size"), [(0, "notebook"), (4, "slide"), (40, "notebook"), (200, "slide")])
+def test_nodes_are_named_up_to_forty_and_a_curve_beyond(count, size):
+    figure = nodes_figure(eks(count), size)
+    assert len({text for text in figure_texts(figure) if text.startswith("ip-10-100-")}) == (
+        count if count <= 40 else 0
+    )
+    assert ("CPU requests" in plotted_lines(figure)) == (count > 40)
+    assert_fits(figure)
 
 
-def test_blocks_are_as_wide_as_their_requests_on_nodes_of_any_size() -> None:
+def test_blocks_are_drawn_in_cores():
     nodes = [NodeContents(f"n{cpu}", (4 * cpu, GI), [Block("shop", (cpu, 0))]) for cpu in (1000, 2000)]
-    areas = nodes_picture([Contents(nodes, [])], PAPERS["notebook"]).areas
-    _legend, small, large = next(area.polygons for area in areas if area.colour in NAMESPACE_COLOURS)
-    assert large[2][0] - large[0][0] == pytest.approx(2 * (small[2][0] - small[0][0]), abs=2)
+    bars = plotted_bars(nodes_figure(Contents(nodes, [])).axes[0])
+    assert bars == {"shop": [(0, 0, 1), (1, 0, 2)], "free": [(0, 1, 4), (1, 2, 8)]}
 
 
-def test_a_heat_map_names_lost_nodes_and_pending_pods() -> None:
+def test_a_curve_names_failed_nodes_and_pending_pods():
     nodes = [*eks(99).nodes, NodeContents("gone", (1000, GI), [], LOST)]
-    lines = texts(nodes_picture([Contents(nodes, [Block("shop", (500, GI))])], PAPERS["slide"]))
-    assert f"{LOST}: gone" in map(str.lower, lines)
-    (pending,) = (line for line in lines if line.startswith("Pending: 1 pod"))
-    assert {"500m", "1Gi", "shop"} <= set(pending.split())
+    figure = nodes_figure(Contents(nodes, [Block("shop", (500, GI))]))
+    assert "Pending: 1 pod with 500m CPU and 1Gi of memory, in shop. Down: gone." in " ".join(figure_texts(figure))
+    assert plotted_lines(figure)["CPU requests"].get_ydata() == pytest.approx([100 * 2400 / 3920] * 99)
 
 
-def test_pods_without_requests_are_counted() -> None:
+def test_pods_without_requests_are_counted():
     contents = Contents([NodeContents("n", (1000, GI), [Block("shop", (0, 0))] * 2)], [])
-    assert "2 pods without requests" in " ".join(texts(nodes_picture([contents], PAPERS["slide"])))
+    assert "2 pods without requests" in " ".join(figure_texts(nodes_figure(contents)))
 
 
-def test_the_cell_shows_free_space_and_pending_pods(shop: Any) -> None:
-    assert {"2.5 free", "6Gi free", "Pending: 1 pod, on another scale"} <= {
-        *image_texts(cluster_image(shop.place().answer))
-    }
+def test_the_cell_shows_free_space_and_pending_pods(shop):
+    texts = image_texts(cluster_image(shop.place().answer))
+    assert {"2.5 free", "6Gi free"} <= {*texts}
+    assert "Pending: 1 pod" in " ".join(texts)
+
+
+def test_a_figure_follows_the_style_of_the_user():
+    with matplotlib.rc_context({"axes.facecolor": "black", "text.color": "white", "font.size": 14}):
+        figure = nodes_figure(eks(1))
+    ax = figure.axes[0]
+    assert (ax.get_facecolor(), figure.texts[0].get_color(), ax.xaxis.label.get_size()) == ((0, 0, 0, 1), "white", 14)
+
+
+@pytest.mark.slow
+def test_a_page_ignores_that_style_and_uses_its_own_colours():
+    chart = partial(draw_nodes, [eks(1)])
+    with matplotlib.rc_context({"font.size": 14}):
+        svg = render_svg(chart)
+    assert svg == render_svg(chart)
+    assert "fill: var(--ink," in svg
+    assert not re.search(r"(fill|stroke): #", svg)
+
+
+def test_given_axes_hold_the_data_and_stay_adjustable(shop):
+    ax = Figure().subplots()
+    assert shop.headroom("shop/web").plot(ax=ax).axes == [ax]
+    ax.axvline(20)
+    assert plotted_bars(ax)["by requests"][0] == (0, 0, 8)
+    assert ax.get_xlim()[1] >= 20
+
+
+def test_headroom_shows_how_full_the_nodes_are(shop):
+    cpu, _memory = shop.headroom().plot().axes[1].containers
+    assert sorted(cpu.datavalues) == [25, 25, 37.5]
 
 
 def test_names_stay_text(shop: Any) -> None:
@@ -120,7 +143,7 @@ def test_names_stay_text(shop: Any) -> None:
     state = placed.state.copy()
     state.nodes = [replace(state.nodes[0], name=name), *state.nodes[1:]]
     state.unschedulable[0] = True
-    assert {name, "cordoned"} <= {*image_texts(cluster_image(replace(placed, state=state)))}
+    assert {f"{name}, cordoned"} <= {*image_texts(cluster_image(replace(placed, state=state)))}
 
 
 def test_after_a_loss_each_pod_is_drawn_once_and_moved_ones_are_marked(shop: Any) -> None:
@@ -128,40 +151,34 @@ def test_after_a_loss_each_pod_is_drawn_once_and_moved_ones_are_marked(shop: Any
     lost, *others = contents_after(answer).nodes
     assert (lost.condition, lost.blocks) == (LOST, [])
     assert sorted(block.has_arrived for node in others for block in node.blocks) == [False, False, True, True]
-    assert {LOST, "moved here"} <= {*image_texts(failure_image(answer))}
+    assert {"n0, down", "moved here"} <= {*image_texts(failure_image(answer))}
 
 
 def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any) -> None:
     answer = shop.lose("n0", hours=1, advise=False).answer
     lines = drawn(answer)
-    assert {"shop/cart", f"0 for {human_duration(answer.lost[0]['none_s'])}", "2 of 3", "repaired 1h"} <= {*lines}
-    assert {"lost", "detected", "evicted"} <= {line.split()[0] for line in lines}
+    assert {"shop/cart", f"down for {human_duration(answer.lost[0]['none_s'])}", "2 of 3 at worst", "repaired 1h"} <= {
+        *lines
+    }
+    assert {"detected", "evicted"} <= {line.split()[0] for line in lines}
 
 
 def test_headroom_names_the_worst_loss_and_does_not_draw_unknown_usage(shop: Any) -> None:
-    picture = draw_picture(shop.headroom("shop/web").answer, PAPERS["notebook"])
-    assert {"8, limited by CPU", "4 (any failure), limited by CPU", "by usage", "unknown"} <= {*texts(picture)}
-    assert not any(area.hatched for area in picture.areas)
+    texts = drawn(shop.headroom("shop/web"))
+    assert {"8, limited by CPU", "4 (any failure), limited by CPU", "by usage", "unknown"} <= {*texts}
+    assert "CPU usage" not in texts
 
 
 @pytest.mark.slow
 def test_headroom_by_usage_has_the_count_at_the_percentile(tmp_path: Path) -> None:
     files = history(written(tmp_path, cluster()), [0.5] * 20, [1.5 * GI] * 20)
-    for paper in PAPERS.values():
-        picture = draw_picture(gxsim.headroom(files, workload="web", usage=True), paper)
-        lines = texts(picture)
-        assert lines[lines.index("now, requests at p95") + 1].startswith("8, limited by")
-        assert_texts_have_room(picture)
+    figure = gxsim.headroom(files, workload="web", usage=True).plot()
+    assert plotted_bars(figure.axes[0])["requests at p95"][0][2] == 8
+    assert_fits(figure)
 
 
 def test_the_percentile_is_unknown_only_where_it_was_asked_for(shop: Any) -> None:
     assert ["requests at p95" in drawn(shop.headroom(usage=usage).answer) for usage in (False, True)] == [False, True]
-
-
-def test_a_long_text_behind_a_bar_takes_two_lines() -> None:
-    sheet, text = Sheet(PAPERS["notebook"]), "a long reason " * 8 + "ends"
-    draw_rows(sheet, [BarRow("now", [Bar(0, 1, Key("bar", "warn"))], text)], lambda most: count_scale(most, "pods"))
-    assert text in " ".join(texts(sheet.picture()))
 
 
 @pytest.fixture(scope="module")
@@ -175,12 +192,12 @@ def forecast() -> Any:
 
 @pytest.mark.slow
 def test_a_forecast_with_a_start_has_dates(forecast: Any) -> None:
-    assert forecast.axes[0].get_xticklabels()[0].get_text() == "2027-01"
+    assert num2date(forecast.axes[0].get_xlim()[0]).date() == date(2027, 1, 1)
     assert "is full on 2028-" in forecast.texts[0].get_text()
 
 
 def test_a_forecast_counts_the_disks_whose_growth_is_unknown(forecast: Any) -> None:
-    assert "2 nodes" in forecast.texts[-1].get_text()
+    assert "2 nodes" in forecast.legends[0].get_title().get_text()
     assert not any(axes.texts for axes in forecast.axes)
 
 
@@ -215,23 +232,20 @@ def test_the_loss_of_the_control_plane_does_not_hide_the_capacity(shop: Any) -> 
 
 
 @pytest.mark.slow
-def test_the_texts_of_every_answer_have_room(shop: Any) -> None:
+def test_the_texts_of_every_answer_fit(shop: Any) -> None:
     changed = shop.add_nodes("cpu=8,memory=32Gi").remove("n0")
     replies = [shop.headroom(), shop.lose("n0", hours=24), shop.survive(), shop.drain("n0"), shop.drain(all=True)]
-    for reply, paper in itertools.product((*replies, changed.whatif()), PAPERS.values()):
-        assert_texts_have_room(draw_picture(reply.answer, paper))
+    for reply, size in itertools.product((*replies, changed.whatif()), SIZES_INCHES):
+        assert_fits(reply.plot(size))
 
 
-def test_a_title_is_the_answer_and_keeps_its_end() -> None:
-    names = ", ".join(f"n{i} (shop/a-long-name, shop/another-long-name and 9 more)" for i in range(9))
-    title = fit_title(["What stops?", f"Unsafe to lose: {names}; 9 of 10 nodes."], PAPERS["slide"])
-    assert title == "Unsafe to lose: n0, n1, n2, n3, n4, n5, n6, n7, n8; 9 of 10 nodes."
+def test_a_long_title_keeps_its_leading_sentences():
+    assert wrap_title(f"Two nodes fail. {'Many words ' * 20}follow.", 40) == ["Two nodes fail."]
 
 
 @pytest.mark.slow
 def test_a_diff_shows_both_clusters(shop: Any) -> None:
-    lines = {text.get_text() for text in shop.diff(shop.remove("n0")).plot().axes[0].texts}
-    assert {"Before", "After", "removed", "new on the node"} <= lines
+    assert {"n0, before", "n0, after, removed", "new on the node"} <= {*drawn(shop.diff(shop.remove("n0")))}
 
 
 def test_slides_are_sixteen_to_nine(shop: Any) -> None:
@@ -264,25 +278,23 @@ def test_gpus_are_in_the_frames_and_the_figure(tmp_path):
     path = builders.write_yaml(tmp_path / "app.yaml", [infer])
     gpus = gxsim.cluster(path, node_shapes="cpu=7,memory=32Gi,gpu=8")
     assert gpus.devices[["allocatable", "used", "free", "stranded"]].to_numpy().tolist() == [[8, 2, 6, 5]]
-    assert {"GPU", "6 free", "stranded GPU"} <= set(drawn(gpus.place().answer))
+    assert {"GPUs", "6 free", "stranded GPU"} <= set(drawn(gpus.place().answer))
     without = gxsim.cluster(path, node_shapes="cpu=7,memory=32Gi").devices
     assert (len(without), list(without.columns)) == (0, list(gpus.devices.columns))
 
 
-@pytest.mark.parametrize("paper", PAPERS.values())
-@pytest.mark.parametrize("count", [3, 30, 99])
-def test_gpus_are_summed_over_the_usable_nodes(count, paper):
+@pytest.mark.parametrize("count", [3, 99])
+def test_gpus_are_summed_over_the_usable_nodes(count):
     nodes = [node._replace(gpus=DeviceTotals(8, 5, 3, 1)) for node in eks(count).nodes]
-    picture = nodes_picture([Contents([*nodes, nodes[0]._replace(name="gone", condition=LOST)], [])], paper)
-    assert f"GPUs: {DeviceTotals(8 * count, 5 * count, 3 * count, count).describe()}." in texts(picture)
-    assert_texts_have_room(picture)
+    figure = nodes_figure(Contents([*nodes, nodes[0]._replace(name="gone", condition=LOST)], []))
+    assert f"GPUs: {DeviceTotals(8 * count, 5 * count, 3 * count, count).describe()}." in " ".join(figure_texts(figure))
 
 
-def test_a_namespace_keeps_its_colour_when_an_earlier_name_is_added() -> None:
-    def colours(*namespaces: str) -> set[str]:
+def test_a_namespace_keeps_its_colour_when_an_earlier_name_is_added():
+    def colours(*namespaces):
         node = NodeContents("n", (4000, GI), [Block(namespace, (1000, 0)) for namespace in namespaces])
-        areas = nodes_picture([Contents([node], [])], PAPERS["notebook"]).areas
-        return {area.colour for area in areas} & set(NAMESPACE_COLOURS)
+        collections = nodes_figure(Contents([node], [])).axes[0].collections
+        return {bars.get_label(): tuple(bars.get_facecolor()[0]) for bars in collections}
 
     assert colours("batch", "shop") == colours("batch") | colours("shop")
-    assert len(colours(*"abcde")) == 5
+    assert len(set(colours(*"abcde").values())) == 5

@@ -1,9 +1,11 @@
 """Replays in a notebook: comparing and plotting them."""
 
+import pandas
 import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
+from tests.support.figures import assert_fits, plotted_lines
 from tests.support.replays import node_group_cluster, square_wave, write_input
 
 
@@ -22,7 +24,15 @@ def test_compare_rejects_another_period(tmp_path):
 
 
 @pytest.mark.slow
-def test_plot_has_five_panels(tmp_path):
-    figure = gxsim.cluster(write_input(tmp_path, node_group_cluster(), square_wave())).replay().plot()
-    words = {text.get_text().split()[0] for text in figure.axes[0].texts}
-    assert words >= {"Load", "Replicas", "Nodes", "Pending", "Cost"}
+def test_the_plotted_lines_are_the_history(tmp_path):
+    reply = gxsim.cluster(write_input(tmp_path, node_group_cluster(), square_wave())).replay()
+    figure, history = reply.plot(), reply.history
+    lines = plotted_lines(figure)
+    assert [ax.get_ylabel().split()[0] for ax in figure.axes] == ["CPU", "Replicas", "Nodes", "Pods", "Cost"]
+    assert history.nodes.nunique() > 1
+    assert list(lines["nodes"].get_ydata()) == history.nodes.tolist()
+    assert (lines["nodes"].get_xdata() == pandas.to_datetime(history.time)).all()
+    assert {lines[label].axes for label in ("usage", "requests", "capacity")} == {figure.axes[0]}
+    assert list(lines["capacity"].get_ydata()) == (4 * history.nodes).tolist()
+    assert (lines["requests"].get_ydata() / history.replicas).median() == 3
+    assert_fits(figure)

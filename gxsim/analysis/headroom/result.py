@@ -92,6 +92,8 @@ FREE_ON_NODES = TableSchema(
         Column("binds", str, "Why the next pod does not fit", "Limited by"),
         *FREE,
         Column("free_pods", int, "Free pod slots; the same as pods"),
+        Column("allocatable_cpu_milli", int, "Allocatable CPU"),
+        Column("allocatable_memory_bytes", int, "Allocatable memory"),
     ),
     GIVEN_BY,
 )
@@ -381,6 +383,7 @@ def build_node_table(state: ClusterState, measures: Sequence[ResourceMeasure], n
         row["binds"] = "; ".join(map(str, now.violations_on(node)))
         row["free_cpu_milli"], row["free_memory_bytes"] = row["requests_cpu_milli"], row["requests_memory_bytes"]
         row["free_pods"] = row["pods"]
+        row["allocatable_cpu_milli"], row["allocatable_memory_bytes"] = state.allocatable[node, [CPU, MEMORY]].tolist()
         rows.append(row)
     return FREE_ON_NODES.table(rows)
 

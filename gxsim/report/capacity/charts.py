@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Iterator
-from functools import partial
 
 from gxsim.analysis.forecast.forecast import StorageForecast
 from gxsim.analysis.forecast.growth import PodGrowthForecast
@@ -11,9 +10,8 @@ from gxsim.analysis.headroom.load_limits import N_MINUS_1, NOW, ZONE_DOWN, LoadL
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.load import bottleneck_cells, describe_situation, format_factor
 from gxsim.report.capacity.names import join_names
-from gxsim.report.charts.bar_rows import Bar, BarRow, Scale, count_scale, draw_rows
-from gxsim.report.charts.shapes import Picture, Tick
-from gxsim.report.charts.sheet import Key, Paper, Sheet
+from gxsim.report.charts.bar_rows import Bar, BarRow, Key, draw_bar_chart
+from gxsim.report.charts.canvas import Canvas
 from gxsim.simulation.storage.forecast import Forecast
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
 from gxsim.util.units import counted
@@ -26,8 +24,8 @@ SITUATIONS = {NOW: "all up", N_MINUS_1: "a node down", ZONE_DOWN: "a zone down"}
 MAX_ROWS_PER_KIND = 8  # HPAs, and disks
 
 
-def load_picture(load: LoadLimits, paper: Paper, title: str) -> Picture:
-    """Draw the largest load factor in each situation."""
+def build_load_rows(load: LoadLimits) -> list[BarRow]:
+    """Return a row with the largest load factor in each situation."""
     rows = []
     for situation, limit in load.limits.items():
         carried = min(limit.factor, 1)
@@ -39,17 +37,10 @@ def load_picture(load: LoadLimits, paper: Paper, title: str) -> Picture:
         if limit.recovered:
             text += f"; later {format_factor(limit.recovered)}"
         rows.append(BarRow(describe_situation(situation, limit), bars, text))
-    sheet = Sheet(paper, title)
-    draw_rows(sheet, rows, _factor_scale)
-    return sheet.picture()
+    return rows
 
 
-def _factor_scale(maximum: float) -> Scale:
-    scale = count_scale(maximum, "CPU load, as a multiple of the current load")
-    return scale._replace(ticks=[Tick(tick.x, f"{tick.label}x") for tick in scale.ticks])
-
-
-def limits_picture(result: StorageForecast, paper: Paper, title: str) -> Picture:
+def draw_limits(result: StorageForecast, canvas: Canvas) -> None:
     """Draw the months until workloads are overloaded, pods do not fit, HPAs are capped and disks are full."""
     groups = []
     if result.load_growth:
@@ -57,12 +48,10 @@ def limits_picture(result: StorageForecast, paper: Paper, title: str) -> Picture
     if result.pod_growth:
         groups += [_pod_rows(result.pod_growth), _cap_rows(result.pod_growth.caps)]
     groups.append(_disk_rows(result.levels))
-    rows = [row._replace(begins_group=not index) for group in groups for index, row in enumerate(group)]
-    sheet = Sheet(paper, title)
-    if not rows:
-        sheet.write("No limit is known to be reached within the horizon.")
-    draw_rows(sheet, rows, partial(count_scale, title="months from today"))
-    return sheet.picture()
+    if rows := [row for group in groups for row in group]:
+        draw_bar_chart(canvas, rows, "months from today")
+    else:
+        canvas.notes.append("No limit is known to be reached within the horizon.")
 
 
 def _load_rows(growth: LoadForecast) -> Iterator[BarRow]:

@@ -1,6 +1,7 @@
 """Fan charts of disk usage over time, with a panel for each disk or volume that fills up first."""
 
-from datetime import date, timedelta
+from datetime import date
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -8,24 +9,20 @@ import numpy as np
 
 from gxsim.errors import ScenarioError
 from gxsim.report.capacity.forecast import group_identical_volumes, group_name
+from gxsim.report.charts.canvas import Canvas, draw_chart, use_dates
 from gxsim.report.charts.palette import LIGHT
-from gxsim.report.charts.picture_file import matplotlib_style, write_picture
-from gxsim.report.charts.sheet import MARGIN, MAX_TITLE_LINES, SMALL, TITLE, Paper, fit_labels, text_width, wrap_text
-from gxsim.report.charts.short_labels import shorten_labels
+from gxsim.report.charts.picture_file import write_picture
 from gxsim.simulation.storage.byte_format import format_size, is_binary_size
-from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast
+from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast, has_hard_limit
 from gxsim.util.units import counted
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-    from gxsim.report.charts.notebook import ShownFigure
-
 COLUMNS, MAX_NODES, MAX_VOLUMES = 3, 11, 6
-TITLE_LETTERS = 60
-LEGEND = "Disk usage: p50 (line), p10 to p90 (shaded), 85% (dashed), capacity (solid)"
-MIN_DAYS_FOR_MONTHS = 365  # a shorter horizon is labelled with days
+PANEL_LINES = 8
+DAYS_PER_YEAR = 365.25
 
 
 def draw(forecast: Forecast, file: Path, start: date | None = None) -> None:
@@ -34,67 +31,37 @@ def draw(forecast: Forecast, file: Path, start: date | None = None) -> None:
 
 
 def figure(forecast: Forecast, start: date | None = None) -> "Figure":
-    """Draw the fan charts, disks first. Identical volumes share a panel."""
-    from matplotlib.figure import Figure  # after the handler in picture_file
-
-    panels = _panels(forecast)
-    lines = -(-len(panels) // COLUMNS)
-    drawn = Figure(figsize=(4.6 * COLUMNS, 2.5 * lines + 0.5), layout="constrained", facecolor=LIGHT["paper"])
-    axes = drawn.subplots(lines, COLUMNS, squeeze=False)
-    titles = [f"{name} ({format_size(forecast.rows[row].size_bytes)})" for row, name in panels]
-    for panel, (row, _), title in zip(axes.flat, panels, shorten_labels(titles, TITLE_LETTERS), strict=False):
-        _fan(panel, forecast, row, title, start)
-    for empty in axes.flat[len(panels) :]:
-        empty.set_visible(False)
-    nodes = sum(row.kind == "node" for row in forecast.rows)
-    left_out = f". Showing the {MAX_NODES} of {nodes} nodes that fill up first" if nodes > MAX_NODES else ""
-    drawn.suptitle(
-        f"{LEGEND}{left_out}",
-        fontsize=9,
-        color=LIGHT["faint"],
-    )
-    return drawn
+    """Return the fan charts as a figure of their own."""
+    return draw_chart(partial(draw_levels, forecast, start=start), "Disk usage")
 
 
-def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | None = None) -> "ShownFigure":
-    """Draw the fan charts that fit on *paper* under *title*: disks that fill up, then the rest by date.
+def draw_levels(forecast: Forecast, canvas: Canvas, start: date | None = None) -> None:
+    """Draw the fan charts that fit on *canvas*: enforced limits first, and then by date.
 
     Times are dates if *start* is given. Disks with unknown growth are left out, unless there are no others.
     """
-    from gxsim.report.charts.notebook import empty_figure  # start-up time
 
     def order(panel: tuple[int, str]) -> tuple[bool, list[float]]:
-        urgency = _urgency(forecast, panel[0])
-        return forecast.rows[panel[0]].kind != "node" or urgency[0] == np.inf, urgency
+        return not has_hard_limit(forecast.rows[panel[0]]), _urgency(forecast, panel[0])
 
     panels = sorted(_panels(forecast), key=order)
     known = [panel for panel in panels if not forecast.rows[panel[0]].is_growth_unknown]
-    shown = (known or panels)[: COLUMNS * (2 if paper.is_fixed else 3)]
+    shown = (known or panels)[: COLUMNS * max(1, canvas.max_rows // PANEL_LINES)]
     unknown = sum(row.kind == "node" and row.is_growth_unknown for row in forecast.rows) if known else 0
-    is_cut = len(shown) + unknown < len(forecast.rows)
-    notes = [f"{LEGEND}. Showing those that fill up first." if is_cut else f"{LEGEND}."]
+    if len(shown) + unknown < len(forecast.rows):
+        canvas.notes.append("Showing the disks and volumes that fill up first.")
     if unknown:
-        notes.append(f"Not shown: {counted(unknown, 'node')} with unknown disk growth.")
-    columns = max(1, 2 if len(shown) == 4 else min(COLUMNS, len(shown)))
-    lines, width = max(1, -(-len(shown) // columns)), paper.width - 2 * MARGIN
-    heading = wrap_text(title, width, TITLE, MAX_TITLE_LINES)
-    above = MARGIN + 1.4 * (TITLE * len(heading) + SMALL * len(notes))
-    height = paper.height if paper.is_fixed else above + 190 * lines
-    sizes = [f" ({format_size(forecast.rows[row].size_bytes)})" for row, _ in shown]
-    ticks = 3 if start and forecast.shown_days[-1] < MIN_DAYS_FOR_MONTHS else 4  # days are wide
-    with matplotlib_style():
-        drawn = empty_figure(paper, height)
-        drawn.set_layout_engine("constrained", rect=(0.01, 0, 0.98, 1 - above / height))
-        texts = [*((line, TITLE, "ink") for line in heading), *((note, SMALL, "faint") for note in notes)]
-        for index, (text, size, colour) in enumerate(texts):
-            y = 1 - (MARGIN + 1.4 * sum(height for _, height, _ in texts[:index]) + 5) / height
-            drawn.text(MARGIN / paper.width, y, text, size=size * paper.points, color=LIGHT[colour], va="center")
-        label_width = width / columns - 50 - max((text_width(size, SMALL) for size in sizes), default=0)
-        labels = fit_labels([name for _, name in shown], label_width, SMALL)
-        for index, ((row, _), label) in enumerate(zip(shown, labels, strict=True)):
-            axes = drawn.add_subplot(lines, columns, index + 1, facecolor=LIGHT["paper"])
-            _fan(axes, forecast, row, label + sizes[index], start, size_pt=SMALL * paper.points - 0.5, ticks=ticks)
-    return drawn
+        canvas.notes.append(f"Not shown: {counted(unknown, 'node')} with unknown disk growth.")
+    if not shown:
+        return
+    columns = 2 if len(shown) == 4 else min(COLUMNS, len(shown))
+    axes = canvas.add_panels([PANEL_LINES] * -(-len(shown) // columns), columns)
+    titles = [f"{name} ({format_size(forecast.rows[row].size_bytes)})" for row, name in shown]
+    for ax, (row, _), title in zip(axes, shown, canvas.shorten(titles, 0.9 / columns), strict=False):
+        _draw_fan(ax, forecast, row, start)
+        ax.set_title(title, fontsize="small", loc="left")
+    for ax in axes[len(shown) :]:
+        ax.remove()
 
 
 def _panels(forecast: Forecast) -> list[tuple[int, str]]:
@@ -125,34 +92,28 @@ def _urgency(forecast: Forecast, i: int) -> list[float]:
     return [np.inf if np.isnan(key) else key for key in (forecast.dates[1, i, 1], forecast.dates[0, i, 0], -fullest)]
 
 
-def _fan(
-    axes: "Axes", forecast: Forecast, row: int, title: str, start: date | None, *, size_pt: float = 8, ticks: int = 4
-) -> None:
+def _draw_fan(ax: "Axes", forecast: Forecast, row: int, start: date | None) -> None:
     """Plot the median usage of forecast *row* in its p10 to p90 band, with lines at its size and alert level."""
     days, levels = forecast.shown_days, forecast.levels_bytes[row]
     size = forecast.rows[row].size_bytes
     filled = float(np.max(np.nan_to_num(levels[:, 2])))
     small, large = (("Gi", 2.0**30), ("Ti", 2.0**40)) if is_binary_size(size) else (("GB", 1e9), ("TB", 1e12))
     unit, scale = large if np.fmax(size, filled) >= large[1] else small
-    axes.fill_between(days, levels[:, 0] / scale, levels[:, 2] / scale, color=LIGHT["arrived"], alpha=0.5, linewidth=0)
-    axes.plot(days, levels[:, 1] / scale, color=LIGHT["answering"], linewidth=1.6)
-    axes.axhline(size / scale, color=LIGHT["bad"], linewidth=1.3)
-    axes.axhline(ALERT_SHARE * size / scale, color=LIGHT["warn"], linewidth=1.1, linestyle=(0, (4, 3)))
-    axes.set_title(title, fontsize=size_pt + 0.5, loc="left", color=LIGHT["ink"])
-    axes.set(xlim=(0, days[-1]), ylim=(0, (np.fmax(1.08 * size, 1.05 * filled) or scale) / scale))
-    if forecast.rows[row].is_growth_unknown:
-        axes.text(0.5, 0.5, "unknown", transform=axes.transAxes, ha="center", size=size_pt + 2, color=LIGHT["faint"])
-    axes.set_ylabel(unit, fontsize=size_pt, color=LIGHT["faint"])
-    positions = np.linspace(0, days[-1], ticks)
-    axes.set_xticks(positions, [_label(day, float(days[-1]), start) for day in positions])
-    axes.tick_params(labelsize=size_pt, colors=LIGHT["faint"])
-    for side in ("top", "right"):
-        axes.spines[side].set_visible(False)
-
-
-def _label(day: float, horizon_days: float, start: date | None) -> str:
     if start is not None:
-        return (start + timedelta(days=round(day))).strftime(
-            "%Y-%m-%d" if horizon_days < MIN_DAYS_FOR_MONTHS else "%Y-%m"
-        )
-    return f"{day / 365.25:.3g} y" if horizon_days > 600 else f"{day:.0f} d"
+        times = np.datetime64(start) + days.astype("timedelta64[D]")
+        use_dates(ax, max_ticks=5)
+    else:
+        in_years = days[-1] >= 2 * DAYS_PER_YEAR
+        times = days / DAYS_PER_YEAR if in_years else days
+        ax.set_xlabel("years" if in_years else "days")
+    low, median, high = levels.T / scale
+    ax.plot(times, median, color=LIGHT["answering"], label="median")
+    ax.fill_between(times, low, high, color=LIGHT["arrived"], alpha=0.5, linewidth=0, label="p10 to p90")
+    if has_hard_limit(forecast.rows[row]) or forecast.rows[row].kind == "cluster":
+        ax.axhline(ALERT_SHARE * size / scale, color=LIGHT["warn"], linestyle="--", label=f"{ALERT_SHARE:.0%} full")
+        ax.axhline(size / scale, color=LIGHT["bad"], label="full")
+    else:
+        ax.axhline(size / scale, color=LIGHT["down"], linestyle=":", label="size of a local PVC, not enforced")
+    ax.set(xlim=(times[0], times[-1]), ylim=(0, (np.fmax(1.08 * size, 1.05 * filled) or scale) / scale), ylabel=unit)
+    if forecast.rows[row].is_growth_unknown:
+        ax.text(0.5, 0.5, "unknown", transform=ax.transAxes, ha="center")

@@ -1,1 +1,6 @@
-"""Drawing primitives that render to SVG and matplotlib. Start with ``shapes``."""
+"""What all charts share. Figures start with ``canvas``, and the zoomable charts of a run's page with ``shapes``."""
+
+import logging
+
+# Without a handler, Python prints matplotlib's log, such as a warning on import that its cache is not writable.
+logging.getLogger("matplotlib").addHandler(logging.NullHandler())

@@ -26,5 +26,4 @@ PALETTE: dict[str, Colour] = {
     "whole": Colour("#b7d7ea", "#24506b"),
     "good": Colour("#009e73", "#2fc79b"),
 }
-HEAT_MAP_LOW = "#e9f2f8"
-LIGHT = {name: colour.light for name, colour in PALETTE.items()} | {"pale": HEAT_MAP_LOW}
+LIGHT = {name: colour.light for name, colour in PALETTE.items()}

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import logging
 import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -19,9 +18,6 @@ if TYPE_CHECKING:
 
 KINDS = (".svg", ".png", ".pdf")
 WITHOUT_DATE = {".svg": {"Date": None}, ".pdf": {"CreationDate": None}}
-
-# Without a handler, Python prints matplotlib's log, such as a warning on import that its cache is not writable.
-logging.getLogger("matplotlib").addHandler(logging.NullHandler())
 
 
 @contextmanager

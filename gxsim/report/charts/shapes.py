@@ -1,7 +1,7 @@
-"""The primitives of a chart: areas, lines and texts over one horizontal axis.
+"""The primitives of a run's charts: areas, lines and texts over one horizontal axis.
 
-A picture is plain data. ``svg_picture`` draws it for a page, and ``figure_picture`` with matplotlib. Positions are in
-axis units, sizes in pixels, and colours are names from ``PALETTE``.
+A picture is plain data. ``svg_picture`` makes it a zoomable chart of the page, and ``page.overview`` a matplotlib
+panel. Positions are in axis units, sizes in pixels, and colours are names from ``PALETTE``.
 """
 
 from collections.abc import Sequence
@@ -18,15 +18,14 @@ EDGE = 0.06  # share of the width within which a tick counts as being at the edg
 class Area(NamedTuple):
     """Polygons of one colour.
 
-    On pages and in notebooks, ``hatched`` has one meaning: a failure that is not yet detected. ``dotted`` tells two
-    legend entries apart without colour. An ``outlined`` area stays visible however narrow it is.
+    On pages and in notebooks, ``hatched`` has one meaning: a failure that is not yet detected. An ``outlined`` area
+    stays visible however narrow it is.
     """
 
     polygons: Sequence[Sequence[Point]]
     colour: str
     hatched: bool = False
     outlined: bool = False
-    dotted: bool = False
 
 
 class Line(NamedTuple):

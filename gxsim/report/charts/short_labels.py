@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from gxsim.report.charts.shapes import FONT_SIZE, Picture
 from gxsim.report.text.wrapping import split_name
 
-LETTER = 0.55 * FONT_SIZE  # mean character width in DejaVu Sans, a wide font
+LETTER_WIDTH_EM = 0.55  # mean character width in DejaVu Sans, a wide font
 MIN_NAME_LENGTH = 12  # after shortening
 _NAME = re.compile(rf"[\w./-]{{{MIN_NAME_LENGTH + 1},}}")
 _DOMAIN = re.compile(r"^([^./]+)\.[a-z][^/]*$")
@@ -14,7 +14,7 @@ _DOMAIN = re.compile(r"^([^./]+)\.[a-z][^/]*$")
 
 def shorten_texts(picture: Picture, width: float) -> Picture:
     """Shorten the texts of *picture* to *width* pixels."""
-    labels = shorten_labels([text.text for text in picture.texts], int(width / LETTER))
+    labels = shorten_labels([text.text for text in picture.texts], int(width / (LETTER_WIDTH_EM * FONT_SIZE)))
     return picture._replace(texts=[text._replace(text=new) for text, new in zip(picture.texts, labels, strict=True)])
 
 

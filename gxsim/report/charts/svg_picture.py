@@ -1,7 +1,4 @@
-"""Draw a Picture as SVG whose colours are CSS variables.
-
-Importing matplotlib and laying out its text would take longer than most simulations.
-"""
+"""Draw a Picture as SVG that the script of a run's page can zoom. Its colours are CSS variables."""
 
 import json
 import math
@@ -10,7 +7,6 @@ from html import escape
 from itertools import groupby
 from typing import NamedTuple
 
-from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.shapes import (
     AXIS_WIDTH,
     GRID_WIDTH,
@@ -29,10 +25,6 @@ ANCHORS = {"left": "start", "center": "middle", "right": "end"}
 ABOVE, CENTRED = -0.24, 0.26  # offset of the baseline below a text's point, in font sizes
 TICK_LABELS = 22  # pixels from the axis to the bottom of its labels
 HATCH_GAP = 4.25  # pixels between two lines of a hatch
-DOTS = (
-    '<pattern id="dots" width="5" height="5" patternUnits="userSpaceOnUse">'
-    '<circle cx="2.5" cy="2.5" r="0.8" style="fill:var(--ink)"/></pattern>'
-)
 RESOLUTION_S = 0.05  # of a zoomable picture
 LABEL_LETTERS = (120, 90, 70, 56, 48, 42, 36)  # the script takes the longest form of a label that fits the window
 BACKING = 4  # width of the paper-coloured outline around a text
@@ -104,28 +96,6 @@ def svg_element(picture: Picture, frame: Frame, name: str, *, label: str = "", z
     return "\n".join(parts)
 
 
-def svg_file(picture: Picture, label: str = "") -> str:
-    """Return the picture of a ``Sheet`` as standalone SVG with its own colours. *label* is for screen readers."""
-    (_, width), (height, _) = picture.x_limits, picture.y_limits
-    colours = "".join(f"--{name}:{colour};" for name, colour in LIGHT.items())
-    areas = [
-        area._replace(polygons=[[(round(x, 2), round(y, 2)) for x, y in corners] for corners in area.polygons])
-        for area in picture.areas
-    ]
-    parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" '
-        f'style="{colours}font-family:sans-serif"{_labelled(label)}>',
-        _hatch("hatch"),
-        DOTS,
-        '<rect width="100%" height="100%" style="fill:var(--paper)"/>',
-        *(_area(area, "hatch") for area in areas),
-        *map(_line, picture.lines),
-        *map(_text, picture.texts),
-        "</svg>",
-    ]
-    return "\n".join(parts)
-
-
 def _labelled(label: str) -> str:
     return f' role="img" aria-label="{escape(label)}"' if label else ""
 
@@ -140,8 +110,8 @@ def _area(area: Area, hatch: str) -> str:
     outline = "".join(f"M{' '.join(f'{x:.11g},{y:g}' for (x, y), _ in groupby(corners))}Z" for corners in area.polygons)
     colour = f"var(--{area.colour})"
     fills = [f"{colour};stroke:{colour}" if area.outlined else colour]
-    if area.hatched or area.dotted:
-        fills.append(f"url(#{hatch if area.hatched else 'dots'})")
+    if area.hatched:
+        fills.append(f"url(#{hatch})")
     return "".join(f'<path class="shape" d="{outline}" style="fill:{fill}"/>' for fill in fills)
 
 

@@ -22,7 +22,7 @@ DASHES, MARKERS = ("-", "--", ":", "-."), "os^Dv"  # lines with equal values sta
 
 def figure(entries: Sequence[HistoryEntry]) -> "Figure":
     """Plot the metrics that differ between *entries*, or all of them if none does."""
-    from matplotlib.figure import Figure  # after the handler in picture_file
+    from matplotlib.figure import Figure  # after the handler in report.charts
 
     cases = list(dict.fromkeys(case for entry in entries for case in entry.cases))
     names = list(dict.fromkeys(name for entry in entries for figures in entry.cases.values() for name in figures))

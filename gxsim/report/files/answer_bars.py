@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Iterator, Mapping
-from functools import partial
 from typing import Any
 
 from gxsim.analysis.drain.drain_plan import DrainPlan
@@ -13,10 +12,11 @@ from gxsim.analysis.headroom.result import Headroom
 from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, Damage, EvaluationMethod, sort_worst_first
 from gxsim.analysis.survive.result import Survival
 from gxsim.model.base.notes import UNKNOWN
+from gxsim.report.capacity.charts import build_load_rows
 from gxsim.report.capacity.headroom import SITUATIONS, limit_text
-from gxsim.report.charts.bar_rows import Bar, BarRow, count_scale, draw_rows, rows_that_fit, time_scale
-from gxsim.report.charts.shapes import Picture
-from gxsim.report.charts.sheet import LINE, Key, Paper, Sheet
+from gxsim.report.capacity.node_blocks import CURVE_LINES, draw_fullness
+from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_bar_chart, draw_rows
+from gxsim.report.charts.canvas import Canvas
 from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.simulation.upgrade import REPLACED
 from gxsim.util.units import counted, human_duration
@@ -33,24 +33,48 @@ REST = Key("reboot or new node", "whole")
 NAME_LETTERS = 44  # for the nodes of one failure
 
 
-def headroom_picture(answer: Headroom, paper: Paper, title: str) -> Picture:
-    """Draw the copies that fit in each situation: by requests, by usage, and with requests at p95."""
+def draw_headroom(answer: Headroom, canvas: Canvas) -> None:
+    """Draw the load or the copies that fit in each situation, and below that how full the nodes are."""
+    if answer.load and answer.leads_with_load:
+        rows, xlabel = build_load_rows(answer.load), "CPU load, as a multiple of the current load"
+    else:
+        rows, xlabel = _build_copy_rows(answer), f"more {answer.nouns[1]} that fit"
+    if (p95 := answer.p95) is not None and p95.known:
+        coverage = f" It is known for {p95.known} of {counted(p95.pods, 'pod')}." if p95.is_partial else ""
+        canvas.notes.append(f"At p95: pods request the 95th percentile of their workload's usage.{coverage}")
+    panels = canvas.add_panels([count_lines(len(rows)), CURVE_LINES])
+    draw_rows(canvas, panels[0], rows, xlabel)
+    if not canvas.is_single_panel:
+        draw_fullness(canvas, panels[1], _compute_percents(answer))
+        panels[1].set_title("How full the nodes are", loc="left", fontsize="medium")
+        if panels[0].collections:
+            panels[0].legend(loc="lower left", bbox_to_anchor=(0, 1), ncols=4, fontsize="small", frameon=False)
+
+
+def _compute_percents(answer: Headroom) -> dict[str, dict[str, float]]:
+    """Return the requests and the known usage of each node, in percent of allocatable."""
+    percents = {}
+    for measure in ("requests", "usage"):
+        for resource, amount in (("CPU", "cpu_milli"), ("memory", "memory_bytes")):
+            percents[f"{resource} {measure}"] = {
+                node["node"]: 100 * (1 - free / allocatable)
+                for node in answer.nodes.rows()
+                if (free := node[f"{measure}_{amount}"]) is not None and (allocatable := node[f"allocatable_{amount}"])
+            }
+    return {label: series for label, series in percents.items() if series}
+
+
+def _build_copy_rows(answer: Headroom) -> list[BarRow]:
+    """Return the copies that fit in each situation: by requests, by usage, and with requests at p95."""
     fits = {(fit["situation"], fit["counting"]): fit for fit in answer.fits.typed_rows()}
     known = {measure for (_, measure), fit in fits.items() if fit["fits"] is not None}
     measures = [measure for measure in MEASURES if measure in known]
     rows = []
     for situation, label in SITUATIONS.items():
         present = (fits[situation, measure] for measure in measures if (situation, measure) in fits)
-        group = [row for fit in present for row in _fit_rows(fit, label, measures)]
-        rows += [row._replace(begins_group=not index) for index, row in enumerate(group)]
+        rows += [row for fit in present for row in _fit_rows(fit, label, measures)]
     unknown = [measure for measure in MEASURES if measure not in known and (measure != P95 or answer.p95 is not None)]
-    rows += [BarRow(MEASURES[measure].label, (), UNKNOWN, begins_group=True) for measure in unknown]
-    sheet = Sheet(paper, title)
-    if (p95 := answer.p95) is not None and P95 in known:
-        coverage = f" It is known for {p95.known} of {counted(p95.pods, 'pod')}." if p95.is_partial else ""
-        sheet.write(f"At p95: pods request the 95th percentile of their workload's usage.{coverage}")
-    draw_rows(sheet, rows, partial(count_scale, title=f"more {answer.nouns[1]} that fit"))
-    return sheet.picture()
+    return rows + [BarRow(MEASURES[measure].label, (), UNKNOWN) for measure in unknown]
 
 
 def _fit_rows(fit: Mapping[str, Any], situation: str, measures: list[str]) -> Iterator[BarRow]:
@@ -87,7 +111,7 @@ def _shorten_names(names: str) -> str:
     return shorten_labels([names], NAME_LETTERS)[0]
 
 
-def survival_picture(answer: Survival, paper: Paper, title: str) -> Picture:
+def draw_survival(answer: Survival, canvas: Canvas) -> None:
     """Draw the outages of each failure, worst first. Node pairs appear only if they cause additional outages."""
     singles = {damage.nodes[0]: damage for damage in answer.damages if damage.kind == ONE_NODE}
     shown = [
@@ -95,17 +119,8 @@ def survival_picture(answer: Survival, paper: Paper, title: str) -> Picture:
     ]
     kinds = list(dict.fromkeys(damage.kind for damage in shown))
     by_kind = ([damage for damage in shown if damage.kind == kind] for kind in kinds)
-    ranked = [ranked_row for damages in by_kind for ranked_row in enumerate(_damage_rows(damages))]
-    sheet = Sheet(paper, title)
-    if pairs := len(answer.damages) - len(shown):
-        sheet.write(f"Not shown: {counted(pairs, 'node pair')} without additional outages.")
-    max_rows = rows_that_fit(sheet, len(ranked), reserved=LINE + 2 + 6 * len(kinds))
-    if max_rows < len(ranked):
-        sheet.write(f"Showing the worst of {len(shown)} failures.")
-    chosen = sorted(sorted(range(len(ranked)), key=lambda index: ranked[index][0])[:max_rows])
-    rows = [ranked[index][1]._replace(begins_group=not ranked[index][0]) for index in chosen]
-    draw_rows(sheet, rows, partial(count_scale, title="Services, workloads and quorums down"))
-    return sheet.picture()
+    rows = [row for damages in by_kind for row in _damage_rows(damages)]
+    draw_bar_chart(canvas, rows, "Services, workloads and quorums down")
 
 
 def _damage_rows(damages: list[Damage]) -> list[BarRow]:
@@ -129,20 +144,19 @@ def _damage_row(damage: Damage) -> BarRow:
     return BarRow(label, [Bar(0, permanent, PERMANENT), Bar(permanent, total, TEMPORARY)], text)
 
 
-def drains_picture(plan: DrainPlan | UpgradePlan, paper: Paper, title: str) -> Picture:
+def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
     """Draw when each node is drained, in the order of the plan."""
     nodes = [*plan.nodes.rows()]
     last_s = max((node[name] or 0.0 for node in nodes for name in ("starts_s", "ends_s")), default=0.0)
     rows = [
         _upgrade_row(node) if isinstance(plan, UpgradePlan) else _drain_row(node, 1.25 * last_s or 60) for node in nodes
     ]
-    sheet = Sheet(paper, title)
     if plan.assumed or plan.is_drawn:
-        sheet.write("Showing one run. Pod start and stop times vary; the nodes table has the ranges.")
-    each = math.ceil(len(rows) / rows_that_fit(sheet, len(rows), reserved=LINE + 2)) if rows else 1
+        canvas.notes.append("Showing one run. Pod start and stop times vary; the nodes table has the ranges.")
+    each = math.ceil(len(rows) / canvas.max_rows) or 1
     groups = [_merge_rows(rows[first : first + each]) for first in range(0, len(rows), each)]
-    draw_rows(sheet, groups, partial(time_scale, since="the start"))
-    return sheet.picture()
+    unit, unit_s = choose_time_unit(last_s)
+    draw_bar_chart(canvas, groups, f"{unit} since the start", unit=unit_s)
 
 
 def _merge_rows(rows: list[BarRow]) -> BarRow:

@@ -23,7 +23,7 @@ from gxsim.simulation.dependencies.graph import FROM_OBJECTS, HOST_KINDS, INFERR
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-    from gxsim.report.charts.notebook import ShownFigure
+    from gxsim.report.charts.canvas import ShownFigure
 
 MAX_BOXES, MAX_LETTERS = 400, 34
 WIDTH, HEIGHT, COLUMN, ROW, LANE = 2.3, 0.4, 3.1, 0.52, 0.12  # inches: a box, the grid, a lane for a passing arrow
@@ -133,7 +133,7 @@ def _quoted(*lines: str) -> str:
 
 def figure(drawing: Drawing) -> ShownFigure:
     """Draw the graph. Raises ScenarioError if it has too many boxes to be legible."""
-    from gxsim.report.charts.notebook import ShownFigure  # after the handler in picture_file
+    from gxsim.report.charts.canvas import ShownFigure
 
     if len(drawing.boxes) > MAX_BOXES:
         problem = f"{len(drawing.boxes)} objects are too many to draw (limit: {MAX_BOXES})"

@@ -6,9 +6,9 @@ import msgspec
 
 from gxsim.analysis.sweep.plan import ASSUMED_FILE
 from gxsim.analysis.sweep.results import Sweep
-from gxsim.report.charts.sheet import PAPERS
+from gxsim.report.charts.figure_svg import render_svg
 from gxsim.report.commands.sweep import sweep_answer
-from gxsim.report.files.sweep_pictures import sweep_pictures
+from gxsim.report.files.sweep_pictures import list_sweep_charts
 from gxsim.report.page.answer_page import answer_texts
 from gxsim.report.page.files import write_texts
 
@@ -25,7 +25,7 @@ def write_sweep(result: Sweep, folder: Path) -> list[Path]:
         result.tables,
         name=plan.name,
         question=plan.study.question or f"How does {plan.measures[0].text} depend on these values?",
-        pictures=sweep_pictures(result, PAPERS["notebook"]),
+        pictures={title: render_svg(chart, title) for title, chart in list_sweep_charts(result).items()},
     )
     if plan.not_varied is not None:
         texts[ASSUMED_FILE] = HEADER + msgspec.yaml.encode(plan.document.value).decode()

@@ -3,8 +3,6 @@
 from collections.abc import Mapping
 
 from gxsim.model.base.table import Table
-from gxsim.report.charts.shapes import Picture
-from gxsim.report.charts.svg_picture import svg_file
 from gxsim.report.common import document
 from gxsim.report.common.answer import Answer
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
@@ -17,12 +15,11 @@ def answer_texts(
     *,
     name: str,
     question: str,
-    pictures: Mapping[str, Picture] | None = None,
+    pictures: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
     """Return the contents of the HTML page, the JSON result and the table files, by file name.
 
-    *name* names the input and *question* is what the page answers. *pictures* are keyed by title.
+    *name* names the input and *question* is what the page answers. *pictures* are SVG elements by title.
     """
-    images = {title: svg_file(picture, title) for title, picture in (pictures or {}).items()}
-    page = render_page("answer.html.j2", name=name, question=question, pictures=images, **page_context(answer))
+    page = render_page("answer.html.j2", name=name, question=question, pictures=pictures or {}, **page_context(answer))
     return {PAGE: page, DOCUMENT: document.format_json(answer.json_document()) + "\n"} | table_files(tables)

@@ -8,11 +8,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.analysis.scenario.result import Result
-from gxsim.report.charts.palette import LIGHT
-from gxsim.report.charts.picture_file import matplotlib_style
-from gxsim.report.charts.shapes import FONT_SIZE, HATCH_WIDTH, Picture
-from gxsim.report.charts.sheet import MAX_TITLE_LINES, wrap_text
-from gxsim.report.charts.short_labels import shorten_texts
+from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.svg_picture import Frame, svg_element
 from gxsim.report.charts.time_axis import Span, first_failure_s, spans
 from gxsim.report.page.charts import (
@@ -36,23 +32,12 @@ from gxsim.simulation.results.nodes import initial_usage_coverage
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-    from gxsim.report.charts.notebook import ShownFigure
-
 MAX_SERVICES, MAX_PODS, MAX_GROUPS, MAX_CHANNELS, MIN_ROWS = 24, 40, 24, 8, 3
 MAX_TIMELINE_ROWS = 7  # what fits the first screen at 1366 x 768
 TIMELINE, PODS_BY_NODE = "timeline", "pods by node"  # other charts are named after the table that they illustrate
 WIDTH = 480  # of a panel, in pixels at the natural size of the page
-TITLE, ABOVE, BELOW, SIDE, MARGIN = 70, 24, 32, 6, 62
-HEADING, HEADING_LINE = 17, 24  # font size and line height of a figure's title
+ABOVE, BELOW, SIDE, MARGIN = 24, 32, 6, 62
 Draw = Callable[..., Picture]  # result, span, what is shown
-STYLE: dict[Any, Any] = {
-    "svg.fonttype": "none",
-    "font.family": "sans-serif",
-    "font.size": FONT_SIZE,
-    "hatch.linewidth": HATCH_WIDTH,
-    "axes.facecolor": "none",
-    "figure.facecolor": "none",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,7 +114,7 @@ def page_charts(result: Result, max_bytes: float) -> list[tuple[Chart, list[str]
     return drawn
 
 
-def figure(result: Result, title: str = "") -> ShownFigure:
+def figure(result: Result, title: str = "") -> Figure:
     """Draw the overview of a run: pods per node, Service endpoints, quorums, ledgers and node load.
 
     Parameters
@@ -150,46 +135,15 @@ def figure(result: Result, title: str = "") -> ShownFigure:
     'Baseline'
     >>> overview.savefig("overview.png")
     """
-    from gxsim.report.charts.notebook import ShownFigure
+    from gxsim.report.page.overview import OverviewRow, draw_overview
 
-    rows = [chart for chart in charts(result) if chart.overview]
-    heights = [TITLE + ABOVE + max(panel.height for panel in chart.panels) + BELOW for chart in rows]
-    width, lines = 2 * (WIDTH + SIDE), wrap_text(title, 2 * WIDTH, HEADING, MAX_TITLE_LINES)
-    above = HEADING_LINE * len(lines) + 2 * SIDE if lines else 0
-    height = above + (sum(heights) or TITLE)
-    with matplotlib_style({**STYLE, "figure.facecolor": "white"}):
-        drawn = ShownFigure(figsize=(width / 72, height / 72), dpi=72)
-        for index, line in enumerate(lines):
-            y = 1 - (SIDE + HEADING_LINE * (index + 0.5)) / height
-            drawn.text(SIDE / width, y, line, size=HEADING, color=LIGHT["ink"], va="center")
-        top = height - above
-        for chart, row_height in zip(rows, heights, strict=True):
-            _draw_row(drawn, chart, top, (width, height))
-            top -= row_height
-    return drawn
-
-
-def _draw_row(drawn: Figure, chart: Chart, top: int, size: tuple[int, int]) -> None:
-    """Draw one chart with its title and legend below the height *top*."""
-    from matplotlib.patches import Patch
-
-    from gxsim.report.charts.figure_picture import HATCH, draw_picture
-
-    width, height = size
-    across = 2 * (WIDTH + SIDE) // len(chart.panels)
-    drawn.text(SIDE / width, (top - 14) / height, chart.title, fontweight="bold", va="center")
-    if note := chart.left_out:
-        drawn.text(1 - SIDE / width, (top - 14) / height, note, color=LIGHT["faint"], ha="right", va="center")
-    patches = [
-        Patch(label=text, facecolor=LIGHT[c], hatch=HATCH if hatched else "") for text, c, hatched in chart.legend
-    ]
-    under = (0, (top - 22) / height)
-    drawn.legend(handles=patches, loc="upper left", bbox_to_anchor=under, ncols=6, frameon=False, fontsize=12)
-    for index, panel in enumerate(chart.panels):
-        left, bottom = index * across + panel.margin, top - TITLE - ABOVE - panel.height
-        drawn.text(left / width, (top - TITLE + 8) / height, panel.title, color=LIGHT["faint"], va="center")
-        inside = (left / width, bottom / height, (across - panel.margin - 2 * SIDE) / width, panel.height / height)
-        draw_picture(shorten_texts(panel.draw(), inside[2] * width), drawn.add_axes(inside))
+    rows = []
+    for chart in charts(result):
+        if chart.overview:
+            pictures = {panel.title: panel.draw() for panel in chart.panels}
+            height_pt = max(panel.height for panel in chart.panels)
+            rows.append(OverviewRow(chart.title, chart.left_out, chart.legend, pictures, height_pt))
+    return draw_overview(rows, title, result.case.scenario.began_unix_s)
 
 
 def svg(panel: Panel, name: str, label: str = "") -> str:

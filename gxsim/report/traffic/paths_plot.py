@@ -19,7 +19,7 @@ from gxsim.util.kernels.histogram import edges_s
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-    from gxsim.report.charts.notebook import ShownFigure
+    from gxsim.report.charts.canvas import ShownFigure
 
 HUES = ("answering", "warn", "good", "waiting", "bad", "arrived")
 PARTS = {"travel_s": ("network", "arrived"), "wait_s": ("queueing", "bad"), "service_s": ("service", "answering")}
@@ -32,9 +32,9 @@ def draw(traffic: Traffic, tables: Mapping[str, Table], file: Path) -> None:
 
 def figure(traffic: Traffic, tables: Mapping[str, Table]) -> ShownFigure:
     """Draw three panels, and a fourth if *tables* contain a load sweep."""
-    from gxsim.report.charts.notebook import ShownFigure  # after the handler in picture_file
+    from gxsim.report.charts.canvas import ShownFigure
 
-    drawn = ShownFigure(figsize=(13, 8.5), layout="constrained", facecolor=LIGHT["paper"])
+    drawn = ShownFigure(figsize=(13, 8.5), layout="constrained")
     panels = drawn.subplots(2, 2)
     _distribution(panels[0, 0], traffic)
     _over_time(panels[0, 1], tables["traffic_over_time"])
@@ -102,7 +102,7 @@ def _retries(axes: Axes, whole: list[dict[str, object]]) -> None:
     other.fill_between(
         hours, [interval["attempts_rate"] for interval in rows], color=LIGHT["faint"], alpha=0.2, linewidth=0
     )
-    other.set_ylabel("requests/s with retries (shaded)", fontsize=8)
+    other.set_ylabel("requests/s with retries (shaded)", fontsize="small")
     other.set_ylim(bottom=0)
 
 
@@ -151,9 +151,8 @@ def _hue(number: int) -> str:
 
 def _finish(axes: Axes, title: str) -> None:
     """Add *title* and a legend to *axes*, and apply the common style."""
-    axes.set_title(title, fontsize=10, loc="left", color=LIGHT["ink"])
+    axes.set_title(title, fontsize="medium", loc="left")
     if axes.get_legend_handles_labels()[0]:
-        axes.legend(frameon=False, fontsize=8)
-    axes.tick_params(labelsize=8, colors=LIGHT["faint"])
+        axes.legend(frameon=False, fontsize="small")
     for side in ("top", "right"):
         axes.spines[side].set_visible(False)

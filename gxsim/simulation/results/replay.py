@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.controllers.hpa.load import ConfiguredLoad, find_targets
 from gxsim.kube.demand.workloads import get_demand
-from gxsim.kube.state import NO_OWNER, PENDING, pod_workload_key
+from gxsim.kube.state import CPU, NO_OWNER, PENDING, PHASE_RUNNING, pod_workload_key
 from gxsim.kube.state.autoscaling import replicas_at
 from gxsim.kube.state.fault_runs import FaultRuns
 from gxsim.kube.state.node_pools import PoolActivity, ScaleDownActivity
@@ -63,6 +63,8 @@ HISTORY = TableSchema(
         Column("nodes", int, "Nodes, including those that are starting"),
         Column("pending", int, "Most pods without a node until the next sample"),
         Column("cost_per_hour", float, "On-demand price of the nodes; empty: unknown"),
+        Column("requests_cpu_milli", int, "CPU requests of all pods, including Pending ones"),
+        Column("allocatable_cpu_milli", int, "Allocatable CPU of the nodes, including those that are starting"),
     ),
     given_by=GIVEN_BY,
 )
@@ -333,10 +335,24 @@ class ReplayResults:
         np.maximum.at(peaks, np.searchsorted(self._times_s, times_s, side="right") - 1, counts)
         return peaks
 
+    def _sum_cpu_requests(self) -> NDArray[np.int64]:
+        """Return the CPU requests of the unfinished pods at each of the times."""
+        exists, phases = self.timeline.changes("pod_exists"), self.timeline.changes("pod_phase")
+        created_s, ended_s = np.full((2, len(self.timeline.pod_names)), math.inf)
+        np.minimum.at(created_s, exists.rows[exists.values], exists.times_s[exists.values])
+        for changes, has_ended in ((exists, ~exists.values), (phases, phases.values > PHASE_RUNNING)):
+            np.minimum.at(ended_s, changes.rows[has_ended], changes.times_s[has_ended])
+        requests = self.state.template_requests[self.state.pod_template, CPU]
+        steps = np.zeros(len(self._times_s) + 1, np.int64)
+        np.add.at(steps, np.searchsorted(self._times_s, created_s), requests)
+        np.subtract.at(steps, np.searchsorted(self._times_s, np.maximum(created_s, ended_s)), requests)
+        return steps.cumsum()[:-1]
+
     def _history_rows(self) -> Iterator[dict[str, Any]]:
         are_running, prices, pending = self._are_running(self._times_s), self._prices_per_hour, self._count_pending()
         load_milli = np.sum([self._load_milli(workload) for workload in self.series], axis=0)
         replicas = sum(self._simulated.values(), np.zeros(len(self._times_s), np.int64))
+        requests_milli, allocatable_milli = self._sum_cpu_requests(), are_running @ self.state.allocatable[:, CPU]
         for step, cells in enumerate(self._time_cells):
             yield cells | {
                 "load_cpu_milli": float(load_milli[step]),
@@ -344,6 +360,8 @@ class ReplayResults:
                 "nodes": int(are_running[step].sum()),
                 "pending": int(pending[step]),
                 "cost_per_hour": None if prices is None else float(prices[are_running[step]].sum()),
+                "requests_cpu_milli": int(requests_milli[step]),
+                "allocatable_cpu_milli": int(allocatable_milli[step]),
             }
 
     def _replica_rows(self) -> Iterator[dict[str, Any]]:

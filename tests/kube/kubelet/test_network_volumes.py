@@ -68,7 +68,7 @@ def test_what_a_disk_with_unknown_claims_alone_holds_is_unknown(tmp_path: Path) 
 def test_the_chart_of_such_a_disk_says_unknown(tmp_path: Path) -> None:
     model = {"growth": [{"name": "rows", "perDay": ["1Gi", "1Gi"], "ordinal": 0, **PG}]}
     drawn = figure(gxsim.forecast(scenario(tmp_path, model, disk=""), paths=100).levels)
-    assert [text.get_text() for text in drawn.axes[1].texts] == ["unknown"]
+    assert "with unknown disk growth" in drawn.legends[0].get_title().get_text()
 
 
 def test_a_full_volume_is_the_first_cause_of_what_ends_on_it(tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.sweep import sweep as sweep_module
-from gxsim.report.files.sweep_pictures import _shade_limits
+from gxsim.report.files.sweep_pictures import find_colour_limits
 from gxsim.report.render import render
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.studies import CART, GRACE, REPLICAS, Serial, scenario, study, write
@@ -61,6 +61,6 @@ def test_an_improvement_and_no_change_both_pass():
     assert (same.verdict, same.status) == (Verdict.OK, "")
 
 
-@pytest.mark.parametrize(("means", "limits"), [([2, 3, 9], [3, 5, 7, 9]), ([2, 4, 8760, 8760], [2, 3, 4, 8760])])
+@pytest.mark.parametrize(("means", "limits"), [([2, 3, 9], (2, 9)), ([2, 4, 8760, 8760], (2, 4))])
 def test_outliers_take_only_one_shade_of_the_heat_map(means, limits):
-    assert list(_shade_limits(means, 1).values()) == limits
+    assert find_colour_limits(means, 1) == limits

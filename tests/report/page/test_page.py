@@ -12,7 +12,6 @@ import pytest
 import gxsim
 from benchmarks.realistic import write_cluster
 from gxsim.analysis.scenario.result import Result
-from gxsim.report.charts.sheet import PAPERS, Key, Sheet
 from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.charts.time_axis import all_marks
 from gxsim.report.page import html as page_module
@@ -203,9 +202,6 @@ def test_the_map_has_failed_nodes_first(tmp_path: Path) -> None:
 def test_only_undetected_failures_are_hatched(tmp_path: Path) -> None:
     legends = [entry for chart in charts(run_of(tmp_path, *served("cart", "b"))) for entry in chart.legend]
     assert {label.rpartition(", ")[2] for label, _, is_hatched in legends if is_hatched} == {"not yet detected"}
-    sheet = Sheet(PAPERS["notebook"])
-    sheet.legend([Key("no endpoint", "bad", dotted=True)])
-    assert {(area.hatched, area.dotted) for area in sheet.picture().areas if area.colour == "bad"} == {(False, True)}
 
 
 @pytest.mark.slow
