@@ -18,7 +18,6 @@ import gxsim
 from gxsim.analysis.audit.assertions import format_usage
 from gxsim.analysis.audit.registry import MEASURES_BY_TOPIC
 from gxsim.analysis.review.findings import CATALOGUE
-from gxsim.analysis.review.suite.suite import BenchSuite
 from gxsim.cli import app
 from gxsim.cli.help import GROUPS
 from gxsim.loader.control_plane.defaults import format_model_values
@@ -33,6 +32,7 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.study import Study
+from gxsim.model.spec.suite import BenchSuite
 from gxsim.report.files.json_schema import SPECS, describe_field, schema_text
 from gxsim.report.files.scaffold_files import schema_name
 from gxsim.simulation.faults.kinds import list_fault_kinds

@@ -121,6 +121,8 @@ class Case:
         The same before any edit.
     monitoring_files : tuple of Document
         Standalone rule files, and Prometheus and Alertmanager configurations.
+    suites : tuple of Document
+        The documents of kind Suite, with recovery targets and exceptions.
     unrendered : tuple of Unrendered
         The releases that could not be rendered. Their pods are missing from the cluster.
     releases : tuple of OwningRelease
@@ -154,6 +156,7 @@ class Case:
     objects: tuple[Document, ...] = field(default=(), repr=False)
     loaded_objects: tuple[Document, ...] = field(default=(), repr=False, compare=False)
     monitoring_files: tuple[Document, ...] = field(default=(), repr=False)
+    suites: tuple[Document, ...] = field(default=(), repr=False)
     unrendered: tuple[Unrendered, ...] = field(default=(), repr=False)
     releases: tuple[OwningRelease, ...] = field(default=(), repr=False)
     paths: tuple[str, ...] = field(default=(), repr=False, compare=False)
@@ -357,6 +360,7 @@ def build_case(
         objects=tuple(documents),
         loaded_objects=tuple(documents),
         monitoring_files=tuple(inputs.monitoring),
+        suites=tuple(inputs.suites),
         unrendered=tuple(inputs.unrendered),
         releases=tuple(inputs.releases),
         paths=reading.paths,

@@ -6,6 +6,8 @@ from contextvars import ContextVar
 
 from msgspec import Struct
 
+LIVE_FILE = "<live>"  # the name of the snapshot of a live cluster, as shown in findings and errors
+
 
 class MemoryFile(Struct, frozen=True):
     """The file *name*, whose content *read* returns. *options* stand for ``-f NAME`` in a suggested command."""
@@ -16,6 +18,11 @@ class MemoryFile(Struct, frozen=True):
 
 
 _mounted: ContextVar[tuple[MemoryFile, ...]] = ContextVar("mounted", default=())
+
+
+def is_live() -> bool:
+    """Return True if the snapshot of a live cluster is mounted."""
+    return any(file.name == LIVE_FILE for file in _mounted.get())
 
 
 @contextmanager

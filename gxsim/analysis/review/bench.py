@@ -7,34 +7,26 @@ runners are equally fast.
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Literal
 
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.verdict import Verdict, qualify_verdict
-from gxsim.analysis.headroom.quality import HIGHER, LOWER, NEITHER, SIMULATED_METRICS
 from gxsim.analysis.review.bench_baseline import format_node_counts, read_baseline, reference_pods
 from gxsim.analysis.review.bench_measurement import QUORUM, CaseMeasurement, PodSize, PodsPerNode, measure
-from gxsim.analysis.review.suite.exceptions import EXCEPTIONS, ExceptionTracker
-from gxsim.analysis.review.suite.expectations import (
-    RULE,
-    SCORE,
-    rank_observations,
-)
-from gxsim.analysis.review.suite.suite import (
-    ALL_FIGURES,
-    BenchSuite,
-    locate_case_errors,
-    parse_suite,
-    with_current_names,
-)
+from gxsim.analysis.review.suite.expectations import RULE, rank_observations
+from gxsim.analysis.review.suite.suite import locate_case_errors
+from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionTracker
+from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.files.reader import read_one
+from gxsim.loader.scenario.suites import parse_suite
 from gxsim.model.base.notes import Gap, Note
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.placement_metrics import HIGHER, LOWER, NEITHER, SIMULATED_METRICS
+from gxsim.model.spec.suite import ALL_FIGURES, SCORE, BenchSuite, with_current_names
 
 # With ``failOn: outcomes``, only these metrics and the quorums can fail. The last ones are measured on request.
 OUTCOME_METRICS = ("pending", "refused", "pending_n1", "lost_n1", *SIMULATED_METRICS, SCORE)
@@ -207,9 +199,7 @@ def judge_suite(
     """Measure *suite* with the reference *pods* of its cases, and compare it with the baseline *before*, if any."""
     parsed_suite, measured = run_suite(suite, only=only, speed=speed, pods=pods)
     findings = compare(parsed_suite, before, measured) if before is not None else None
-    exceptions = ExceptionTracker(
-        [exception for exception in parsed_suite.exceptions if fnmatchcase(RULE, exception.rule)], Path(suite).parent
-    )
+    exceptions = ExceptionTracker(resolve_suite(None, suite), RULE)
     if verdicts := [verdict for case in measured for verdict in _check_expectations(case, exceptions)]:
         findings = _worst_first([*verdicts, *(findings or ())])
     measured = [

@@ -14,16 +14,12 @@ from msgspec.json import decode
 
 from gxsim.analysis.review.bench_measurement import CaseMeasurement, PodSize, PodsPerNode
 from gxsim.analysis.review.suite.detection import has_kind
-from gxsim.analysis.review.suite.suite import (
-    ALL_FIGURES,
-    BenchSuite,
-    with_current_names,
-)
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.files.typed_values import check_kind, read_typed
+from gxsim.model.spec.suite import ALL_FIGURES, BenchSuite, with_current_names
 from gxsim.util.atomic_write import write_file
 from gxsim.version import VERSION
 

@@ -10,11 +10,11 @@ from msgspec.json import decode
 from msgspec.structs import replace
 
 from gxsim.analysis.review.bench_measurement import CaseMeasurement
-from gxsim.analysis.review.source.repository import find_commit
-from gxsim.analysis.review.suite.suite import with_current_names
 from gxsim.errors import Argument, ScenarioError
+from gxsim.model.spec.suite import with_current_names
 from gxsim.util.atomic_write import write_file
 from gxsim.util.file_formats import BENCH_HISTORY_FORMAT
+from gxsim.util.git_commit import find_commit
 from gxsim.version import VERSION
 
 

@@ -18,22 +18,14 @@ from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.diff_rules.failures import FailureSimulations
 from gxsim.analysis.review.suite.calibration import relative_duration
-from gxsim.analysis.review.suite.expectations import (
-    SCORE,
-    ExpectationEvaluator,
-    Observation,
-    read_expectation,
-)
-from gxsim.analysis.review.suite.suite import (
-    BenchCase,
-    BenchCaseError,
-    load_case,
-)
+from gxsim.analysis.review.suite.expectations import ExpectationEvaluator, Observation
+from gxsim.analysis.review.suite.suite import BenchCaseError, load_case
 from gxsim.analysis.survive.measures import measure_failure
 from gxsim.analysis.survive.survive import HORIZON_S, WARM_UP_S, list_domains
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Action
 from gxsim.model.spec.expectation import Expectation
+from gxsim.model.spec.suite import SCORE, BenchCase, read_expectation
 
 # Stored baselines sum over the failures of the largest nodes, so this sample cannot follow a ``WorkBudget``.
 MIN_SAMPLED_NODES, SAMPLED_POD_FAILURES = 64, 1_000_000

@@ -61,9 +61,9 @@ from gxsim.analysis.review.findings import (
     has_failing_finding,
     worst_verdict,
 )
-from gxsim.analysis.review.suite.exceptions import ExceptionTracker
 from gxsim.analysis.review.suite.expectation_rules import apply_exceptions
-from gxsim.analysis.review.suite.suite import read_suite_file
+from gxsim.analysis.targets.exceptions import ExceptionTracker
+from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
@@ -259,8 +259,7 @@ def check(
     False
     """
     check_fail_on(fail_on)
-    accepted = read_suite_file(suite).suite.exceptions if suite else ()
-    exceptions = ExceptionTracker(accepted, Path(suite or "").parent)
+    exceptions = ExceptionTracker(resolve_suite(None, suite))
     with use_render_options(fetch_charts=fetch_charts):
         case = resolve_case(
             paths,

@@ -77,15 +77,16 @@ from gxsim.analysis.review.source.render_command import RenderCommand
 from gxsim.analysis.review.source.sides import ChangeInputs, Sides, open_sides
 from gxsim.analysis.review.source.skipped_input import notes_on_ignored
 from gxsim.analysis.review.suite.detection import has_policy, is_suite
-from gxsim.analysis.review.suite.exceptions import EXCEPTIONS, ExceptionTracker
 from gxsim.analysis.review.suite.expectation_rules import EXPECTED, apply_exceptions, check_expectations
-from gxsim.analysis.review.suite.suite import SuiteFile, read_suite_file
+from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionTracker
+from gxsim.analysis.targets.suite import merge_suites
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.unrendered import Unrendered
+from gxsim.loader.scenario.suites import SuiteFile, read_suite_file
 from gxsim.model.base.notes import NO_EFFECT, Note, NoteCode
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import namespace_in, split_key
@@ -393,7 +394,7 @@ def _review(
     if policy:
         affected = moved.union(*(finding.workloads for finding in findings))
         outcome = check_expectations(policy, simulations, affected, has_effect=has_effect)
-        exceptions = ExceptionTracker(policy.suite.exceptions, Path(policy.document.file).parent)
+        exceptions = ExceptionTracker(merge_suites([policy]))
         findings = [apply_exceptions(finding, exceptions) for finding in (*findings, *outcome.findings)]
         notes += [*outcome.notes, *exceptions.notes]
         suite_fields = {

@@ -10,11 +10,9 @@ from gxsim.analysis.snapshot.running_cluster import list_objects
 from gxsim.analysis.snapshot.snapshot_file import encode_snapshot
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, ExportedKind
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
-from gxsim.util.memory_files import MemoryFile
+from gxsim.util.memory_files import LIVE_FILE, MemoryFile
 from gxsim.util.progress import LOAD, step
 from gxsim.util.shell_command import command_words
-
-LIVE_FILE = "<live>"  # the file name shown in findings and errors
 
 
 def live_snapshot(

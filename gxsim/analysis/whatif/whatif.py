@@ -30,7 +30,7 @@ from gxsim.analysis.edits.placement_diff import Difference, build_moves_table, c
 from gxsim.analysis.edits.replica_growth import GrowthBasis, notes_on_growth
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import combine_steps
-from gxsim.analysis.headroom.quality import METRICS, measure_quality
+from gxsim.analysis.headroom.quality import measure_quality
 from gxsim.analysis.headroom.requested_increment import median_pod
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed
@@ -49,6 +49,7 @@ from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.model.base.notes import Action, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.model import Model
+from gxsim.model.spec.placement_metrics import METRICS
 from gxsim.simulation.raft.control_plane_roles import find_protected_nodes
 
 FIGURES_BY_CHANGE = TableSchema(

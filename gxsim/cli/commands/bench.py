@@ -45,7 +45,6 @@ def bench(
     Exits with 1 if an expectation fails, or a metric regresses by more than its tolerance. With failOn: outcomes in the
     suite, only Pending pods, N-1 and quorum count as regressions.
     """
-    from gxsim.analysis.headroom.quality import HIGHER, LOWER
     from gxsim.analysis.review.bench import bench as measure
     from gxsim.analysis.review.bench import judge_suite
     from gxsim.analysis.review.bench_baseline import (
@@ -61,9 +60,10 @@ def bench(
         read_history,
         write_history,
     )
-    from gxsim.analysis.review.suite.suite import read_suite
     from gxsim.cli.common.answers import show_answer
     from gxsim.errors import ScenarioError
+    from gxsim.loader.scenario.suites import read_suite
+    from gxsim.model.spec.placement_metrics import HIGHER, LOWER
     from gxsim.report.charts.picture_file import write_picture
     from gxsim.report.ci import bench as bench_files
     from gxsim.report.ci import history_plot, metric_files

@@ -50,6 +50,7 @@ from gxsim.loader.render.tools import digest_file, digest_files, digest_of, kust
 from gxsim.loader.render.unrendered import ANYWHERE, Unrendered, UnrenderedCause, identify_object, may_hide
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.base.origin import OwningRelease
+from gxsim.model.spec.suite import SUITE
 from gxsim.util.units import listed
 
 _WORKLOAD = re.compile(rb"^kind: *(Deployment|StatefulSet|DaemonSet|CronJob|Rollout|HelmRelease)\b", re.MULTILINE)
@@ -105,7 +106,12 @@ class RenderedInput:
             paths = override.paths.union(map(Path.resolve, hidden))
             override = FolderOverride(paths, {given: (), **override.texts})
         with override_folders(override):
-            return read_documents([given], digests, self.variables, self.notes, with_patches=with_patches)
+            documents = read_documents([given], digests, self.variables, self.notes, with_patches=with_patches)
+        # A Suite also applies from within a chart or a kustomization, which does not list it.
+        unread = (file for file in _visible_files(given) if str(file) not in digests) if override.paths else ()
+        for file in filter(_is_suite, unread):
+            documents += (suite for suite in read_documents([file], digests, self.variables) if suite.kind == SUITE)
+        return documents
 
     def _skip_escaping_links(self, given: Path) -> list[Path]:
         """Return, and note as skipped, the links to files outside the repository that holds the folder *given*."""
@@ -367,6 +373,13 @@ def _describes_cluster(file: Path) -> bool:
     """Return True for a snapshot, a list of nodes or one of gxsim's own documents, which no release deploys."""
     head = _head(file) if file.is_file() else b""
     return is_export(head) or bool(re.search(rb'apiVersion"?: *"?gxsim/|kind"?: *"?Node(List)?\b"?\s*[,\n]', head))
+
+
+def _is_suite(file: Path) -> bool:
+    if file.is_symlink() or is_excluded(file) or not file.is_file():
+        return False
+    head = _head(file)
+    return b"gxsim/" in head and bool(re.search(rb"""(?m)^[^#\n]*\bkind"?: *["']?Suite\b""", head))
 
 
 def _can_render(folder: Path) -> bool:

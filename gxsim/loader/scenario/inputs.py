@@ -32,6 +32,7 @@ from gxsim.loader.scenario.kinds import (
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.base.origin import OwningRelease
 from gxsim.model.k8s.operator_profile import KIND as OPERATOR_PROFILE
+from gxsim.model.spec.suite import SUITE
 from gxsim.util.units import listed
 
 if TYPE_CHECKING:
@@ -59,6 +60,7 @@ class InputDocuments:
     objects: list[Document] = field(default_factory=list)
     own: dict[str, list[Document]] = field(default_factory=lambda: {kind: [] for kind in (*KINDS, SCHEDULER)})
     needs: list[Document] = field(default_factory=list)
+    suites: list[Document] = field(default_factory=list)
     monitoring: list[Document] = field(default_factory=list)
     digests: dict[str, str] = field(default_factory=dict)
     notes: list[Note] = field(default_factory=list)
@@ -196,7 +198,9 @@ class InputDocuments:
         """Return the manifests among *documents*. The others get a note, unless their file is in *explained*."""
         manifests, non_objects = list[Document](), list[Document]()
         for document in filterfalse(self._add_if_monitoring, documents):
-            if document.named or is_manifest(document):
+            if document.kind == SUITE and _is_configuration(document):
+                self.suites.append(document)
+            elif document.named or is_manifest(document):
                 manifests.append(document)
             elif _normalize_path(document.file) in explained:
                 continue
@@ -267,12 +271,14 @@ class InputDocuments:
             self.objects.append(document)
         elif kind == "Model" and has_only_dependencies(document):
             self.needs.append(document)
+        elif kind == SUITE:
+            self.suites.append(document)
         elif kind in KINDS:
             self.own[kind].append(document)
         elif kind not in NON_CLUSTER_KINDS and not kind.endswith("Result"):
             raise document.error(
                 ("kind",),
-                f"unknown kind {kind!r}; {suggest_name(kind, [*KINDS, OPERATOR_PROFILE, *NON_CLUSTER_KINDS])}",
+                f"unknown kind {kind!r}; {suggest_name(kind, [*KINDS, SUITE, OPERATOR_PROFILE, *NON_CLUSTER_KINDS])}",
             )
         elif document.named:
             raise document.error(("kind",), f"a {kind} does not describe a cluster; expected one of {', '.join(KINDS)}")

@@ -157,6 +157,7 @@ class Expectation:
     comparison: str
     value: float | str
     source: str = ""
+    failure: str = ""  # only in a suite: the kind of failure, if it names one
 
     @classmethod
     def parse(cls, text: str, measures: Mapping[str, tuple[bool, str, str]] = MEASURES) -> "Expectation":

@@ -6,8 +6,8 @@ from typing import Any
 
 from gxsim.analysis.edits.placement_diff import Difference
 from gxsim.analysis.edits.rollouts import UNREADY_ROLLOUTS
-from gxsim.analysis.headroom.quality import HIGHER, LOWER, METRICS
 from gxsim.analysis.whatif.whatif import EMPTYING, FIGURES_BY_CHANGE, STEPS, WhatIf
+from gxsim.model.spec.placement_metrics import HIGHER, LOWER, METRICS
 from gxsim.report.capacity.placement import change_tone
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row

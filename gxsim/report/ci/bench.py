@@ -7,8 +7,9 @@ from gxsim.analysis.review.bench import MetricComparison, direction_and_title, h
 from gxsim.analysis.review.findings import ERROR, findings_table
 from gxsim.analysis.review.findings import Finding as ChangeFinding
 from gxsim.analysis.review.suite.expectations import RULE
-from gxsim.analysis.review.suite.suite import ALL_FIGURES, read_suite_file
+from gxsim.loader.scenario.suites import read_suite_file
 from gxsim.model.base.table import Table
+from gxsim.model.spec.suite import ALL_FIGURES
 from gxsim.report.text.junit import JUnitCase, junit_xml
 
 METRIC_TITLES = {name: direction_and_title(name)[1] for name in (*ALL_FIGURES, "speed")}

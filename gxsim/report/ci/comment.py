@@ -4,7 +4,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import replace
 
-from gxsim.analysis.review.suite.exceptions import Accepted
+from gxsim.model.spec.suite import Accepted
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
 from gxsim.report.text.grid import Grid

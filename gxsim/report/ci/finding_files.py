@@ -10,10 +10,10 @@ from urllib.parse import quote
 
 from gxsim.analysis.review.findings import ACCEPTED, CATALOGUE, CLUSTER, ERROR, FINDINGS, INFO, WARNING, is_failing
 from gxsim.analysis.review.source.repository import repository_path
-from gxsim.analysis.snapshot.live import LIVE_FILE
 from gxsim.model.base.table import Table
 from gxsim.report.ci.findings import format_location
 from gxsim.report.text.junit import JUnitCase, junit_xml
+from gxsim.util.memory_files import LIVE_FILE
 from gxsim.version import VERSION
 
 NO_FILE = "."  # GitHub and GitLab require a location for every finding

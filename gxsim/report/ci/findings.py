@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, INFO, WARNING, Finding
-from gxsim.analysis.review.suite.exceptions import EXPIRED, UNUSED
+from gxsim.analysis.targets.exceptions import EXPIRED, UNUSED
 from gxsim.model.base.table import Table
 from gxsim.report.common.answer import Fix
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from math import nan
 from typing import TYPE_CHECKING
 
-from gxsim.analysis.headroom.quality import NEITHER
 from gxsim.analysis.review.bench import direction_and_title
 from gxsim.analysis.review.bench_history import HistoryEntry
+from gxsim.model.spec.placement_metrics import NEITHER
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.text.formatting import counted
 

@@ -8,7 +8,7 @@ from typing import Any
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.bench import WORST_FIRST, BenchResult, MetricComparison, has_failure
 from gxsim.analysis.review.bench_measurement import CaseMeasurement
-from gxsim.analysis.review.suite.expectations import SCORE
+from gxsim.model.spec.suite import SCORE
 from gxsim.report.ci.bench import describe_failure, format_number, metric_title
 from gxsim.report.ci.findings import MAX_HEADLINE_LENGTH, idle_exceptions, table_grid
 from gxsim.report.common.answer import Answer, Fix

@@ -24,8 +24,8 @@ from gxsim.analysis.review.findings import (
     is_failing,
     qualified_name,
 )
-from gxsim.analysis.review.suite.exceptions import suggest_exceptions
 from gxsim.analysis.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT
+from gxsim.analysis.targets.exceptions import suggest_exceptions
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.base.notes import ASSUMED
 from gxsim.model.k8s.names import namespace_in
@@ -110,7 +110,8 @@ def diff_comment(review: DiffResult, namespace: str = "") -> str:
     ]
     acceptance = ""
     if failing:
-        exceptions = suggest_exceptions(failing, Path(review.suite_file).parent)
+        subjects = [(finding.object, finding.rule) for finding in failing]
+        exceptions = suggest_exceptions(subjects, Path(review.suite_file).parent)
         acceptance = format_acceptance(exceptions, review.suite_file)
     if review.has_assumed_nodes and review.beginning:  # the settings of a made-up cluster tell a reviewer nothing
         notes = tuple(note for note in review.beginning.notes if note.category != ASSUMED or note.first)

@@ -7,7 +7,6 @@ from dataclasses import replace
 from gxsim.analysis.core.races import races_in_namespace
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.edits.placement_diff import Difference
-from gxsim.analysis.headroom.quality import METRICS
 from gxsim.analysis.remediation.fixes import FixKind
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.review.diff import DiffResult
@@ -15,6 +14,7 @@ from gxsim.analysis.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_REA
 from gxsim.analysis.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.names import name_in, namespace_in
+from gxsim.model.spec.placement_metrics import METRICS
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
 from gxsim.report.capacity.scale_down import (

@@ -13,8 +13,6 @@ import typing
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from gxsim.analysis.review.suite.suite import FORMER_NAMES, TOLERATED, BenchCase, BenchSuite
-from gxsim.analysis.review.suite.suite import KIND as SUITE
 from gxsim.loader.files.fields import format_in_unit
 from gxsim.loader.scenario.kinds import API_VERSION, KINDS
 from gxsim.model.base.fields import unit_of, yaml_name
@@ -24,6 +22,7 @@ from gxsim.model.spec.expectation import COMPARISONS, MEASURES, CitedExpectation
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.study import KIND as STUDY
 from gxsim.model.spec.study import Study
+from gxsim.model.spec.suite import BENCH_SUITE, FORMER_NAMES, SUITE, TOLERATED, BenchCase, BenchSuite
 from gxsim.simulation.faults.fault_kind import EXTRA_PARAMETERS
 from gxsim.simulation.faults.kinds import WORKFLOW, WORKFLOW_ACTIONS, list_fault_kinds
 from gxsim.util.units import DURATION_UNITS
@@ -31,7 +30,13 @@ from gxsim.util.units import DURATION_UNITS
 Schema = dict[str, Any]
 
 DRAFT = "http://json-schema.org/draft-07/schema#"  # the newest that all editors support; an identifier, never fetched
-SPECS: Mapping[str, type] = {**KINDS, SUITE: BenchSuite, STUDY: Study, OPERATOR_PROFILE: OperatorProfile}
+SPECS: Mapping[str, type] = {
+    **KINDS,
+    SUITE: BenchSuite,
+    BENCH_SUITE: BenchSuite,
+    STUDY: Study,
+    OPERATOR_PROFILE: OperatorProfile,
+}
 TYPES = {str: "string", int: "integer", float: "number", bool: "boolean"}
 BOUNDS = {"gt": ("exclusiveMinimum", "more than"), "ge": ("minimum", "at least"), "le": ("maximum", "at most")}
 _NUMBER = r"(\d+\.?\d*|\.\d+)"
@@ -45,7 +50,11 @@ def schema_text(kind: str) -> str:
     definitions: dict[str, Schema] = {}
     spec = _fields(SPECS[kind], definitions)
     name = {"type": ["string", "integer", "null"], "description": "Defaults to the file name"}
-    metadata = {"type": ["object", "null"], "properties": {"name": name}, "additionalProperties": kind == SUITE}
+    metadata = {
+        "type": ["object", "null"],
+        "properties": {"name": name},
+        "additionalProperties": SPECS[kind] is BenchSuite,
+    }
     schema = {
         "$schema": DRAFT,
         "title": f"gxsim {kind}",

@@ -17,14 +17,17 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.edits.keep_placement import place_case
-from gxsim.analysis.headroom.quality import METRICS, measure_quality
+from gxsim.analysis.headroom.quality import measure_quality
 from gxsim.analysis.review.bench import compare, count_moves, find_skipped_cases, has_failure, run_suite
 from gxsim.analysis.review.bench_baseline import _compress, read_baseline, write_baseline
 from gxsim.analysis.review.bench_measurement import CaseMeasurement, measure
 from gxsim.analysis.review.suite.calibration import relative_duration
-from gxsim.analysis.review.suite.suite import BenchCase, BenchSuite, load_case, read_suite
+from gxsim.analysis.review.suite.suite import load_case
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.loader.scenario.suites import read_suite
+from gxsim.model.spec.placement_metrics import METRICS
+from gxsim.model.spec.suite import BenchCase, BenchSuite
 from tests.support import builders
 from tests.support.cases.diffs import SUITE_API, SUITE_NODES, SUITE_WEB, write_suite
 from tests.support.fuzz_inputs import mutants

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from gxsim.analysis.headroom.quality import METRICS, OPTIMALITY_METRICS, SIMULATED_METRICS
 from gxsim.analysis.review.bench import bench
 from gxsim.analysis.review.bench_baseline import write_baseline
 from gxsim.analysis.review.bench_history import HistoryEntry, merge_by_commit, read_history
 from gxsim.analysis.review.bench_measurement import CaseMeasurement
-from gxsim.analysis.review.suite.suite import FORMER_NAMES
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
+from gxsim.model.spec.placement_metrics import METRICS, OPTIMALITY_METRICS, SIMULATED_METRICS
+from gxsim.model.spec.suite import FORMER_NAMES
 from gxsim.report.ci.history_plot import figure
 from gxsim.report.ci.metric_files import format_openmetrics
 from tests.support.cases.diffs import git, write_suite

@@ -10,10 +10,11 @@ from typer.testing import CliRunner
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.review.diff import diff
 from gxsim.analysis.review.source.sides import NamedSides
-from gxsim.analysis.review.suite.suite import BenchCase, load_case
+from gxsim.analysis.review.suite.suite import load_case
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS, required_values
+from gxsim.model.spec.suite import BenchCase
 from tests.support.builders import write_files
 from tests.support.cases.diffs import CHART, NODES, PROBE, WEB, begin, cause, git, git_findings
 

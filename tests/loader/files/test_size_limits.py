@@ -14,11 +14,12 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.case import resolve_case
-from gxsim.analysis.review.suite.suite import BenchCase, load_case
+from gxsim.analysis.review.suite.suite import load_case
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.cron import starts_per_day
 from gxsim.model.spec.request_paths import StationChange
+from gxsim.model.spec.suite import BenchCase
 from gxsim.util.kernels.keyed import keyed_service_times
 from tests.support.cases.diffs import DEPLOYMENT, NODE
 from tests.support.paths import ROOT

@@ -10,7 +10,6 @@ import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from datetime import datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
@@ -21,20 +20,6 @@ from gxsim.loader.files.files import has_manifests
 
 EMPTY_LIST = '{"apiVersion": "v1", "kind": "List", "items": []}'
 SUBMODULE = "160000 "  # file mode of a submodule in the index (gitformat-index)
-
-
-class Commit(NamedTuple):
-    """A commit's *hash*, and when it was *made*, in the committer's time zone."""
-
-    hash: str
-    made: datetime
-
-
-def find_commit(folder: Path, name: str = "HEAD") -> Commit | None:
-    """Return the commit *name* of the repository around *folder*; None if it is unknown or git is not installed."""
-    arguments = ("log", "-1", "--no-show-signature", "--format=%H %cI", "--end-of-options", name, "--")
-    output = _git("-C", str(folder), *arguments).stdout.split() if shutil.which("git") else []
-    return Commit(output[0], datetime.fromisoformat(output[1])) if output else None
 
 
 def repository_path(file: str) -> str | None:

@@ -1,1 +1,1 @@
-"""BenchSuite documents, their expectations and accepted exceptions. Start with ``suite``."""
+"""The cases of a suite, and the measurement of its expectations. Start with ``suite``."""

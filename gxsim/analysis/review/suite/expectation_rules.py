@@ -4,25 +4,18 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from gxsim.analysis.headroom.quality import METRICS
 from gxsim.analysis.headroom.requested_increment import median_pod
 from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.diff_rules.failures import NODE_TIMING_TOLERANCE_S, FailureSimulations
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, Finding, Key
-from gxsim.analysis.review.suite.exceptions import ExceptionTracker
-from gxsim.analysis.review.suite.expectations import (
-    RULE,
-    SERVICE_METRICS,
-    UNAVAILABLE,
-    ExpectationEvaluator,
-    Observation,
-    badness,
-    rank_observations,
-)
-from gxsim.analysis.review.suite.suite import SuiteFile
+from gxsim.analysis.review.suite.expectations import RULE, ExpectationEvaluator, Observation, badness, rank_observations
+from gxsim.analysis.targets.exceptions import ExceptionTracker
+from gxsim.loader.scenario.suites import SuiteFile
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.expectation import Expectation
+from gxsim.model.spec.placement_metrics import METRICS
+from gxsim.model.spec.suite import SERVICE_METRICS, UNAVAILABLE
 from gxsim.simulation.dependencies.graph import service_vertex
 
 HOLDS, BROKEN, AS_BEFORE = "holds", "broken", "as before"

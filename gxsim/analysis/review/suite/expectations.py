@@ -9,7 +9,7 @@ from typing import NamedTuple
 from gxsim.analysis.core.failures import FailureKey
 from gxsim.analysis.core.reschedule import MAX_NODE_SETS
 from gxsim.analysis.core.service_status import find_unready_services
-from gxsim.analysis.headroom.quality import METRICS, PlacementQuality, measure_quality, quorum_tolerance
+from gxsim.analysis.headroom.quality import PlacementQuality, measure_quality, quorum_tolerance
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.review.diff_rules.failure_domains import NODE
 from gxsim.analysis.review.diff_rules.failures import (
@@ -23,6 +23,7 @@ from gxsim.analysis.survive.score import Score, compute_score, format_score
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.spec.expectation import Expectation
+from gxsim.model.spec.suite import SCORE, SERVICE_METRICS, SERVICE_SCORE, TOLERATES, UNAVAILABLE
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import Graph, service_vertex
 from gxsim.simulation.dependencies.outages import OutageKind
@@ -30,16 +31,6 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import counted, human_duration
 
 RULE = "expectation"
-UNAVAILABLE, TOLERATES = "unavailable", "tolerates_nodes"
-SCORE, SERVICE_SCORE = "score", "service_score"
-SERVICE_METRICS = (UNAVAILABLE, SERVICE_SCORE)
-EXPECTATION_METRICS = {
-    UNAVAILABLE: (True, "duration", "longest downtime of a matching Service after one node fails"),
-    TOLERATES: (True, "count", "node failures that a matching consensus group always tolerates"),
-    SCORE: (False, "percent", "the score of gxsim survive"),
-    SERVICE_SCORE: (True, "percent", "the score of a matching Service"),
-    **{name: (False, "percent" if "percent" in name else "count", title) for name, (_, title) in METRICS.items()},
-}
 
 
 class Observation(NamedTuple):
@@ -51,11 +42,6 @@ class Observation(NamedTuple):
 
 
 NamedObservation = tuple[str, Observation]
-
-
-def read_expectation(text: str) -> Expectation:
-    """Parse an entry of ``expect``. Raises ValueError if it is malformed."""
-    return Expectation.parse(text, EXPECTATION_METRICS)
 
 
 def badness(expectation: Expectation, value: float) -> float:

@@ -1,144 +1,40 @@
-"""Read and validate BenchSuite files, and load their cases from manifests, charts or traces."""
+"""Load the cases of a suite from manifests, charts or traces."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
-from typing import NamedTuple
-
-from msgspec import Struct
 
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.edits.edits import nodes_as_documents, parse_edits
 from gxsim.analysis.edits.keep_placement import roll_out_change
 from gxsim.analysis.edits.rebuild import build_edited_cluster
-from gxsim.analysis.headroom.quality import HIGHER, METRICS, OPTIMALITY_METRICS, SIMULATED_METRICS
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.review.source.sides import load_rendered_case
-from gxsim.analysis.review.suite.detection import KIND
-from gxsim.analysis.review.suite.exceptions import Accepted
-from gxsim.analysis.review.suite.expectations import SCORE, read_expectation
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.storage_classes import NO_CLASS, assume_platform_classes, with_storage_classes
 from gxsim.loader.case import Case
 from gxsim.loader.files.csv_tables import read_table
 from gxsim.loader.files.documents import Document
-from gxsim.loader.files.fields import read_fields, suggest_name
 from gxsim.loader.files.files import nearest_file
-from gxsim.loader.files.reader import read_one
 from gxsim.loader.files.size_limits import check_growth
-from gxsim.loader.files.typed_values import read_typed
 from gxsim.loader.render.chart_releases import ReleaseOptions, parse_release
-from gxsim.loader.scenario.kinds import check_header
-from gxsim.model.base.fields import spec
 from gxsim.model.base.notes import UNKNOWN, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import HOSTNAME, Node
 from gxsim.model.k8s.pod import Container, Pod, PodTemplate
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
-from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.scenario import Scenario
+from gxsim.model.spec.suite import BenchCase, BenchSuite
 from gxsim.util.csv_table import CsvTable
 from gxsim.util.units import listed
 
-FORMER_NAMES: dict[str, str] = {}  # old metric name to current name; stored files may keep the old one
-
-ALL_FIGURES = {**METRICS, **SIMULATED_METRICS, **OPTIMALITY_METRICS, SCORE: (HIGHER, "score, in percent")}
-TOLERATED = (*ALL_FIGURES, "quorum", "moved")  # the metrics that a tolerance may name
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu")
 POD_COLUMNS = ("name", "cpu_milli", "memory_mib", "num_gpu", "gpu_milli")
 MEBIBYTE = 2**20
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BenchCase:
-    """One placement to measure. File paths are relative to the suite file."""
-
-    name: str = spec(doc="Name of the case")
-    files: tuple[str, ...] = spec((), doc="Manifests, or one scenario with its starting placement")
-    node_shapes: tuple[str, ...] = spec((), doc="Nodes to add, in shorthand")
-    remove_nodes: tuple[str, ...] = spec((), doc="Nodes to remove before placing pods")
-    grow: int = spec(1, doc="Multiplier for nodes and replicas; quotas are then ignored", ge=1)
-    trace_nodes: str = spec("", doc="CSV with the nodes of a trace, instead of files")
-    trace_pods: str = spec("", doc="CSV with the pods of the trace, in arrival order")
-    clock: bool = spec(False, doc="Also simulate each node failure over time")
-    score: bool = spec(False, doc="Track the gxsim survive score as a metric that must not drop")
-    losses: int = spec(64, doc="Maximum number of one-node and two-node failures to test, largest first", ge=0)
-    optional: bool = spec(False, doc="Skip the case if its files are missing")
-    tolerance: Mapping[str, float] = spec(doc="Allowed regression per metric, in the metric's unit", ge=0, factory=dict)
-    expect: tuple[str, ...] = spec((), doc="Expectations for this case, in addition to those of the suite")
-    values: tuple[str, ...] = spec((), doc="Values files for the Helm charts in files")
-    releases: tuple[str, ...] = spec((), doc="Release names of those charts, as for gxsim diff --release")
-
-    def first_missing_file(self, folder: Path) -> str:
-        """Return the first file of the case that does not exist in *folder*, or an empty string."""
-        paths = (*self.files, *self.values, *(path for path in (self.trace_nodes, self.trace_pods) if path))
-        return next((path for path in paths if not (folder / path).exists()), "")
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BenchSuite:
-    """A ``kind: BenchSuite`` document: the cases to measure, tolerances, expectations and exceptions."""
-
-    name: str = spec("suite", doc="Name of the suite")
-    cases: tuple[BenchCase, ...] = spec((), doc="Cases to measure; not needed for gxsim diff")
-    fail_on: str = spec(
-        "regressions",
-        choices=("regressions", "outcomes"),
-        doc="What fails gxsim bench: every metric that regresses, or only Pending pods, N-1, quorum and expectations",
-    )
-    speed_percent: float = spec(100.0, doc="Allowed slowdown of a case, relative to the calibration loop", ge=0)
-    tolerance: Mapping[str, float] = spec(doc="Allowed regression per metric, for all cases", ge=0, factory=dict)
-    expect: tuple[str, ...] = spec((), doc="Expectations for all cases and changes, such as headroom_n1 >= 3")
-    exceptions: tuple[Accepted, ...] = spec((), doc="Findings that do not fail the gate")
-
-    @property
-    def expectations(self) -> list[Expectation]:
-        """The parsed entries of ``expect``."""
-        return [*map(read_expectation, self.expect)]
-
-
-class SuiteFile(NamedTuple):
-    """A *suite* used for its expectations and exceptions, with its *document* for error locations."""
-
-    suite: BenchSuite
-    document: Document
-
-
-def read_suite_file(path: str | Path) -> SuiteFile:
-    """Read the suite at *path* along with its document. Raises ScenarioError if it is invalid."""
-    document = read_one(path)
-    return SuiteFile(parse_suite(document), document)
-
-
-class _Metadata(Struct):
-    name: str | int | None = None
-
-
-def read_suite(path: str | Path) -> BenchSuite:
-    """Read the suite at *path*. Raises ScenarioError with the file, line and field of any problem."""
-    return parse_suite(read_one(path))
-
-
-def parse_suite(document: Document) -> BenchSuite:
-    """Decode and validate the suite in *document*. Raises ScenarioError if it is invalid."""
-    check_header(document, KIND)
-    suite: BenchSuite = read_fields(BenchSuite, document, ("spec",))
-    names = [case.name for case in suite.cases]
-    for i, case in enumerate(suite.cases):
-        if names.index(case.name) != i:
-            raise document.error(("spec", "cases", i, "name"), f"{case.name!r} is the name of another case already")
-        if bool(case.files) == bool(case.trace_nodes and case.trace_pods):
-            raise document.error(("spec", "cases", i), "expected either files, or traceNodes and tracePods")
-        _check_tolerance(document, case.tolerance, ("spec", "cases", i, "tolerance"))
-        _check_expectations(document, case.expect, ("spec", "cases", i, "expect"))
-    _check_tolerance(document, suite.tolerance, ("spec", "tolerance"))
-    _check_expectations(document, suite.expect, ("spec", "expect"))
-    metadata = read_typed(_Metadata, document, document.value.get("metadata") or {}, ("metadata",))
-    return replace(suite, name=str(metadata.name or Path(document.file).stem))
 
 
 class BenchCaseError(ScenarioError):
@@ -163,26 +59,6 @@ def locate_case_errors(document: Document, suite: BenchSuite) -> Iterator[None]:
     except BenchCaseError as error:
         index = [case.name for case in suite.cases].index(error.case_name)
         raise document.error(("spec", "cases", index, error.field), error.problem) from None
-
-
-def with_current_names(metrics: Mapping[str, float]) -> dict[str, float]:
-    """Rename the keys of *metrics*, from a baseline, history or tolerance, to the current metric names."""
-    return {FORMER_NAMES.get(name, name): value for name, value in metrics.items()}
-
-
-def _check_tolerance(document: Document, tolerance: Mapping[str, float], path: tuple[str | int, ...]) -> None:
-    for metric in with_current_names(tolerance):
-        if metric not in TOLERATED:
-            raise document.error((*path, metric), f"unknown metric; {suggest_name(metric, TOLERATED)}")
-
-
-def _check_expectations(document: Document, texts: Sequence[str], path: tuple[str | int, ...]) -> None:
-    """Raise an error for the first of *texts* that is no valid expectation. *path* locates the list in *document*."""
-    for position, text in enumerate(texts):
-        try:
-            read_expectation(text)
-        except ValueError as error:
-            raise document.error((*path, position), str(error)) from None
 
 
 def load_case(case: BenchCase, folder: Path) -> Case:

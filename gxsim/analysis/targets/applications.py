@@ -1,0 +1,190 @@
+"""Decide which application each object belongs to, and by which names a suite can refer to it."""
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from functools import cached_property
+
+from gxsim.analysis.outage.impact import HOST
+from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.loader.files.live_releases import find_live_release
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.origin import DeployTool, OwningRelease
+from gxsim.model.k8s.cluster import Workload
+from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, SERVICE, Vertex
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
+
+INSTANCE, PART_OF = "app.kubernetes.io/instance", "app.kubernetes.io/part-of"
+RELEASE = "release"  # older charts set this in place of the instance
+FLUX_ROOT = "flux-system"  # the Kustomization that deploys a whole repository
+
+
+class ApplicationKind(StrEnum):
+    """What a row of ``survive`` stands for. The value is the prefix by which a suite names it."""
+
+    APP = "app"
+    USERS = "users"
+    CHANNEL = "channel"
+
+
+PREFIXES = tuple(f"{kind}:" for kind in ApplicationKind)
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Application:
+    """A release, an instance or a single workload; or else DNS, the control plane, users or a channel."""
+
+    kind: ApplicationKind
+    namespace: str
+    name: str
+
+    @property
+    def key(self) -> str:
+        return f"{self.namespace}/{self.name}" if self.namespace else self.name
+
+    @property
+    def selector(self) -> str:
+        """The name in a suite, such as ``app:prod/shop``."""
+        return f"{self.kind}:{self.key}"
+
+
+DNS_APPLICATION = Application(ApplicationKind.APP, "", "dns")
+CONTROL_PLANE_APPLICATION = Application(ApplicationKind.APP, "", "control-plane")
+ALL_USERS = Application(ApplicationKind.USERS, "", "all")  # the request paths, which every population uses
+
+
+def is_comparable(pattern: str, name: str) -> bool:
+    """Return True if *pattern* may match *name*. A prefix such as ``app:`` must be written out, except in ``*``."""
+    return pattern == "*" or pattern.startswith(PREFIXES) == name.startswith(PREFIXES)
+
+
+class Applications:
+    """The applications of the cluster that *classifier* describes."""
+
+    def __init__(self, classifier: ImpactClassifier):
+        self._classifier, self._graph = classifier, classifier.graph
+        self._by_object: dict[ObjectRef, Application] = {}
+
+    def of(self, ref: ObjectRef) -> Application:
+        """Return the application of a workload, a Service, a host or any other object that can have an impact."""
+        if ref not in self._by_object:
+            self._by_object[ref] = self._identify(ref)
+        return self._by_object[ref]
+
+    @cached_property
+    def objects(self) -> list[ObjectRef]:
+        """Everything that can have a recovery target."""
+        kinds = (SERVICE, GROUP, CHANNEL, ENTRY, PATH)
+        vertices = [*self._graph.workloads, *(vertex for vertex in self._graph.vertices if vertex.kind in kinds)]
+        return [*(ObjectRef(*vertex) for vertex in (*vertices, DNS, CONTROL_PLANE)), *self._classifier.routes_by_host]
+
+    @cached_property
+    def all(self) -> list[Application]:
+        """The applications that keep running, sorted. DNS and the control plane count only if they are in the input."""
+        graph = self._graph
+        running = [vertex for vertex in graph.workloads if vertex.kind not in (*BATCH_KINDS, "Pod")]
+        running += (vertex for vertex in graph.vertices if vertex.kind in (CHANNEL, ENTRY, PATH))
+        running += (vertex for vertex, backends in graph.backends.items() if backends)
+        running += filter(graph.direct_dependencies, [CONTROL_PLANE])
+        return sorted({self.of(ObjectRef(*vertex)) for vertex in running})
+
+    def label(self, application: Application) -> str:
+        """Return the name of *application*, with its namespace only if another one has the same name."""
+        if application.kind is not ApplicationKind.APP:
+            return application.selector
+        return application.name if self._name_counts[application.name] == 1 else application.key
+
+    def names(self, ref: ObjectRef) -> list[str]:
+        """List the names that stand for *ref*: its own, that of its only workload, and those of its application."""
+        application, workloads = self.of(ref), self.workloads(ref)
+        names = [str(ref)] if ref.namespace or ref.kind == GROUP else []
+        if ref.kind == HOST:
+            names += ref.name, ref.name.partition("/")[0]
+        elif ref.kind == PATH:
+            names.append(f"{ApplicationKind.USERS}:{ref.name}")
+        elif len(workloads) == 1:
+            names.append(workloads[0].key)
+        return [*dict.fromkeys((*names, application.selector, f"{application.kind}:{application.name}"))]
+
+    def affected_names(self, ref: ObjectRef) -> list[str]:
+        """List ``names``, and the names of whatever else is unavailable whenever *ref* is."""
+        names, workloads = self.names(ref), self.workloads(ref)
+        for workload in workloads:
+            names += self.names(ObjectRef(*workload))
+            if ref.kind != SERVICE:
+                names += (service.key for service in self._graph.services_selecting(workload))
+        if ref.kind == PATH:
+            names += (f"{ApplicationKind.USERS}:{users.name}" for users in self._classifier.model.populations)
+        elif ref.kind == ENTRY:
+            names.append(ALL_USERS.selector)
+        return [*dict.fromkeys(names)]
+
+    def workloads(self, ref: ObjectRef) -> list[Vertex]:
+        """List the workloads whose pods make up *ref*, which is a Service, a quorum, DNS or itself a workload."""
+        graph, vertex = self._graph, Vertex(ref.kind, ref.namespace, ref.name)
+        if vertex == DNS:
+            services = (edge.target for edge in graph.direct_dependencies(DNS))
+            return [workload for service in services for workload in graph.backends.get(service, ())]
+        if ref.kind == GROUP:
+            members = (member for member in graph.direct_dependents(vertex) if member in graph.workloads)
+            edges = (edge for member in members for edge in graph.direct_dependencies(member))
+            return sorted({edge.source for edge in edges if edge.target == vertex and edge.is_direct})
+        return [vertex] if vertex in graph.workloads else sorted(graph.backends.get(vertex, ()))
+
+    def find_workload(self, vertex: Vertex) -> Workload | None:
+        """Return the definition of the workload *vertex*; None for a bare pod."""
+        rows = self._graph.workloads.get(vertex)
+        return self._classifier.state.owners[rows[0]].workload if rows else None
+
+    def _identify(self, ref: ObjectRef) -> Application:
+        vertex = Vertex(ref.kind, ref.namespace, ref.name)
+        if ref.kind in (ENTRY, CHANNEL):
+            return Application(ApplicationKind.USERS if ref.kind == ENTRY else ApplicationKind.CHANNEL, "", ref.name)
+        if ref.kind == PATH:
+            return ALL_USERS
+        if vertex == CONTROL_PLANE or (ref.kind == GROUP and CONTROL_PLANE in self._graph.direct_dependents(vertex)):
+            return CONTROL_PLANE_APPLICATION
+        if vertex == DNS or vertex in self.workloads(ObjectRef(*DNS)):
+            return DNS_APPLICATION
+        if workload := self.find_workload(vertex):
+            return Application(ApplicationKind.APP, ref.namespace, next(filter(None, self._candidate_names(workload))))
+        host, _, path = ref.name.partition("/")
+        if routes := self._classifier.routes_by_host.get(replace(ref, name=host)):
+            route = min(routes, key=lambda route: (route.path != f"/{path}", route.path, route.backend))
+            return self.of(ObjectRef(*route.backend))
+        owners = {self.of(ObjectRef(*member)) for member in self.workloads(ref) if member != vertex}
+        if len(owners) == 1 or (owners and ref.kind == SERVICE):
+            return min(owners)
+        return Application(ApplicationKind.APP, ref.namespace, ref.name)
+
+    def _candidate_names(self, workload: Workload) -> Iterator[str]:
+        """Yield what the application of *workload* could be called, best first. Some are empty."""
+        labels = {**workload.labels, **workload.template.labels}
+        release = self._releases.get(workload.full_key)
+        yield labels.get(INSTANCE, "")
+        if release and release.tool is DeployTool.HELM:
+            yield release.ref.name
+        if "chart" in labels or "heritage" in labels:  # elsewhere, a release is a track such as stable
+            yield labels.get(RELEASE, "")
+        yield labels.get(PART_OF, "")
+        if release and release.ref.name != FLUX_ROOT:
+            yield release.ref.name
+        if workload.owner and workload.owner.is_custom_resource:
+            yield workload.owner.name
+        yield workload.name
+
+    @cached_property
+    def _releases(self) -> dict[tuple[str, ...], OwningRelease]:
+        """The release of each workload that has one, by kind, namespace and name."""
+        kinds, releases = {workload.kind for workload in self._graph.workloads} - {"Pod"}, {}
+        for document in self._classifier.case.objects:
+            if document.kind in kinds and document.identity:
+                release = document.helm_release or document.release or find_live_release(document.value)
+                if release:
+                    releases[tuple(document.identity[1:])] = release
+        return releases
+
+    @cached_property
+    def _name_counts(self) -> Counter[str]:
+        return Counter(application.name for application in {*map(self.of, self.objects)})

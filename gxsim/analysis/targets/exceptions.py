@@ -1,0 +1,108 @@
+"""The exceptions of a suite, which accept findings for a stated reason until a last day."""
+
+from collections.abc import Collection, Iterable
+from datetime import date, timedelta
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from gxsim.analysis.targets.applications import is_comparable
+from gxsim.analysis.targets.suite import Suite
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, Accepted, Disruption
+from gxsim.util.git_commit import find_commit
+
+USED, UNUSED, EXPIRED = "used", "unused", "expired"
+SUGGESTED_VALIDITY = timedelta(days=30)
+RULE_FAILURES = {
+    "node-loss": Disruption.NODE,
+    "single-point": Disruption.NODE,
+    "zone-loss": Disruption.ZONE,
+    "drain": Disruption.DRAIN,
+}
+EXCEPTIONS = TableSchema(
+    "exceptions",
+    "Exceptions in the suite",
+    (
+        Column("object", str, "Object name or pattern", "Object"),
+        Column("rule", str, "Rule ID or pattern", "Rule"),
+        Column("reason", str, "Why the finding is accepted", "Reason"),
+        Column("last_day", str, "Last day on which the exception applies", "Last day"),
+        Column("state", str, "used, unused or expired", "State"),
+    ),
+    given_by=("gxsim diff", "gxsim bench", "gxsim check", "gxsim survive", "gxsim lose", "gxsim drain"),
+)
+
+
+def suggest_exceptions(findings: Iterable[tuple[str, str]], folder: Path) -> list[Accepted]:
+    """Return the exceptions that would accept *findings*, as (object, rule), for a month, in a suite in *folder*."""
+    commit = find_commit(folder)
+    last_day = (commit.made.date() if commit else date.today()) + SUGGESTED_VALIDITY
+    subjects = dict.fromkeys(findings)
+    return [
+        Accepted(object=name, rule=rule, reason="Intended", last_day=last_day.isoformat()) for name, rule in subjects
+    ]
+
+
+class ExceptionTracker:
+    """Matches findings and impacts against the exceptions of a *suite*, and tracks which are used.
+
+    With *rule*, only the exceptions for that rule are listed.
+    """
+
+    def __init__(self, suite: Suite, rule: str = ""):
+        self.accepted = [exception for exception in suite.exceptions if not rule or fnmatchcase(rule, exception.rule)]
+        self.day, self.notes = suite.day, list(suite.notes if self.accepted else ())
+        self._used = set[Accepted]()
+        # The patterns of a BenchSuite match every rule of a finding, including those for gaps.
+        self._lenient = {exception for file in suite.files if not file.relaxes for exception in file.suite.exceptions}
+
+    def find(self, name: str, rule: str) -> Accepted | None:
+        """Return the first unexpired exception that accepts a finding of *rule* on the object *name*, or None."""
+        return self.use(self.match([name], [rule], RULE_FAILURES.get(rule)))
+
+    def match(self, names: Collection[str], rules: Collection[str], failure: Disruption | None) -> list[Accepted]:
+        """List the unexpired exceptions for any of *names* and *rules* in a *failure*, whatever their maxDowntime."""
+        return [
+            exception
+            for exception in self.accepted
+            if exception.failure in ("", failure)
+            and any(self._has_rule(exception, rule) for rule in rules)
+            and any(exception.names(name) for name in names if is_comparable(exception.object, name))
+            and not self._has_expired(exception)
+        ]
+
+    def use(self, matches: Iterable[Accepted], downtime_s: float | None = None) -> Accepted | None:
+        """Return the first of *matches* that allows *downtime_s* (None: unknown). All that do count as used."""
+        valid = [
+            exception
+            for exception in matches
+            if exception.max_downtime_s is None or (downtime_s is not None and downtime_s <= exception.max_downtime_s)
+        ]
+        self._used.update(valid)
+        return next(iter(valid), None)
+
+    def _has_rule(self, exception: Accepted, rule: str) -> bool:
+        if rule == DATA_LOSS or (rule in EXPLICIT_RULES and exception not in self._lenient):
+            return exception.rule == rule
+        return fnmatchcase(rule, exception.rule)
+
+    def table(self) -> Table:
+        """Build the table ``exceptions``."""
+        return EXCEPTIONS.table(
+            {
+                "object": exception.object,
+                "rule": exception.rule,
+                "reason": exception.reason,
+                "last_day": exception.last_day,
+                "state": self._state(exception),
+            }
+            for exception in self.accepted
+        )
+
+    def _state(self, exception: Accepted) -> str:
+        if self._has_expired(exception):
+            return EXPIRED
+        return USED if exception in self._used else UNUSED
+
+    def _has_expired(self, exception: Accepted) -> bool:
+        return date.fromisoformat(exception.last_day) < self.day

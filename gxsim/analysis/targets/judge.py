@@ -1,0 +1,274 @@
+"""Mark each impact as met, accepted, violated or undecided. Every command that has targets asks ``Judge.judge``."""
+
+import glob
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from enum import IntEnum
+from fnmatch import fnmatchcase
+
+from gxsim.analysis.core.failures import FailureKind
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.impact import CLUSTER, Effect, Impact, is_behind_proxy, is_route
+from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.targets.applications import Application, Applications, is_comparable
+from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker
+from gxsim.analysis.targets.suite import CATCH_ALL, Suite, Target
+from gxsim.kube.datastores.catalog import keeps_data
+from gxsim.loader.files.fields import suggest_name
+from gxsim.model.base.notes import Gap
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.table import TypedCell
+from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, UNAVAILABLE, Accepted, Disruption
+from gxsim.simulation.dependencies.graph import SERVICE
+
+# The effects that count as downtime. The possible ones rest on a guess, such as an inferred dependency.
+DOWNTIME = (Effect.DOWN, Effect.MAY_GO_DOWN, Effect.READ_ONLY, Effect.STALLS, Effect.CUT_OFF)
+POSSIBLE_DOWNTIME = (Effect.AT_RISK, Effect.DOWN_AS_PLACED, Effect.UNKNOWN_PLACEMENT)
+LOST_REDUNDANCY = (Effect.PODS_MISSING, Effect.LOSES_VOTER, Effect.FEWER_ENDPOINTS)
+LOST_FILES = (Effect.DATA_LOST, Effect.STARTS_EMPTY, Effect.LEAVES_FILES)
+ANY_FAILURE_RULE = "expectation"
+
+
+class Status(TypedCell, IntEnum):
+    """How an impact compares with a suite. Larger is worse."""
+
+    MET = 0
+    ACCEPTED = 1
+    UNTARGETED = 2  # the suite leaves it to the command's own rules
+    UNDECIDED = 3
+    VIOLATED = 4
+
+    def __str__(self) -> str:
+        return self.name.lower()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Judgement:
+    """The ``status`` of one impact, with the ``target`` and the ``exception`` that decide it.
+
+    ``downtime_s`` is what counts against the target: inf if the impact does not end, None if its duration is unknown,
+    and 0 if it is no downtime.
+    """
+
+    impact: Impact
+    application: Application
+    failure: Disruption | None
+    status: Status = Status.UNTARGETED
+    target: Target | None = None
+    exception: Accepted | None = None
+    downtime_s: float | None = 0.0
+    loses_data: bool = False
+
+    @property
+    def is_settled(self) -> bool:
+        """True if the impact is met or accepted, and so needs no fix."""
+        return self.status <= Status.ACCEPTED
+
+    @property
+    def fails(self) -> bool:
+        """True if the impact is violated or undecided, either of which exits with 1."""
+        return self.status >= Status.UNDECIDED
+
+    @property
+    def verdict(self) -> Verdict:
+        """The verdict on the failure for this impact alone."""
+        if self.is_settled:
+            return Verdict.OK
+        if self.status is Status.UNDECIDED:
+            return Verdict.UNKNOWN
+        if self.status is Status.VIOLATED:
+            return Verdict.DATA_LOSS if self.loses_data else max(self.impact.verdict, Verdict.AT_RISK)
+        return self.impact.verdict
+
+
+def disruption_of(kind: str) -> Disruption | None:
+    """Return what targets call a ``FailureKind``; None if they cannot name it."""
+    return Disruption(kind) if kind in (FailureKind.NODE, FailureKind.ZONE) else None
+
+
+def is_downtime(impact: Impact) -> bool:
+    """Return True if the duration of *impact* counts against a recovery target."""
+    if impact.effect is Effect.IN_OTHER_RUNS:
+        return impact.downtime_s is not None
+    return impact.effect in DOWNTIME or impact.effect in POSSIBLE_DOWNTIME or impact.is_overload
+
+
+def is_certain(impact: Impact) -> bool:
+    """Return False if *impact* rests on a guess."""
+    return impact.effect not in POSSIBLE_DOWNTIME and impact.severity is not Verdict.UNKNOWN
+
+
+def count_downtime_s(impact: Impact) -> float | None:
+    """Return the worse end of the downtime of *impact*: inf if it is open at the horizon, None if it is unknown."""
+    if not is_downtime(impact):
+        return 0.0
+    if impact.downtimes_s and impact.outage and impact.outage.is_permanent:
+        return math.inf
+    return max(impact.downtimes_s, default=None)
+
+
+class Judge:
+    """Applies a *suite* to the impacts on the cluster that *classifier* describes. Build it once for many failures."""
+
+    def __init__(self, suite: Suite, classifier: ImpactClassifier):
+        self.suite, self.classifier = suite, classifier
+        self.applications, self.exceptions = Applications(classifier), ExceptionTracker(suite)
+        self._targets: dict[ObjectRef, list[Target]] = {}
+
+    def judge(
+        self, impacts: Iterable[Impact], failure: Disruption | None, *, is_asked: bool = False
+    ) -> tuple[Judgement, ...]:
+        """Judge the *impacts* of one *failure*, which is None if targets cannot name its kind.
+
+        ``--max-downtime`` bounds node failures, and with *is_asked* this failure whatever its kind.
+        """
+        is_main = is_asked or failure is Disruption.NODE
+        compared = (self._compare(impact, failure, is_main=is_main) for impact in impacts)
+        return tuple(map(self._apply_exceptions, compared))
+
+    def find_targets(self, ref: ObjectRef, failure: Disruption | None, measure: str = UNAVAILABLE) -> list[Target]:
+        """List the targets that match *ref* in a *failure*, tightest first. ``--max-downtime`` is not among them."""
+        if ref not in self._targets:
+            self._targets[ref] = [target for target in self.suite.targets if self._matches(target, ref)]
+        return [target for target in self._targets[ref] if target.failure is failure and target.measure == measure]
+
+    def unmatched_targets(self) -> list[Target]:
+        """List the targets that match nothing in the cluster."""
+        return [
+            target
+            for target in self.suite.targets
+            if not any(self._matches(target, ref) for ref in self.applications.objects)
+        ]
+
+    def check_targets(self) -> None:
+        """Raise ScenarioError, with file and line, if a target matches nothing."""
+        for target in self.unmatched_targets():
+            raise target.error(self.explain_no_match(target))
+
+    def explain_no_match(self, target: Target) -> str:
+        """Say that *target* matches nothing, and suggest the nearest name."""
+        names = sorted({name for ref in self.applications.objects for name in self._names_for(target, ref)})
+        problem = f"{target.pattern!r} matches nothing" if target.relaxes else "no Service matches"
+        return f"{problem}; {suggest_name(target.pattern, names)}"
+
+    def open_gaps(self, gaps: Iterable[Gap]) -> tuple[Gap, ...]:
+        """Return *gaps* without the objects for which an exception names the gap's own rule."""
+        remaining = []
+        for gap in gaps:
+            objects = [ref for ref in gap.objects or (CLUSTER,) if not self._accepts_gap(gap, ref)]
+            if objects:
+                remaining.append(replace(gap, objects=tuple(objects)) if gap.objects else gap)
+        return tuple(remaining)
+
+    def accept(self, judgement: Judgement, reason: str, last_day: str) -> Accepted:
+        """Return the narrowest exception that accepts *judgement*. Its maxDowntime leaves no margin."""
+        downtime_s = judgement.downtime_s
+        return Accepted(
+            object=glob.escape(self.applications.names(judgement.impact.object)[0]),
+            rule=_list_rules(judgement)[0],
+            reason=reason,
+            last_day=last_day,
+            failure=str(judgement.failure or ""),
+            max_downtime_s=math.ceil(downtime_s) if downtime_s and downtime_s < math.inf else None,
+        )
+
+    def _compare(self, impact: Impact, failure: Disruption | None, *, is_main: bool) -> Judgement:
+        """Compare *impact* with its target. In the failure that *is_main*, objects without one are judged too."""
+        matches = self._find_impact_targets(impact, failure)
+        default = self.suite.default if is_main else None
+        target, downtime_s = next(iter(matches), default), count_downtime_s(impact)
+        is_relaxed = default is not None or any(match.relaxes for match in matches)
+        is_named = any(match.pattern not in CATCH_ALL or not match.relaxes for match in matches)
+        is_covered = failure is Disruption.NODE or (is_main and self.suite.asks_about(failure))
+        is_judged = is_relaxed or (self.suite.relaxes and is_covered)
+        loses_data = self._loses_data(impact)
+
+        if impact.is_preexisting and not (impact.is_incident or is_named):
+            status = Status.UNTARGETED
+        elif is_judged and loses_data:
+            status = Status.VIOLATED
+        elif is_judged and (impact.effect in LOST_REDUNDANCY or (impact.is_background and not is_named)):
+            status, target = Status.MET, None
+        elif target is None or not is_downtime(impact):
+            status, target = Status.UNTARGETED, None
+        elif downtime_s is None:
+            status = Status.UNDECIDED
+        elif target.allows(downtime_s):
+            status = Status.MET if is_relaxed else Status.UNTARGETED
+        else:
+            status = Status.VIOLATED if is_certain(impact) else Status.UNDECIDED
+        return Judgement(
+            impact=impact,
+            application=self.applications.of(self._find_backend(impact) or impact.object),
+            failure=failure,
+            status=status,
+            target=target,
+            downtime_s=downtime_s,
+            loses_data=loses_data,
+        )
+
+    def _apply_exceptions(self, judgement: Judgement) -> Judgement:
+        if not self.suite.exceptions or judgement.verdict is Verdict.OK:
+            return judgement
+        impact = judgement.impact
+        names = self.applications.names(impact.object)
+        if backend := self._find_backend(impact):
+            names += self.applications.names(backend)
+        matches = self.exceptions.match(names, _list_rules(judgement), judgement.failure)
+        has_duration = is_downtime(impact) or impact.effect in LOST_REDUNDANCY
+        if exception := self.exceptions.use(matches, judgement.downtime_s if has_duration else None):
+            return replace(judgement, status=Status.ACCEPTED, exception=exception)
+        if matches and judgement.downtime_s is None:
+            return replace(judgement, status=Status.UNDECIDED)
+        return judgement
+
+    def _find_impact_targets(self, impact: Impact, failure: Disruption | None) -> list[Target]:
+        """List the targets for *impact*. A host without any has those of its backend."""
+        targets = self.find_targets(impact.object, failure)
+        if not targets and (backend := self._find_backend(impact)):
+            targets = self.find_targets(backend, failure)
+        is_service_outage = impact.object.kind == SERVICE and impact.effect is Effect.DOWN
+        return [target for target in targets if target.relaxes or is_service_outage]
+
+    def _find_backend(self, impact: Impact) -> ObjectRef | None:
+        """Return the Service or workload whose trouble is the *impact* on a host. A proxy is not a backend."""
+        if not is_route(impact) or impact.dependency is None or is_behind_proxy(impact):
+            return None
+        proxies = {pod for proxy in self.classifier.proxies for pod in self.applications.workloads(ObjectRef(*proxy))}
+        return impact.dependency if proxies.isdisjoint(self.applications.workloads(impact.dependency)) else None
+
+    def _matches(self, target: Target, ref: ObjectRef) -> bool:
+        names = self._names_for(target, ref)
+        return any(fnmatchcase(name, target.pattern) for name in names if is_comparable(target.pattern, name))
+
+    def _names_for(self, target: Target, ref: ObjectRef) -> Sequence[str]:
+        if target.relaxes or target.measure != UNAVAILABLE:
+            return self.applications.affected_names(ref)
+        return [str(ref)] if ref.kind == SERVICE else []  # a BenchSuite bounds the outages of Services only
+
+    def _loses_data(self, impact: Impact) -> bool:
+        """Return True if *impact* erases the data of a store. The files of other software may be disposable."""
+        if impact.effect not in LOST_FILES:
+            return False
+        workload = self.applications.find_workload(impact.vertex)
+        return impact.effect is Effect.DATA_LOST or (workload is not None and keeps_data(workload.template))
+
+    def _accepts_gap(self, gap: Gap, ref: ObjectRef) -> bool:
+        if not self.suite.exceptions or gap.reason.value not in EXPLICIT_RULES:
+            return False
+        matches = self.exceptions.match([str(ref), *self.applications.names(ref)], [gap.reason.value], None)
+        return self.exceptions.use(match for match in matches if match.rule == gap.reason.value) is not None
+
+
+def _list_rules(judgement: Judgement) -> list[str]:
+    """List the rules by which an exception accepts *judgement*, the usual one first."""
+    impact = judgement.impact
+    if impact.effect in LOST_FILES:
+        return [DATA_LOSS]
+    if impact.is_preexisting:
+        return ["no-endpoint", "no-quorum"]
+    rules = [rule for rule, failure in RULE_FAILURES.items() if failure is judgement.failure]
+    if impact.is_overload:
+        rules.append("overload")
+    return [*rules, ANY_FAILURE_RULE]

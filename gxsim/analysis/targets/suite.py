@@ -1,0 +1,176 @@
+"""Merge the suites that apply to an answer, and ``--max-downtime``, into one set of targets and exceptions."""
+
+import math
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import date
+from pathlib import Path
+from typing import Any
+
+from gxsim.analysis.core.arguments import parse_seconds
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.case import Case
+from gxsim.loader.files.documents import Document
+from gxsim.loader.files.in_memory import InMemoryInputs
+from gxsim.loader.files.reader import read_documents
+from gxsim.loader.scenario.inputs import resolve_input_path
+from gxsim.loader.scenario.suites import SuiteFile, parse_suite
+from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.spec.suite import BENCH_SUITE, SUITE, UNAVAILABLE, Accepted, Disruption, is_target
+from gxsim.util.git_commit import find_commit
+from gxsim.util.memory_files import LIVE_FILE, is_live, mounted
+from gxsim.util.units import human_duration
+
+CATCH_ALL = ("*", "*/*")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Target:
+    """An upper bound on a *measure* of the objects that match *pattern*, in one kind of *failure*.
+
+    It is entry number *position* of ``expect`` in *document*. ``--max-downtime`` has no document.
+    """
+
+    text: str
+    limit_s: float
+    is_inclusive: bool = True
+    measure: str = UNAVAILABLE
+    pattern: str = "*"
+    failure: Disruption = Disruption.NODE
+    relaxes: bool = True
+    document: Document | None = field(default=None, repr=False, compare=False)
+    position: int = field(default=0, repr=False, compare=False)
+
+    def allows(self, duration_s: float) -> bool:
+        """Return True if *duration_s* meets the target."""
+        return duration_s < self.limit_s or (self.is_inclusive and duration_s == self.limit_s)
+
+    def error(self, problem: str) -> ScenarioError:
+        """Build an error with the file and line of the target."""
+        assert self.document is not None
+        return self.document.error(("spec", "expect", self.position), problem)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Suite:
+    """Everything that a team has stated. It is false if that is nothing.
+
+    Attributes
+    ----------
+    files
+        The documents that were merged.
+    targets, default
+        Their recovery targets, tightest first, and the target for whatever none of them matches.
+    exceptions, day
+        Their exceptions, and the date against which these expire.
+    """
+
+    files: tuple[SuiteFile, ...] = ()
+    targets: tuple[Target, ...] = ()
+    default: Target | None = None
+    exceptions: tuple[Accepted, ...] = ()
+    day: date = date.min
+    notes: tuple[Note, ...] = ()
+
+    def __bool__(self) -> bool:
+        return bool(self.default or self.exceptions or any(file.suite.expect for file in self.files))
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The files, as answers name them."""
+        return tuple(dict.fromkeys(file.document.file for file in self.files))
+
+    @property
+    def has_targets(self) -> bool:
+        return bool(self.targets or self.default)
+
+    @property
+    def relaxes(self) -> bool:
+        """True if any target comes from a Suite or ``--max-downtime``, and not from a BenchSuite."""
+        return self.default is not None or any(target.relaxes for target in self.targets)
+
+    def asks_about(self, failure: Disruption | None) -> bool:
+        """Return True if a target bounds the downtime in this kind of *failure*."""
+        targets = (*self.targets, *filter(None, [self.default]))
+        return any(target.measure == UNAVAILABLE and target.failure is failure for target in targets)
+
+
+SuiteSource = str | Path | Mapping[str, Any]
+SuiteInput = Suite | SuiteSource | Sequence[SuiteSource] | None
+
+
+def resolve_suite(case: Case | None, suite: SuiteInput = None, max_downtime: float | str | None = None) -> Suite:
+    """Merge the Suites in the input of *case* with the files or dicts in *suite*. A Suite is returned unchanged.
+
+    Raises ScenarioError with the file and line of whatever is malformed.
+    """
+    if isinstance(suite, Suite):
+        return suite
+    documents = [*(case.suites if case else ()), *_read_documents(suite)]
+    distinct = {(os.path.realpath(document.file), document.line): document for document in documents}
+    files = [SuiteFile(parse_suite(document), document) for document in distinct.values()]
+    return merge_suites(files, max_downtime, uses_today=case is not None and LIVE_FILE in case.paths)
+
+
+def merge_suites(
+    files: Sequence[SuiteFile], max_downtime: float | str | None = None, *, uses_today: bool = False
+) -> Suite:
+    """Combine *files* and *max_downtime*.
+
+    Exceptions expire by the date of the HEAD commit, so that a later rerun gives the same result. For a live cluster,
+    or with *uses_today*, they expire by today's date.
+    """
+    day, notes = date.today(), list[Note]()
+    folders = {Path(file.document.file).parent for file in files if file.suite.exceptions}
+    if folders and not (uses_today or is_live()):
+        commits = [find_commit(folder) for folder in folders]
+        day = max(commit.made.date() if commit else day for commit in commits)
+        if not all(commits):
+            reason = "expiry uses today's date, because there is no git commit"
+            notes.append(Note(category=ASSUMED, subject="exceptions", reason=reason))
+    targets = (target for file in files for target in _list_targets(file))
+    return Suite(
+        files=tuple(files),
+        targets=tuple(sorted(targets, key=lambda target: (target.limit_s, target.is_inclusive))),
+        default=None if max_downtime is None else _parse_default(max_downtime),
+        exceptions=tuple(exception for file in files for exception in file.suite.exceptions),
+        day=day,
+        notes=tuple(notes),
+    )
+
+
+def _read_documents(sources: SuiteSource | Sequence[SuiteSource] | None) -> Iterator[Document]:
+    """Yield the suites in each of *sources*. If it has none, yield its first document, whose parsing explains that."""
+    if not sources:
+        return
+    memory = InMemoryInputs()
+    for path in memory.to_paths(sources if isinstance(sources, list | tuple) else [sources]):
+        with mounted(*memory.files):
+            documents = read_documents([resolve_input_path(path)])
+        if not documents:
+            raise ScenarioError(str(path), f"is empty; expected a document of kind {SUITE}")
+        yield from [document for document in documents if document.kind in (SUITE, BENCH_SUITE)] or documents[:1]
+
+
+def _list_targets(file: SuiteFile) -> Iterator[Target]:
+    for position, expectation in enumerate(file.suite.expectations):
+        if is_target(expectation):
+            yield Target(
+                text=expectation.text,
+                limit_s=float(expectation.value),
+                is_inclusive=expectation.comparison != "<",
+                measure=expectation.measure,
+                pattern=expectation.argument,
+                failure=Disruption(expectation.failure or Disruption.NODE),
+                relaxes=file.relaxes,
+                document=file.document,
+                position=position,
+            )
+
+
+def _parse_default(max_downtime: float | str) -> Target:
+    limit_s = parse_seconds("max_downtime", max_downtime)
+    if not 0 <= limit_s < math.inf:
+        raise ScenarioError(Argument("max_downtime"), f"expected a duration such as 0s or 2m, got {max_downtime}")
+    return Target(text=f"--max-downtime {human_duration(limit_s)}", limit_s=limit_s)

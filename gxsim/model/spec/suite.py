@@ -1,0 +1,152 @@
+"""The documents ``kind: Suite`` and ``kind: BenchSuite``: recovery targets, other expectations and exceptions."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from datetime import date
+from enum import StrEnum
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from gxsim.model.base.fields import spec
+from gxsim.model.base.notes import GapReason
+from gxsim.model.spec.expectation import Expectation
+from gxsim.model.spec.placement_metrics import HIGHER, METRICS, OPTIMALITY_METRICS, SIMULATED_METRICS
+
+SUITE, BENCH_SUITE = "Suite", "BenchSuite"
+
+UNAVAILABLE, TOLERATES = "unavailable", "tolerates_nodes"
+SCORE, SERVICE_SCORE = "score", "service_score"
+SERVICE_METRICS = (UNAVAILABLE, SERVICE_SCORE)
+EXPECTATION_METRICS = {
+    UNAVAILABLE: (True, "duration", "longest downtime of a matching object after a failure"),
+    TOLERATES: (True, "count", "node failures that a matching consensus group always tolerates"),
+    SCORE: (False, "percent", "the score of gxsim survive"),
+    SERVICE_SCORE: (True, "percent", "the score of a matching Service"),
+    **{name: (False, "percent" if "percent" in name else "count", title) for name, (_, title) in METRICS.items()},
+}
+FORMER_NAMES: dict[str, str] = {}  # old metric name to current name; stored files may keep the old one
+
+ALL_FIGURES = {**METRICS, **SIMULATED_METRICS, **OPTIMALITY_METRICS, SCORE: (HIGHER, "score, in percent")}
+TOLERATED = (*ALL_FIGURES, "quorum", "moved")  # the metrics that a tolerance may name
+
+DATA_LOSS = "data-loss"
+# Lost data and gaps. A Suite accepts them only by these IDs, never by a pattern.
+EXPLICIT_RULES = (DATA_LOSS, "not-judged", *(gap.value for gap in GapReason if gap is not GapReason.SKIPPED_FAILURES))
+# What an exception may name. ``analysis/review/findings.py`` describes the rules of findings.
+RULE_IDS = frozenset(EXPLICIT_RULES).union(
+    """
+    refused no-endpoint no-quorum node-not-ready connection separate-databases not-ready overload oom-killed
+    memory-limit flapping hpa-at-max restart startup-cycle escalation node-loss zone-loss single-point
+    expectation drain unrendered not-judged duplicate open-grant power lost-permission replicas anti-affinity
+    spread budget pinned quota pod-security strategy priority probe toleration requests isolation selector
+    topology-key alert preempted held removed node-drift capacity headroom cost baseline
+    """.split()
+)
+
+
+class Disruption(StrEnum):
+    """The kinds of failure that a target or an exception can name."""
+
+    NODE = "node"
+    ZONE = "zone"
+    DRAIN = "drain"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Accepted:
+    """An exception: an outage or a finding that does not fail the command."""
+
+    object: str = spec(doc="What is affected, such as shop/api, a host or app:shop; * is a wildcard")
+    rule: str = spec(doc="Rule ID, such as node-loss; * is a wildcard, except for lost data and gaps")
+    reason: str = spec(doc="Why it is accepted")
+    last_day: str = spec(doc="Last day on which the exception applies, such as 2027-01-31")
+    failure: str = spec("", doc="Accept only what this kind of failure causes", choices=tuple(map(str, Disruption)))
+    max_downtime_s: float | None = spec(None, doc="Accept only downtime up to this duration", ge=0)
+
+    def __post_init__(self) -> None:
+        if not self.reason.strip():
+            raise ValueError("reason: is empty; say why the finding is accepted")
+        try:
+            date.fromisoformat(self.last_day)
+        except ValueError:
+            raise ValueError(f"lastDay: expected a date such as 2027-01-31, got {self.last_day!r}") from None
+
+    def names(self, name: str) -> bool:
+        """Return True if ``object`` matches *name*. It may write ``shop/api`` as ``api`` or as ``shop/deploy/api``."""
+        parts = self.object.split("/")
+        if len(parts) == 1:
+            return fnmatchcase(name.rpartition("/")[2], self.object)
+        return fnmatchcase(name, self.object) or fnmatchcase(name, f"{parts[0]}/{parts[-1]}")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BenchCase:
+    """One placement to measure. File paths are relative to the suite file."""
+
+    name: str = spec(doc="Name of the case")
+    files: tuple[str, ...] = spec((), doc="Manifests, or one scenario with its starting placement")
+    node_shapes: tuple[str, ...] = spec((), doc="Nodes to add, in shorthand")
+    remove_nodes: tuple[str, ...] = spec((), doc="Nodes to remove before placing pods")
+    grow: int = spec(1, doc="Multiplier for nodes and replicas; quotas are then ignored", ge=1)
+    trace_nodes: str = spec("", doc="CSV with the nodes of a trace, instead of files")
+    trace_pods: str = spec("", doc="CSV with the pods of the trace, in arrival order")
+    clock: bool = spec(False, doc="Also simulate each node failure over time")
+    score: bool = spec(False, doc="Track the gxsim survive score as a metric that must not drop")
+    losses: int = spec(64, doc="Maximum number of one-node and two-node failures to test, largest first", ge=0)
+    optional: bool = spec(False, doc="Skip the case if its files are missing")
+    tolerance: Mapping[str, float] = spec(doc="Allowed regression per metric, in the metric's unit", ge=0, factory=dict)
+    expect: tuple[str, ...] = spec((), doc="Expectations for this case, in addition to those of the suite")
+    values: tuple[str, ...] = spec((), doc="Values files for the Helm charts in files")
+    releases: tuple[str, ...] = spec((), doc="Release names of those charts, as for gxsim diff --release")
+
+    def first_missing_file(self, folder: Path) -> str:
+        """Return the first file of the case that does not exist in *folder*, or an empty string."""
+        paths = (*self.files, *self.values, *(path for path in (self.trace_nodes, self.trace_pods) if path))
+        return next((path for path in paths if not (folder / path).exists()), "")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BenchSuite:
+    """A Suite or BenchSuite: expectations, exceptions, and the cases that gxsim bench measures."""
+
+    name: str = spec("suite", doc="Name of the suite")
+    cases: tuple[BenchCase, ...] = spec((), doc="Cases to measure; only for gxsim bench")
+    fail_on: str = spec(
+        "regressions",
+        choices=("regressions", "outcomes"),
+        doc="What fails gxsim bench: every metric that regresses, or only Pending pods, N-1, quorum and expectations",
+    )
+    speed_percent: float = spec(100.0, doc="Allowed slowdown of a case, relative to the calibration loop", ge=0)
+    tolerance: Mapping[str, float] = spec(doc="Allowed regression per metric, for all cases", ge=0, factory=dict)
+    expect: tuple[str, ...] = spec((), doc="Targets and other expectations, such as unavailable(shop/*) < 2m")
+    exceptions: tuple[Accepted, ...] = spec((), doc="Outages and findings that are accepted")
+
+    @property
+    def expectations(self) -> list[Expectation]:
+        """The parsed entries of ``expect``."""
+        return [*map(read_expectation, self.expect)]
+
+
+def read_expectation(text: str) -> Expectation:
+    """Parse an entry of ``expect``, such as ``unavailable(shop/*, zone) < 5m``. Raises ValueError."""
+    expectation = Expectation.parse(text, EXPECTATION_METRICS)
+    if expectation.measure != UNAVAILABLE or "," not in expectation.argument.rpartition("]")[2]:
+        return expectation
+    pattern, _, failure = (part.strip() for part in expectation.argument.rpartition(","))
+    if failure not in tuple(Disruption):
+        raise ValueError(f"unknown failure {failure!r}; expected one of {', '.join(Disruption)}")
+    if not pattern:
+        raise ValueError(f"expected a name before the failure, as in unavailable(shop/*, {failure})")
+    return replace(expectation, argument=pattern, failure=failure)
+
+
+def is_target(expectation: Expectation) -> bool:
+    """Return True if *expectation* is an upper bound on a duration, which makes it a recovery target."""
+    if EXPECTATION_METRICS[expectation.measure][1] != "duration":
+        return False
+    return expectation.comparison in ("<", "<=", "==") and expectation.holds(0.0)
+
+
+def with_current_names(metrics: Mapping[str, float]) -> dict[str, float]:
+    """Rename the keys of *metrics*, from a baseline, history or tolerance, to the current metric names."""
+    return {FORMER_NAMES.get(name, name): value for name, value in metrics.items()}
