@@ -80,6 +80,14 @@ class Applications:
         return [*(ObjectRef(*vertex) for vertex in (*vertices, DNS, CONTROL_PLANE)), *self._classifier.routes_by_host]
 
     @cached_property
+    def parts(self) -> dict[Application, list[ObjectRef]]:
+        """The ``objects`` of each application."""
+        parts: dict[Application, list[ObjectRef]] = {}
+        for ref in self.objects:
+            parts.setdefault(self.of(ref), []).append(ref)
+        return parts
+
+    @cached_property
     def all(self) -> list[Application]:
         """The applications that keep running, sorted. DNS and the control plane count only if they are in the input."""
         graph = self._graph
@@ -187,4 +195,4 @@ class Applications:
 
     @cached_property
     def _name_counts(self) -> Counter[str]:
-        return Counter(application.name for application in {*map(self.of, self.objects)})
+        return Counter(application.name for application in self.parts)

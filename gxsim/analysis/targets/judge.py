@@ -23,9 +23,9 @@ from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, UNAVAILABLE, Accep
 from gxsim.simulation.dependencies.graph import SERVICE
 
 # The effects that count as downtime. The possible ones rest on a guess, such as an inferred dependency.
-DOWNTIME = (Effect.DOWN, Effect.MAY_GO_DOWN, Effect.READ_ONLY, Effect.STALLS, Effect.CUT_OFF)
+DOWNTIME = (Effect.DOWN, Effect.MAY_GO_DOWN, Effect.READ_ONLY, Effect.STALLS, Effect.CUT_OFF, Effect.FAILS_OVER)
 POSSIBLE_DOWNTIME = (Effect.AT_RISK, Effect.DOWN_AS_PLACED, Effect.UNKNOWN_PLACEMENT)
-LOST_REDUNDANCY = (Effect.PODS_MISSING, Effect.LOSES_VOTER, Effect.FEWER_ENDPOINTS)
+LOST_REDUNDANCY = (Effect.PODS_MISSING, Effect.LOSES_VOTER, Effect.LOSES_MEMBER, Effect.FEWER_ENDPOINTS)
 LOST_FILES = (Effect.DATA_LOST, Effect.STARTS_EMPTY, Effect.LEAVES_FILES)
 ANY_FAILURE_RULE = "expectation"
 
@@ -96,7 +96,8 @@ def is_downtime(impact: Impact) -> bool:
 
 def is_certain(impact: Impact) -> bool:
     """Return False if *impact* rests on a guess."""
-    return impact.effect not in POSSIBLE_DOWNTIME and impact.severity is not Verdict.UNKNOWN
+    is_guess = impact.effect in POSSIBLE_DOWNTIME or impact.severity is Verdict.UNKNOWN
+    return not is_guess and impact.details.get("is_certain", True)
 
 
 def count_downtime_s(impact: Impact) -> float | None:
@@ -132,6 +133,15 @@ class Judge:
         if ref not in self._targets:
             self._targets[ref] = [target for target in self.suite.targets if self._matches(target, ref)]
         return [target for target in self._targets[ref] if target.failure is failure and target.measure == measure]
+
+    def find_application_target(
+        self, application: Application, failure: Disruption | None, *, is_asked: bool = False
+    ) -> Target | None:
+        """Return the tightest target that matches any part of *application*, or else the default if that applies."""
+        parts = self.applications.parts.get(application, ())
+        targets = (target for ref in parts for target in self.find_targets(ref, failure))
+        default = self.suite.default if is_asked or failure is Disruption.NODE else None
+        return min(targets, key=lambda target: target.limit_s, default=default)
 
     def unmatched_targets(self) -> list[Target]:
         """List the targets that match nothing in the cluster."""

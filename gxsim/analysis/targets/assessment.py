@@ -1,0 +1,274 @@
+"""Judge many failures, and summarise them per application."""
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.damage import Damage, EvaluationMethod
+from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.targets.applications import Application
+from gxsim.analysis.targets.judge import (
+    LOST_REDUNDANCY,
+    Judge,
+    Judgement,
+    Status,
+    disruption_of,
+    is_certain,
+    is_downtime,
+)
+from gxsim.model.base.notes import Gap
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.reasons import brief_text
+
+APPLICATIONS = TableSchema(
+    "applications",
+    "The worst outcome for each application and kind of failure, worst first. lose and drain have it only with a suite "
+    "or --max-downtime",
+    (
+        Column("application", str, "Name of the release, instance or workload, or of the users or channel"),
+        Column("namespace", str, "Its namespace; empty for DNS, the control plane, users and channels"),
+        Column("kind", str, "app, users or channel"),
+        Column("failure", str, "node, zone or drain; empty for any other event"),
+        Column("worst_failure", str, "The node or zone whose failure causes the worst outcome, if any"),
+        Column("downtime_s", float, "Longest downtime of any component; empty if it is permanent or unknown"),
+        Column("permanent", bool, "Whether a component stays down until repair"),
+        Column("overload_s", float, "Longest overload of any component; empty if it is permanent"),
+        Column("overload_permanent", bool, "Whether a component stays overloaded until repair"),
+        Column("data_lost", bool, "Whether a store loses its data"),
+        Column("certain", bool, "False if the outcome rests on an inferred dependency or an unsimulated failure"),
+        Column("target_s", float, "Recovery target of the component; empty if it has none"),
+        Column("status", str, "met, accepted, undecided, violated or untargeted"),
+        Column("component", str, "The Service, workload or other object that decides the status"),
+        Column("cause", str, "Why that component is affected"),
+    ),
+    given_by=("gxsim survive", "gxsim lose", "gxsim drain"),
+)
+
+
+class JudgedFailure(NamedTuple):
+    """The *judgements* on the failure *name*. If it *is_incomplete*, it may have further impacts."""
+
+    name: str
+    kind: Disruption | None
+    judgements: tuple[Judgement, ...]
+    is_incomplete: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class ApplicationOutcome:
+    """What all failures of one kind do to an application. ``judgements`` are sorted worst first, and never empty."""
+
+    application: Application
+    failure: Disruption | None
+    worst_failure: str
+    judgements: tuple[Judgement, ...]
+
+    @property
+    def worst(self) -> Judgement:
+        return self.judgements[0]
+
+    @property
+    def outage(self) -> Judgement | None:
+        """The longest downtime, preferring a certain one to a possible one."""
+        outages = (item for item in self.judgements if is_downtime(item.impact) and not item.impact.is_overload)
+        return max(outages, key=lambda item: (is_certain(item.impact), _duration_rank(item)), default=None)
+
+    @property
+    def overload(self) -> Judgement | None:
+        """The longest overload."""
+        return max((item for item in self.judgements if item.impact.is_overload), key=_duration_rank, default=None)
+
+    @property
+    def loses_data(self) -> bool:
+        return any(judgement.loses_data for judgement in self.judgements)
+
+
+@dataclass(frozen=True)
+class Assessment:
+    """The judged *failures* of one cluster, or of one *namespace* in it.
+
+    With *is_asked* they are the event that ``lose`` or ``drain`` was asked about. *gaps* are not accepted.
+    """
+
+    judge: Judge
+    failures: tuple[JudgedFailure, ...]
+    namespace: str = ""
+    is_asked: bool = False
+    gaps: tuple[Gap, ...] = ()
+
+    def counts(self, judgement: Judgement) -> bool:
+        """Return True if *judgement* decides the verdict. Zones and drains do so only under a target."""
+        return self.is_asked or judgement.failure is Disruption.NODE or judgement.target is not None
+
+    @cached_property
+    def judgements(self) -> tuple[Judgement, ...]:
+        """The judgements that decide the verdict."""
+        return tuple(item for failure in self.failures for item in failure.judgements if self.counts(item))
+
+    def is_targeted(self, kind: Disruption | None) -> bool:
+        """Return True if any target applies to failures of this *kind*."""
+        suite = self.judge.suite
+        return suite.asks_about(kind) or (self.is_asked and suite.default is not None)
+
+    @property
+    def has_targets(self) -> bool:
+        """True if a target applies to any of the failures."""
+        return any(map(self.is_targeted, self.kinds)) or any(judgement.target for judgement in self.judgements)
+
+    @property
+    def incomplete(self) -> list[JudgedFailure]:
+        """The failures that may hide a violation."""
+        return [failure for failure in self.failures if failure.is_incomplete and self.is_targeted(failure.kind)]
+
+    @property
+    def verdict(self) -> Verdict:
+        """The worst verdict on any impact, if the failure happens."""
+        floor = Verdict.UNKNOWN if self.incomplete or self.gaps else Verdict.OK
+        return max([floor, *(judgement.verdict for judgement in self.judgements)])
+
+    @property
+    def fails(self) -> bool:
+        """True if a target is violated or undecided."""
+        is_open = bool(self.incomplete or (self.gaps and self.has_targets))
+        return is_open or any(judgement.fails for judgement in self.judgements)
+
+    @property
+    def unsettled(self) -> list[Impact]:
+        """The impacts that are neither met nor accepted."""
+        return [judgement.impact for judgement in self.judgements if not judgement.is_settled]
+
+    def applications_with(self, status: Status) -> list[Application]:
+        """List the applications that have an impact with *status*, worst first."""
+        matching = {judgement.application for judgement in self.judgements if judgement.status is status}
+        return [application for application in self.applications if application in matching]
+
+    @cached_property
+    def kinds(self) -> list[Disruption | None]:
+        """The kinds of the failures, in order."""
+        return [*dict.fromkeys(failure.kind for failure in self.failures)]
+
+    @cached_property
+    def outcomes(self) -> dict[Application, dict[Disruption | None, ApplicationOutcome]]:
+        """The outcomes of the applications that suffer anything. Applications and their outcomes are worst first."""
+        named = [(item, failure.name) for failure in self.failures for item in failure.judgements if _is_harm(item)]
+        named.sort(key=lambda pair: pair[0].application)
+        named.sort(key=lambda pair: (self.counts(pair[0]), _rank(pair[0])), reverse=True)
+        groups = defaultdict[tuple[Application, Disruption | None], list[tuple[Judgement, str]]](list)
+        for judgement, name in named:
+            groups[judgement.application, judgement.failure].append((judgement, name))
+        outcomes: dict[Application, dict[Disruption | None, ApplicationOutcome]] = {}
+        for (application, kind), group in groups.items():
+            judgements, names = zip(*group, strict=True)
+            outcomes.setdefault(application, {})[kind] = ApplicationOutcome(application, kind, names[0], judgements)
+        return outcomes
+
+    @cached_property
+    def applications(self) -> list[Application]:
+        """All applications, worst first."""
+        known = self.judge.applications.all
+        in_scope = (application for application in known if self.namespace in ("", application.namespace))
+        return [*dict.fromkeys((*self.outcomes, *in_scope))]
+
+    def tables(self) -> list[Table]:
+        """Build the table ``applications``, and ``exceptions`` if the suite has any."""
+        rows = (self._build_row(application, kind) for application in self.applications for kind in self.kinds)
+        exceptions = [self.judge.exceptions.table()] if self.judge.suite.exceptions else []
+        return [APPLICATIONS.table(rows), *exceptions]
+
+    def _build_row(self, application: Application, kind: Disruption | None) -> dict[str, Any]:
+        outcome = self.outcomes.get(application, {}).get(kind)
+        downtime_s = outcome.outage.downtime_s if outcome and outcome.outage else 0.0
+        overload_s = outcome.overload.downtime_s if outcome and outcome.overload else 0.0
+        is_complete = kind not in self._incomplete_kinds
+        if outcome:
+            target, status = outcome.worst.target, outcome.worst.status
+        else:
+            target = self.judge.find_application_target(application, kind, is_asked=self.is_asked)
+            status = Status.MET if target else Status.UNTARGETED
+        if target and not is_complete:
+            status = max(status, Status.UNDECIDED)
+        return {
+            "application": application.name,
+            "namespace": application.namespace,
+            "kind": str(application.kind),
+            "failure": str(kind or ""),
+            "worst_failure": outcome.worst_failure if outcome else "",
+            "downtime_s": None if downtime_s == math.inf else downtime_s,
+            "permanent": downtime_s == math.inf,
+            "overload_s": None if overload_s == math.inf else overload_s,
+            "overload_permanent": overload_s == math.inf,
+            "data_lost": bool(outcome and outcome.loses_data),
+            "certain": is_certain((outcome.outage or outcome.worst).impact) if outcome else is_complete,
+            "target_s": target.limit_s if target else None,
+            "status": status,
+            "component": outcome.worst.impact.object if outcome else "",
+            "cause": _describe_cause(outcome.worst.impact) if outcome else "",
+        }
+
+    @cached_property
+    def _incomplete_kinds(self) -> set[Disruption | None]:
+        return {failure.kind for failure in self.failures if failure.is_incomplete}
+
+
+def judge_damages(judge: Judge, damages: Iterable[Damage]) -> tuple[JudgedFailure, ...]:
+    """Judge the failures of single nodes and zones among *damages*."""
+    return tuple(
+        JudgedFailure(
+            damage.failure.name,
+            kind,
+            judge.judge(damage.impacts, kind),
+            is_incomplete=damage.method is EvaluationMethod.INCONCLUSIVE,
+        )
+        for damage in damages
+        if (kind := disruption_of(damage.failure.kind))
+    )
+
+
+def needs_run(judge: Judge, predicted: Damage) -> bool:
+    """Return True if only a simulation can tell whether the *predicted* damage meets its targets."""
+    judgements = judge.judge(predicted.impacts, disruption_of(predicted.failure.kind))
+    # Background software stops being that if it does not recover, and an accepted outage may still lose data.
+    return any(judgement.downtime_s is None for judgement in judgements)
+
+
+def _is_harm(judgement: Judgement) -> bool:
+    """Return True for downtime, lost data, and whatever else is an error or had to be accepted."""
+    impact = judgement.impact
+    if judgement.fails or judgement.status is Status.ACCEPTED:
+        return True
+    if impact.is_preexisting and not impact.is_incident:
+        return False
+    return (
+        is_downtime(impact)
+        or judgement.loses_data
+        or (judgement.verdict.is_error and impact.effect not in LOST_REDUNDANCY)
+    )
+
+
+def _duration_rank(judgement: Judgement) -> float:
+    """Return the downtime in whole seconds. An unknown one ranks below all others."""
+    return 0.5 if judgement.downtime_s is None else math.ceil(min(judgement.downtime_s, 1e9))
+
+
+def _rank(judgement: Judgement) -> Sequence[float]:
+    """Return a key that is larger for a worse judgement. Among equal ones, a cause comes before its consequences."""
+    impact = judgement.impact
+    return (
+        judgement.status,
+        judgement.loses_data,
+        not impact.is_background,
+        is_certain(impact),
+        _duration_rank(judgement),
+        impact.dependency is None,
+        not is_route(impact),
+        impact.impact_class,
+    )
+
+
+def _describe_cause(impact: Impact) -> str:
+    return brief_text(impact.reason) or impact.effect.replace("_", " ")
