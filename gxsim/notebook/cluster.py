@@ -9,6 +9,7 @@ from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from gxsim.analysis.core.case import Scheduler
 from gxsim.analysis.placement import inventory
 from gxsim.analysis.placement.devices import DEVICES, build_device_table
 from gxsim.analysis.placement.resource_table import resource_table
@@ -36,7 +37,7 @@ def cluster(
     *inputs: Document | Sequence[Document] | pandas.DataFrame | Case,
     usage: File | pandas.DataFrame | Mapping[str, Any] | None = None,
     node_shapes: Names = (),
-    scheduler: Document | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     live: bool = False,
@@ -67,7 +68,7 @@ def cluster(
     node_shapes
         Nodes to add before any pod is placed, such as ``"count=4,cpu=16,memory=64Gi"``.
     scheduler
-        A KubeSchedulerConfiguration, as a file or a dict.
+        A KubeSchedulerConfiguration, as a file or a dict, or a ``Policy``.
     variables
         Values for ``${NAME}`` in manifests.
     strict
@@ -124,7 +125,7 @@ def cluster(
         raise ScenarioError(Argument("usage"), "cannot be added to a Case; pass the files to gxsim.cluster")
     if usage is not None:
         sources.append(memory.to_path(_usage_input(usage)))
-    scheduler, value_files = memory.to_path(scheduler), as_list(memory.to_paths(values))
+    scheduling, value_files = memory.to_path(scheduler or ""), as_list(memory.to_paths(values))
     keep_freed_memory()
     source = Source(
         prometheus=Prometheus(prometheus, since, prometheus_selector) if reads_usage else None,
@@ -132,7 +133,7 @@ def cluster(
         in_memory=memory.files,
         live=LiveCluster(context, str(kubeconfig or ""), namespace) if is_live else None,
         node_shapes=tuple(as_list(node_shapes)),
-        scheduler=str(scheduler or ""),
+        scheduler=str(scheduling) if isinstance(scheduling, PathLike) else scheduling,
         variables=dict(variables or {}),
         strict=strict,
         rendering=RenderOptions(tuple(map(Path, value_files)), tuple(as_list(release)), fetch_charts, destination),

@@ -11,9 +11,11 @@ from typing import TYPE_CHECKING, Any
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.errors import Argument, ScenarioError
+from gxsim.kube.scheduler.registry import with_policy
 from gxsim.loader.case import Case, with_scheduler
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import Document, File, InMemoryInputs, is_in_memory
+from gxsim.model.k8s.scheduler_policy import Policy
 from gxsim.notebook.names import checks_keywords
 from gxsim.notebook.reply import Reply
 from gxsim.notebook.source import Source
@@ -512,7 +514,7 @@ class ClusterCommands:
             )
             return Reply(result)
 
-    def compare_schedulers(self, *configurations: Document) -> pandas.DataFrame:
+    def compare_schedulers(self, *configurations: Document | Policy) -> pandas.DataFrame:
         """Place the pods again with the current scheduler configuration and with others, and count the nodes in use.
 
         All pods with a controller are recreated at once, so this shows where each configuration leads in the long run.
@@ -520,7 +522,7 @@ class ClusterCommands:
         Parameters
         ----------
         *configurations
-            KubeSchedulerConfigurations, as files or dicts.
+            KubeSchedulerConfigurations, as files or dicts, or instances of ``Policy``.
 
         Examples
         --------
@@ -537,6 +539,9 @@ class ClusterCommands:
         profiles = {"current": case.profile}
         with mounted(*memory.files):
             for number, (configuration, path) in enumerate(zip(configurations, paths, strict=True), 1):
+                if isinstance(configuration, Policy):
+                    profiles[f"policy {number}"] = with_policy(case.profile, configuration)
+                    continue
                 profile, configured = with_scheduler(path, case.cluster, {})
                 for part in configured.unmodelled[len(case.cluster.unmodelled) :]:
                     warnings.warn(f"{path}: {part.name}: {part.reason}", stacklevel=2)

@@ -14,6 +14,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.files.in_memory import InMemoryInputs
 from gxsim.loader.render.options import RenderOptions, use_render_options
+from gxsim.model.k8s.scheduler_policy import Policy
 from gxsim.util.memory_files import MemoryFile, mounted
 from gxsim.util.shell_command import command_words
 
@@ -68,7 +69,7 @@ class Source:
     live: LiveCluster | None = None
     prometheus: Prometheus | None = None
     node_shapes: tuple[str, ...] = ()
-    scheduler: str = ""
+    scheduler: str | Policy = ""
     variables: Mapping[str, str] = field(default_factory=dict)
     strict: bool = False
     rendering: RenderOptions = field(default_factory=RenderOptions)
@@ -137,9 +138,11 @@ class Source:
     def command(self, *words: str) -> tuple[str, ...]:
         """Return the gxsim command line that starts with *words* and reads this cluster.
 
-        The result is empty if no command does: for a Case, input in memory, usage from a server, a snapshot of one
-        namespace, or changes in another order than the CLI applies them.
+        The result is empty if no command does: for a Case, a Policy, input in memory, usage from a server, a snapshot
+        of one namespace, or changes in another order than the CLI applies them.
         """
+        if isinstance(self.scheduler, Policy):
+            return ()
         order = [[*Changes.__annotations__].index(step.change) for step in self.steps]
         is_partial = self.live is not None and bool(self.live.namespace)
         if isinstance(self.inputs, Case) or self.in_memory or self.prometheus or is_partial or order != sorted(order):

@@ -54,3 +54,12 @@ def test_an_argument_has_one_name_in_all_functions_beside_its_released_one(tmp_p
     assert placed.pods().columns["node"] == ["extra-0"]
     assert list(gxsim.place(case=file, node_shapes=shape).pods().rows()) == list(placed.pods().rows())
     assert gxsim.headroom(case=placed.case).name == gxsim.headroom(paths=placed.case).name
+
+
+@pytest.mark.parametrize("verdict", gxsim.Verdict)
+def test_a_verdict_equals_its_json_string_and_its_rank(verdict):
+    for convert in (str, int):
+        assert [other for other in gxsim.Verdict if verdict == convert(other)] == [verdict]
+        assert sum(convert(other) != verdict for other in gxsim.Verdict) == len(gxsim.Verdict) - 1
+        assert gxsim.Verdict(convert(verdict)) is verdict
+    assert verdict in {int(verdict)}

@@ -5,11 +5,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from gxsim.errors import ScenarioError
+from gxsim.kube.scheduler.registry import with_policy
 from gxsim.loader import case as reading
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import STDIN
-from gxsim.loader.files.in_memory import InMemoryInputs, accepts_in_memory
+from gxsim.loader.files.in_memory import Document, InMemoryInputs, accepts_in_memory
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.objects.hpa import with_replicas_for_demand
 from gxsim.loader.render.options import use_render_options
@@ -17,17 +18,19 @@ from gxsim.loader.render.unrendered import unrendered_error
 from gxsim.loader.scenario.kinds import find_scenario
 from gxsim.loader.scenario_apply import with_scenario_manifests
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
+from gxsim.model.k8s.scheduler_policy import Policy
 from gxsim.util.memory_files import mounted
 from gxsim.util.progress import LOAD, step
 
 Input = Case | str | Path | Sequence[str | Path]
+Scheduler = Document | Policy
 
 
 def resolve_case(
     inputs: Input,
     node_shapes: str | Sequence[str] = (),
     variables: Mapping[str, str] | None = None,
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     *,
     strict: bool = False,
     former_nodes: Collection[str] = (),
@@ -44,7 +47,10 @@ def resolve_case(
     ScenarioError unless *allow_unrendered* is set.
     """
     memory = InMemoryInputs()
-    inputs, scheduler = memory.to_paths(inputs), memory.to_path(scheduler)
+    if callable(scheduler):
+        raise ScenarioError("scheduler", "got a function; pass gxsim.Policy(filter=…) or gxsim.Policy(score=…)")
+    policy = scheduler if isinstance(scheduler, Policy) else None
+    inputs, scheduler_file = memory.to_paths(inputs), memory.to_path(scheduler)
     inputs = getattr(inputs, "case", inputs)
     if isinstance(inputs, Case):
         if node_shapes or variables or scheduler or strict:
@@ -58,12 +64,14 @@ def resolve_case(
             inputs,
             node_shapes,
             variables,
-            scheduler,
+            None if policy else scheduler_file,
             strict=strict,
             former_nodes=former_nodes,
             missing_nodes=missing_nodes,
             allow_all_rejected=allow_all_rejected,
         )
+        if policy:
+            case = replace(case, profile=with_policy(case.profile, policy))
         case = case if allow_unrendered else _require_workloads(case)
         case = case if autoscaling else without_autoscaling(case)
         return complete_case(case, variables or {}, strict=strict, rolls_out=rolls_out)
@@ -107,7 +115,7 @@ def load(
     path: Input,
     node_shapes: str | Sequence[str] = (),
     *,
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,
@@ -126,8 +134,8 @@ def load(
         rendered.
     node_shapes : str or sequence of str, optional
         Nodes to add, such as ``count=4,cpu=16,memory=64Gi``.
-    scheduler : str, Path or dict, optional
-        A KubeSchedulerConfiguration.
+    scheduler : str, Path, dict or Policy, optional
+        A KubeSchedulerConfiguration, or a placement policy in Python.
     variables : mapping, optional
         Values for ``${NAME}`` placeholders in manifests.
     strict : bool, default False

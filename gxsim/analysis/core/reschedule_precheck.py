@@ -52,7 +52,8 @@ class ReschedulePrecheck:
         spreads = template.topology_spread_constraints or self._profile.default_spread
         claims = [self._state.storage.claims.get(key) for key in template.claim_keys]
         return not (
-            template.scheduling_gates
+            self._profile.has_custom_filter
+            or template.scheduling_gates
             or template.ephemeral_volumes
             or template.resource_claims
             or template.pod_affinity.required
@@ -67,6 +68,8 @@ def reschedules_with_slack(state: ClusterState, profile: SchedulerProfile, faile
 
     Each pod therefore finds a node even if it reaches the scheduler last, so their order does not matter.
     """
+    if profile.has_custom_filter:
+        return False
     rescheduling = simulate_rescheduling(state, failed_nodes, replace(profile, preemption=False))
     if rescheduling.pending:
         return False

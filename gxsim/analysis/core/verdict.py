@@ -8,7 +8,17 @@ from gxsim.model.base.notes import Gap
 
 
 class Verdict(IntEnum):
-    """The worst effect that a command found. Members are ordered by damage, so ``max`` combines them."""
+    """The worst effect that a command found. Members are ordered by damage, so ``max`` combines them.
+
+    A verdict equals its JSON string and its rank. It hashes as its rank, so use ``str(verdict)`` to look it up in a set
+    or dict of strings.
+
+    Examples
+    --------
+    >>> verdict = gxsim.Verdict("permanent-outage")
+    >>> verdict == "permanent-outage", verdict in ("ok", "warning"), verdict >= gxsim.Verdict.OUTAGE
+    (True, False, True)
+    """
 
     OK = 0
     WARNING = 1  # worth a look, but nothing stops working
@@ -23,6 +33,18 @@ class Verdict(IntEnum):
     def __str__(self) -> str:
         """Return the name used in JSON output, such as ``permanent-outage``."""
         return self.name.lower().replace("_", "-")
+
+    def __eq__(self, other: object) -> bool:
+        return str(self) == other if isinstance(other, str) else int.__eq__(self, other)
+
+    def __ne__(self, other: object) -> bool:
+        return str(self) != other if isinstance(other, str) else int.__ne__(self, other)
+
+    __hash__ = int.__hash__
+
+    @classmethod
+    def _missing_(cls, value: object) -> "Verdict | None":
+        return next((verdict for verdict in cls if verdict == value), None)
 
     @property
     def is_error(self) -> bool:

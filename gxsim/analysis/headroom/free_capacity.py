@@ -251,7 +251,8 @@ def is_plain(template: PodTemplate, profile: SchedulerProfile = DEFAULT_PROFILE)
     """Return True if copies of *template* compete only for resources, so that their order does not matter."""
     spreads = (*template.topology_spread_constraints, *profile.default_spread)
     return not (
-        template.host_ports
+        profile.has_custom_filter
+        or template.host_ports
         or template.claims
         or template.resource_claims
         or template.ephemeral_volumes

@@ -28,6 +28,7 @@ from gxsim.kube.scheduler.plugin import (
 )
 from gxsim.kube.scheduler.plugins.node_affinity import NodeAffinity
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit
+from gxsim.kube.scheduler.plugins.user_policy import UserPolicy
 from gxsim.kube.scheduler.plugins.volume_binding import VolumeBinding
 from gxsim.kube.scheduler.status import ALL, UNRESOLVABLE, FilterVerdict, Rejection, Rows
 from gxsim.model.k8s.fit_error import Constraint
@@ -47,6 +48,8 @@ class ActivePlugins:
         self.nodes = nodes
         handle = Handle(nodes, bindings, profile)
         self._plugins: dict[str, Plugin] = {plugin.name: plugin(handle) for plugin in registry.PLUGINS}
+        if profile.policy:
+            self._plugins[UserPolicy.name] = UserPolicy(handle)
         self.fit = cast(NodeResourcesFit, self._plugins[NodeResourcesFit.name])
         self.binding = cast(VolumeBinding, self._plugins[VolumeBinding.name])
         self._affinity = cast(NodeAffinity, self._plugins[NodeAffinity.name])

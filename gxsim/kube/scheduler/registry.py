@@ -1,6 +1,7 @@
 """The default plugins of kube-scheduler v1.34 in execution order, and their selection by a profile."""
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 
 from gxsim.kube.scheduler.plugin import ANY_EVENT, Filter, Plugin, Score
 from gxsim.kube.scheduler.plugins.dynamic_resources import DynamicResources
@@ -15,9 +16,11 @@ from gxsim.kube.scheduler.plugins.node_unschedulable import NodeUnschedulable
 from gxsim.kube.scheduler.plugins.node_volume_limits import NodeVolumeLimits
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.scheduler.plugins.taint_toleration import TaintToleration
+from gxsim.kube.scheduler.plugins.user_policy import UserPolicy
 from gxsim.kube.scheduler.plugins.volume_binding import VolumeBinding
 from gxsim.kube.scheduler.plugins.volume_restrictions import VolumeRestrictions
 from gxsim.kube.scheduler.plugins.volume_zone import VolumeZone
+from gxsim.model.k8s.scheduler_policy import Policy
 from gxsim.model.k8s.scheduler_profile import SchedulerProfile
 
 # The order decides which plugin is reported as the first to reject a node.
@@ -52,6 +55,18 @@ def score_weights(profile: SchedulerProfile) -> Mapping[str, int]:
     if profile.scores is not None:
         return profile.scores
     return {plugin.name: plugin.weight for plugin in PLUGINS if issubclass(plugin, Score)}
+
+
+def with_policy(profile: SchedulerProfile, policy: Policy) -> SchedulerProfile:
+    """Return *profile* with the filter of *policy* last, and its score in place of that of NodeResourcesFit."""
+    profile = profile.without_policy or profile
+    filters, scores = enabled_filters(profile), dict(score_weights(profile))
+    if policy.filter:
+        filters = (*filters, UserPolicy.name)
+    if policy.score:
+        scores.pop(NodeResourcesFit.name, None)
+        scores[UserPolicy.name] = policy.weight
+    return replace(profile, filters=filters, scores=scores, policy=policy, without_policy=profile)
 
 
 def retry_on(plugins: Iterable[str]) -> frozenset[str]:

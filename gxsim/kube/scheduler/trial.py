@@ -11,6 +11,7 @@ from gxsim.kube.scheduler.active_plugins import ActivePlugins
 from gxsim.kube.scheduler.binding_log import BindingLog
 from gxsim.kube.scheduler.decision import Diagnosis
 from gxsim.kube.scheduler.plugin import Demand, FilterContext
+from gxsim.kube.scheduler.plugins.user_policy import UserPolicy
 from gxsim.kube.scheduler.status import ALL, Rejection
 
 _FEW_NODES = 2  # Up to this many nodes are faster to check one by one.
@@ -49,7 +50,9 @@ class FitTrial:
         self._reserved = reserved
         self._counted = counted
         self._counts = [part for part in demand.counts if part.filters]
-        self._resources_only = not self._counts and "NodeVolumeLimits" not in demand.prepared
+        # These filters depend on other pods in ways that no counts describe.
+        self._needs_full_check = "NodeVolumeLimits" in demand.prepared or UserPolicy.name in plugins.filters
+        self._resources_only = not self._counts and not self._needs_full_check
         self._requested = self._state.requested.copy()
         self._changes: dict[int, tuple[int, int]] = {}  # pod -> (node, +1 if added or -1 if removed)
 
@@ -182,7 +185,7 @@ class FitTrial:
         resources, such as anti-affinity or volume limits, may count its reserved pods or one of *pods*.
         """
         state = self._state
-        if "NodeVolumeLimits" in self.demand.prepared:
+        if self._needs_full_check:
             return Diagnosis(np.zeros(len(state.nodes), np.int64), ())
         nodes, templates = state.pod_node[pods], state.pod_template[pods]
         requested = (

@@ -53,6 +53,7 @@ class Constraint(Enum):
     NO_PREEMPTION_VICTIMS = "No preemption victims found for incoming pod"
     # kube-scheduler has no message for these.
     REJECTED_IN_SNAPSHOT = "{subject}rejected a similar pod in the snapshot"
+    POLICY = "{subject}didn't pass the policy {}"
     MULTI_ATTACH = "{subject}would fit, but cannot attach the pod's ReadWriteOnce volume"
     IMAGE_DISK = "{subject}have no disk for the pod's images"
     DEVICE_OBJECT_MISSING = "{} {} does not exist"

@@ -6,6 +6,7 @@ from typing import Literal
 
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.pod import PreferredNodeTerm, TopologySpreadConstraint
+from gxsim.model.k8s.scheduler_policy import Policy
 from gxsim.model.k8s.selectors import NodeSelector
 
 SYSTEM_SPREAD = (
@@ -58,8 +59,15 @@ class SchedulerProfile:
     ignore_preferred_terms_of_existing_pods: bool = False
     redundancy_groups: tuple[tuple[WorkloadKey, ...], ...] | None = None
     node_order: tuple[str, ...] = ()
+    policy: Policy | None = None  # set by ``scheduler.registry.with_policy``
+    without_policy: "SchedulerProfile | None" = None  # the profile that it was added to
     storage_capacity_scoring: bool = False
     scores_change_of_balance: bool = False
+
+    @property
+    def has_custom_filter(self) -> bool:
+        """True if a user's function may reject any node, so that shortcuts for the built-in filters do not hold."""
+        return self.policy is not None and self.policy.filter is not None
 
     def with_version_settings(self, control_plane: ControlPlane) -> "SchedulerProfile":
         """Return this profile with the version-dependent settings of *control_plane*."""

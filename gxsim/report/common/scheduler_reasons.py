@@ -27,6 +27,7 @@ CONSTRAINT_LABELS = {
     Constraint.VOLUME_ZONE: "volume zone",
     Constraint.READ_WRITE_ONCE_POD: "a ReadWriteOncePod volume",
     Constraint.MULTI_ATTACH: "a ReadWriteOnce volume",
+    Constraint.POLICY: "the policy",
     Constraint.TAINT: "taints",
     Constraint.CORDON: "cordons",
     **dict.fromkeys(NODE_AFFINITY_CONSTRAINTS, "node affinity"),
