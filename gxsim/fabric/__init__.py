@@ -1,7 +1,8 @@
 """Throughput and latency of Hyperledger Fabric channels.
 
 Start with ``channel`` for the data model. ``capacity`` gives each stage's limit in closed form, ``pipeline`` simulates
-the transactions, and ``caliper_fit`` calibrates peer costs from a Caliper report.
+the transactions, and ``caliper_fit`` calibrates peer costs from a Caliper report. ``connections`` decides how long a
+failed server goes unnoticed.
 
 A *command* is one application write. It waits in an outbox until a submitter sends it as a transaction. The *event
 peer* is the peer that clients use as their gateway and from which they learn of commits. The *projector* copies

@@ -9,19 +9,27 @@ from dataclasses import replace
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.fabric.chaincode import ChaincodeRoutes
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.delivery import Orderer
+from gxsim.fabric.connections import Pick, Server, observe_server, pod_windows
 from gxsim.fabric.leader_terms import extract_leader_terms
 from gxsim.fabric.links import allowed_routes
 from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, network_delays, sent_to_old_leader
 from gxsim.fabric.resources import resource_histories
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.spec.ledger import COUCHDB, GOLEVELDB, Ledger
-from gxsim.model.spec.rates import writing_paths
+from gxsim.model.spec.ledger import COUCHDB, GOLEVELDB, Ledger, LedgerPatience
+from gxsim.model.spec.rates import write_rate, writing_paths
 from gxsim.simulation.dependencies.graph import DISK, ORGANISATION, PATH, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.raft.history import LeaderHistory
-from gxsim.util.kernels.uptime import ALWAYS, Windows, intersect_windows, union_windows, windows_from_steps
+from gxsim.util.kernels.uptime import (
+    ALWAYS,
+    Windows,
+    intersect_windows,
+    subtract_windows,
+    union_windows,
+    windows_from_steps,
+)
 
 
 def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays_s: NDArray) -> Channel:
@@ -49,16 +57,15 @@ def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays
         peer: intersect_windows(_writable_windows(peer, health), if_allowed(f"state/{peer}", databases[peer]))
         for peer in ledger.peers
     }
-    peers[ledger.event_peer] = intersect_windows(
-        peers[ledger.event_peer], _connected_windows(pods[ledger.event_peer], timeline)
-    )
+    dead_ends = _find_dead_ends(pods[ledger.event_peer], timeline, ledger.patience)
+    peers[ledger.event_peer] = subtract_windows(peers[ledger.event_peer], dead_ends)
     endorsers = [peer for peer, organisation in ledger.peers.items() if organisation]
     selected = tuple(peer for peer in endorsers if (pods[peer] & pods[ledger.event_peer]).any())
     resources = resource_histories(health.model, timeline, ledger, delays_s)
     has_couchdb = ledger.state_databases or any(
         peer_resources.uses_couchdb for peer_history in resources.values() for _, peer_resources in peer_history
     )
-    return Channel(
+    channel = Channel(
         ledger=replace(ledger, state_database=ledger.state_database or (COUCHDB if has_couchdb else GOLEVELDB)),
         leader_terms=extract_leader_terms(history),
         orderers=build_orderers(history, timeline),
@@ -66,7 +73,10 @@ def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays
         submitter=_workload_windows(ledger.submitter, health),
         chaincode=health.up_windows(service_vertex(ledger.chaincode)),
         peers=peers,
-        vanished_s={peer: _node_failure_times_s(pods[peer], timeline) for peer in ledger.peers},
+        peer_servers={
+            peer: observe_server(timeline, np.flatnonzero(pods[peer]).tolist(), up) for peer, up in peers.items()
+        },
+        rate=write_rate(health.model, ledger),
         projector=if_allowed("event", _workload_windows(ledger.projector, health)),
         delays=network.delays,
         open={route: if_allowed(route, windows) for route, windows in network.open.items()},
@@ -74,6 +84,11 @@ def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays
         selected_peers=() if ledger.event_peer in endorsers else selected,
         sent_to_old_leader=sent_to_old_leader(history, pods[SUBMITTER], timeline),
     )
+    if not health.intrinsic.pods(service_vertex(ledger.chaincode)):
+        return channel
+    routes = ChaincodeRoutes(channel, health)
+    streams = {pick: routes.streams(pick) for pick in Pick}
+    return replace(channel, delays={**channel.delays, **routes.delays(delays_s)}, chaincode_streams=streams)
 
 
 def writing_path_windows(ledger: Ledger, health: Health) -> list[tuple[float, Windows]]:
@@ -107,43 +122,24 @@ def _writable_windows(service: str, health: Health) -> Windows:
     return intersect_windows(health.up_windows(vertex), union_windows(disks) if disks else ALWAYS)
 
 
-def _connected_windows(pods: NDArray, timeline: Timeline) -> Windows:
-    """Return the windows in which none of the *pods* of a Service is a Ready endpoint that does not answer.
+def _find_dead_ends(pods: NDArray, timeline: Timeline, patience: LedgerPatience) -> list[Windows]:
+    """Return the windows in which a client of the Service with these *pods* waits for a silent Ready endpoint.
 
     A client keeps one gRPC connection to a Service that selects several peers (HIGH_AVAILABILITY.md in fabric-samples'
-    test-network-k8s). In the worst case that leads to the failed peer, and so does each new one until the endpoint is
-    removed.
+    test-network-k8s). In the worst case that leads to the silent peer, and so does its redial.
     """
-    changes = (timeline.changes(quantity) for quantity in ("pod_ready", "pod_serving"))
-    times_s = np.unique(np.concatenate([[0.0], *(change.times_s[pods[change.rows]] for change in changes)]))
-    has_dead_endpoint = [
-        (pods & (timeline.at("pod_ready", time_s) > timeline.at("pod_serving", time_s))).any()
-        for time_s in times_s.tolist()
-    ]
-    return windows_from_steps(times_s, ~np.array(has_dead_endpoint))
+    dead_ends = []
+    for pod in np.flatnonzero(pods).tolist():
+        server = observe_server(timeline, [pod], pod_windows(timeline, "pod_serving", pod))
+        waiting = union_windows([server.hangs(patience, is_sending=False), server.redials(patience, is_sending=False)])
+        dead_ends.append(intersect_windows(waiting, pod_windows(timeline, "pod_ready", pod)))
+    return dead_ends
 
 
-def _node_failure_times_s(pods: NDArray, timeline: Timeline) -> NDArray:
-    """Return the times at which a node failed while one of the pods in the mask *pods* was serving on it."""
-    down = timeline.changes("node_down")
-    times_s = []
-    for time_s, node in zip(down.times_s[down.values > 0].tolist(), down.rows[down.values > 0].tolist(), strict=True):
-        before_s = float(np.nextafter(time_s, -np.inf))
-        if (pods & (timeline.at("pod_node", before_s) == node) & (timeline.at("pod_serving", before_s) > 0)).any():
-            times_s.append(time_s)
-    return np.unique(times_s)
-
-
-def build_orderers(history: LeaderHistory, timeline: Timeline) -> tuple[Orderer, ...]:
-    """Return each orderer's serving windows, and the times at which it stopped because its node failed."""
-    members, down = history.members, timeline.changes("node_down")
-    orderers = []
-    for member in range(len(members.names)):
-        up = windows_from_steps(members.times_s, members.up[:, member])
-        ends = up[np.isfinite(up[:, 1]), 1]
-        last = np.searchsorted(members.times_s, ends, side="left") - 1  # the change before each end
-        nodes = members.node[last, member]
-        # shape (ends, changes)
-        is_node_failure = (down.values > 0) & (down.rows == nodes[:, None]) & (down.times_s == ends[:, None])
-        orderers.append(Orderer(up=up, vanished_s=ends[is_node_failure.any(axis=1)]))
-    return tuple(orderers)
+def build_orderers(history: LeaderHistory, timeline: Timeline) -> tuple[Server, ...]:
+    """Return each orderer's serving windows, and how it stopped."""
+    members = history.members
+    return tuple(
+        observe_server(timeline, np.unique(pods[pods >= 0]).tolist(), windows_from_steps(members.times_s, up))
+        for pods, up in zip(members.pod.T, members.up.T, strict=True)
+    )

@@ -99,13 +99,15 @@ class Backlog:
 class Pause:
     """An interval without commits: ``STALLED`` if commands were waiting, and ``IDLE`` if there were none.
 
-    ``caught_up_s`` is the first commit after a stall that leaves no command waiting longer than normal.
+    ``caught_up_s`` is the first commit after a stall that leaves no command waiting longer than normal. ``shortest_s``
+    is its duration with the best of Fabric's random picks, if that differs.
     """
 
     state: str
     from_s: float
     to_s: float
     caught_up_s: float | None = None
+    shortest_s: float | None = None
 
     @property
     def duration_s(self) -> float:
@@ -142,7 +144,13 @@ class PauseDetector:
         """Return all pauses in order, including one that is still going on at *horizon_s*."""
         self._created_s = np.append(self._created_s, horizon_s)
         self._record_gaps(np.zeros(1, np.intp), np.array([horizon_s]))
-        return tuple(self.pauses)
+        merged: list[Pause] = []
+        for pause in self.pauses:
+            if merged and merged[-1].state == pause.state == STALLED and pause.from_s - merged[-1].to_s < MARGIN_S:
+                merged[-1] = replace(pause, from_s=merged[-1].from_s)  # a stray block between them is no recovery
+            else:
+                merged.append(pause)
+        return tuple(merged)
 
     def _record_gaps(self, committed: NDArray, to_s: NDArray) -> None:
         """Record an idle or stalled pause for each unusually long gap between commits.

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.delivery import Orderer
+from gxsim.fabric.connections import Server
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.peer_speed import COUCHDB_ROUND_TRIPS, ChannelSpeed, PeerSpeed, speed_at
 from gxsim.model.spec.ledger import COUCHDB, GATEWAY, GOLEVELDB
@@ -40,11 +40,22 @@ def without_faults(channel: Channel) -> Channel:
     return Channel(
         ledger=channel.ledger,
         leader_terms=LeaderTerms.unbroken(float(channel.leader_terms.commit_s.max(initial=0.0))),
-        orderers=tuple(Orderer.always() for _ in channel.orderers),
+        orderers=tuple(Server() for _ in channel.orderers),
         delays={name: (np.zeros(1), np.array([at(*steps, 0.0)])) for name, steps in channel.delays.items()},
         resources={peer: ((-math.inf, channel.peer_resources(peer)),) for peer in channel.resources},
+        selected_peers=channel.selected_peers,
         fitted=channel.fitted,
     )
+
+
+def with_chaincode_at(channel: Channel, route: str | None) -> Channel:
+    """Return *channel* with its peers connected to the ``nearest`` or ``farthest`` chaincode pod, or a local one."""
+    delays = dict(channel.delays)
+    for name in channel.ledger.endorsers:
+        choices = {kind: delays.pop(f"{kind}/{name}", None) for kind in ("chaincode", "nearest", "farthest")}
+        if route and (steps := choices[route] or choices["chaincode"]):
+            delays[f"chaincode/{name}"] = steps
+    return replace(channel, delays=delays)
 
 
 def with_cost_scale(channel: Channel, scale: float) -> Channel:
@@ -85,7 +96,9 @@ def commit_latency_s(channel: Channel, pace: ChannelSpeed, size: float) -> float
         return float(channel.delay_s(route, now_s)[0])
 
     def answer_s(route: str, name: str) -> float:
-        return 2 * delay_s(f"{route}/{name}") + max(channel.endorsement_s, pace.endorsing_s[name])
+        return (
+            2 * delay_s(f"{route}/{name}") + max(channel.endorsement_s, pace.endorsing_s[name]) + pace.chaincode_s[name]
+        )
 
     gateway_org = channel.gateway_organisation if ledger.broadcast == GATEWAY else ""
     others = [name for name, share in pace.asked.items() if share and name != gateway_org]
@@ -182,6 +195,8 @@ def _explain_peer_limit(channel: Channel, pace: ChannelSpeed, name: str, size: i
         if peer.endorsing_s > peer.cpu_s:
             return ENDORSEMENT, f"{cause}, more to endorse than to validate and commit"
         return VALIDATION, cause
+    if 2 * peer.serial_lock_s > peer.block_time_s(size):
+        return ENDORSEMENT, f"each block at {name} waits {human_duration(peer.serial_lock_s)} for a distant chaincode"
     if ledger.costs.commit_s is not None and size * peer.commit_s >= peer.block_s:
         return VALIDATION, f"costs.commit is {human_duration(peer.commit_s)} per transaction"
     if peer.validation_s(size) > peer.block_s + size * peer.commit_s:

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.fabric.capacity import gateway_rejection_rate, stage_limits, without_faults
+from gxsim.fabric.capacity import gateway_rejection_rate, stage_limits, with_chaincode_at, without_faults
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import speed_at
-from gxsim.fabric.ranges import cost_range
+from gxsim.fabric.ranges import MAX_LOCAL_ROUND_TRIP_S, cost_range
 from gxsim.fabric.saturation import HIGH_LATENCY, LOW_LATENCY, simulate_latency_range_s
 from gxsim.fabric.tables import CHANNEL, GIVEN_BY
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
@@ -51,6 +51,8 @@ LEDGER_LIMIT = TableSchema(
         Column("refuses_from_per_s", float, "Rate at which the gateway starts rejecting; empty: not below capacity"),
         Column("submitters", int, "Commands that are prepared at a time"),
         Column("waiting_per_s", float, "Capacity if each submitter waited for its commit; empty: they already do"),
+        Column("local_low_latency_s", float, "low_latency_s with chaincode beside each peer; empty: it is nearby"),
+        Column("local_high_latency_s", float, "high_latency_s with chaincode beside each peer"),
     ),
     GIVEN_BY,
 )
@@ -83,6 +85,7 @@ def limit_table(channel: Channel, rate: float) -> Table:
     waiting = replace(channel, ledger=replace(ledger, waits_for_commit=True))
     rejection_rate = gateway_rejection_rate(channel, speed_at(channel, 0.0)) if channel.can_fill_gateway else np.inf
     low_latency_s, high_latency_s = simulate_latency_range_s(channel, rate, is_random=True)
+    local_low_s, local_high_s = _try_local_chaincode(channel, rate)
     row = {
         "channel": ledger.name,
         "per_s": limit.rate,
@@ -99,5 +102,15 @@ def limit_table(channel: Channel, rate: float) -> Table:
         "refuses_from_per_s": rejection_rate if rejection_rate < limit.rate else None,
         "submitters": ledger.costs.submitters,
         "waiting_per_s": None if ledger.waits_for_commit else stage_limits(waiting)[0].rate,
+        "local_low_latency_s": local_low_s,
+        "local_high_latency_s": local_high_s,
     }
     return LEDGER_LIMIT.table([row])
+
+
+def _try_local_chaincode(channel: Channel, rate: float) -> tuple[float | None, float | None]:
+    """Return the range of the mean latency with chaincode beside each peer, if it is distant now."""
+    delays_s = [channel.delay_s(f"chaincode/{name}", np.zeros(1))[0] for name in channel.ledger.endorsers]
+    if 2 * (max(delays_s) - channel.ledger.costs.hop_s) <= MAX_LOCAL_ROUND_TRIP_S:
+        return None, None
+    return simulate_latency_range_s(with_chaincode_at(channel, None), rate, is_random=True)

@@ -7,14 +7,21 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.delivery import Orderer
+from gxsim.fabric.connections import Pick, Server, ServerPool, find_raft_blocks
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.peer_costs import FITTED, FittedCosts, PeerWork, compute_peer_work
 from gxsim.fabric.resources import UNKNOWN, PeerResources, ResourceHistory, resources_at
 from gxsim.model.spec.ledger import GATEWAY, Ledger
 from gxsim.util.kernels.batching import BlockCutterRules
 from gxsim.util.kernels.intervals import at
-from gxsim.util.kernels.uptime import ALWAYS, Windows, intersect_windows, union_windows
+from gxsim.util.kernels.uptime import (
+    ALWAYS,
+    Windows,
+    combine_windows,
+    intersect_windows,
+    subtract_windows,
+    union_windows,
+)
 
 EXECUTIONS = 8  # assumed concurrency of chaincode whose duration the Model configures
 StepFunction = tuple[NDArray, NDArray]  # a step function: the times of changes, and the value from each on
@@ -42,11 +49,18 @@ class Channel:
         When the outbox database can be read and written.
     peers : mapping of str to Windows
         When each peer, by Service, responds and can write. A peer that is not listed always does.
-    vanished_s : mapping of str to ndarray
-        When each peer's node failed, which leaves its connections open.
+    peer_servers : mapping of str to Server
+        How each peer's process stopped, which decides what happens to its connections.
+    pick : Pick
+        Which orderer and chaincode pod the peers are connected to.
+    chaincode_streams : mapping
+        When each organisation's stream to the chaincode works, for each pick.
+    rate : float
+        Proposals per second. By default a chaincode is always running.
     delays, open : mapping
         One-way network delay of each route, and when messages get through. The routes are ``endorse/ORGANISATION``,
-        ``relay/ORGANISATION`` (from the gateway), ``submit``, ``forward``, ``deliver/PEER`` and ``event``. A route
+        ``relay/ORGANISATION`` (from the gateway), ``submit``, ``forward``, ``deliver/PEER`` and ``event``. The
+        chaincode is ``chaincode/ORGANISATION`` away on average, between ``nearest/...`` and ``farthest/...``. A route
         that is not listed has no delay and is always open.
     sent_to_old_leader : StepFunction
         The fraction of submissions that a partitioned leader acknowledges but never orders.
@@ -58,12 +72,15 @@ class Channel:
 
     ledger: Ledger
     leader_terms: LeaderTerms = field(default_factory=lambda: LeaderTerms.unbroken(0.004))
-    orderers: tuple[Orderer, ...] = field(default_factory=lambda: (Orderer.always(),))
+    orderers: tuple[Server, ...] = field(default_factory=lambda: (Server(),))
     outbox: Windows = field(default_factory=lambda: ALWAYS)
     submitter: Windows = field(default_factory=lambda: ALWAYS)
     chaincode: Windows = field(default_factory=lambda: ALWAYS)
     peers: Mapping[str, Windows] = field(default_factory=dict)
-    vanished_s: Mapping[str, NDArray] = field(default_factory=dict)
+    peer_servers: Mapping[str, Server] = field(default_factory=dict)
+    pick: Pick = Pick.WORST
+    chaincode_streams: Mapping[Pick, Mapping[str, Windows]] = field(default_factory=dict)
+    rate: float = math.inf
     projector: Windows = field(default_factory=lambda: ALWAYS)
     delays: Mapping[str, StepFunction] = field(default_factory=dict)
     open: Mapping[str, Windows] = field(default_factory=dict)
@@ -86,6 +103,42 @@ class Channel:
         """Return the windows in which messages get through on the route *name*."""
         return self.open.get(name, ALWAYS)
 
+    def peer_server(self, peer: str) -> Server:
+        """Return *peer* as its clients' connections see it."""
+        return self.peer_servers.get(peer) or Server(up=self.peers.get(peer, ALWAYS))
+
+    def orderer_pool(self) -> ServerPool:
+        """Create the pool that submissions pick an orderer from. A persistent stream blocks only its own messages."""
+        ledger, patience = self.ledger, self.ledger.patience
+        if ledger.broadcast != GATEWAY:
+            return ServerPool(self.orderers, patience)
+        return ServerPool(
+            self.orderers, patience, timeout_s=patience.gateway_timeout_s, max_concurrent=ledger.costs.submitters
+        )
+
+    def endorser_pools(self) -> list[ServerPool]:
+        """Create the pool that proposals pick a peer from, for each organisation.
+
+        A gateway prefers itself, and otherwise the highest peers, so it avoids a silent one from the next block on.
+        """
+        ledger, has_gateway = self.ledger, self.ledger.broadcast == GATEWAY
+        return [
+            ServerPool(
+                [self.peer_server(peer) for peer in peers],
+                ledger.patience,
+                timeout_s=ledger.patience.gateway_timeout_s if has_gateway else np.inf,
+                max_concurrent=ledger.costs.submitters,
+                avoided_after_s=ledger.batch_timeout_s if has_gateway else np.inf,
+            )
+            for peers in ledger.endorsers.values()
+            if not (has_gateway and ledger.event_peer in peers)
+        ]
+
+    @property
+    def ordering(self) -> Windows:
+        """The windows in which a leader, if there is one, is not blocked by a redial."""
+        return subtract_windows(ALWAYS, [find_raft_blocks(self.orderers, self.leader_terms, self.ledger.patience)])
+
     @property
     def up(self) -> dict[str, Windows]:
         """The availability windows of every peer of the ledger, by Service."""
@@ -99,14 +152,12 @@ class Channel:
     @property
     def endorsing(self) -> list[Windows]:
         """The windows, for each organisation, in which one of its peers and the chaincode are reachable."""
-        up = self.up
-        return [
-            intersect_windows(
-                intersect_windows(union_windows([up[peer] for peer in peers]), self.chaincode),
-                self.open_windows(f"endorse/{organisation}"),
-            )
-            for organisation, peers in self.ledger.endorsers.items()
-        ]
+        up, streams, windows = self.up, self.chaincode_streams.get(self.pick, {}), []
+        for name, peers in self.ledger.endorsers.items():
+            any_peer = union_windows([up[peer] for peer in peers])
+            needed = [any_peer, self.chaincode, streams.get(name, ALWAYS), self.open_windows(f"endorse/{name}")]
+            windows.append(combine_windows(needed, len(needed)))
+        return windows
 
     @property
     def endorsements(self) -> int:

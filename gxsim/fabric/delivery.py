@@ -1,27 +1,13 @@
 """Model how blocks reach peers: Deliver streams from orderers to leader peers, and gossip to the others."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.hung_calls import unresponsive_windows
+from gxsim.fabric.connections import Pick, Server
 from gxsim.model.spec.ledger import ELECTED, EVERY, Ledger, LedgerPatience
-from gxsim.util.kernels.uptime import ALWAYS, Windows, intersect_windows, next_up, within
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Orderer:
-    """The windows in which an orderer is ``up``, and the times at which it failed without closing its streams."""
-
-    up: Windows
-    vanished_s: NDArray
-
-    @classmethod
-    def always(cls) -> "Orderer":
-        """Create an orderer that never fails."""
-        return cls(up=ALWAYS, vanished_s=np.empty(0))
+from gxsim.util.kernels.uptime import Windows, intersect_windows, next_up, within
 
 
 def pull_windows(ledger: Ledger, up: Mapping[str, Windows]) -> dict[str, Windows]:
@@ -61,49 +47,44 @@ def elect_leader_peers(peers: Sequence[str], up: Mapping[str, Windows], patience
 
 def simulate_deliver_streams(
     pulls: Windows,
-    orderers: Sequence[Orderer],
+    orderers: Sequence[Server],
     accepting: Windows,
     patience: LedgerPatience,
-    rng: np.random.Generator,
+    pick: Pick,
 ) -> Windows:
     """Return the windows within *pulls* in which a peer is connected to an orderer that can deliver blocks.
 
-    The peer picks orderers at random, with exponential backoff. A connection to a failed node times out. A stopped
-    orderer on a running node refuses it at once (internal/pkg/comm/config.go, FailOnNonTempDialError), as does one
-    without a leader (outside *accepting*). A stream breaks when its orderer stops or loses its leader, and hangs while
-    the orderer's node is down.
+    The peer dials orderers at random, with exponential backoff. With the worst *pick*, it first tries each one that is
+    down, and ends up with the one whose stream will hang longest. A dial to a silent orderer times out. A stopped one
+    refuses it at once (internal/pkg/comm/config.go, FailOnNonTempDialError), as does one without a leader (outside
+    *accepting*). A stream breaks when its orderer stops or loses its leader.
     """
     serving = [intersect_windows(orderer.up, accepting) for orderer in orderers]
-    unanswered = [unresponsive_windows(orderer.up, orderer.vanished_s) for orderer in orderers]
     last_s = max((float(end) for windows in serving for end in windows[:, 1]), default=-np.inf)
     connected: list[tuple[float, float]] = []
-    for from_s, to_s in pulls:
-        now_s, failures = float(from_s), 0
+    for from_s, to_s in pulls.tolist():
+        now_s, failures = from_s, 0
         while now_s < min(to_s, last_s):
-            chosen = int(rng.integers(len(orderers)))
-            if within(np.array([now_s]), serving[chosen])[0]:
-                end_s = min(_window_end_s(serving[chosen], now_s), float(to_s))
+            streams, down = [], []
+            for orderer, windows in zip(orderers, serving, strict=True):
+                if within(np.array([now_s]), windows)[0]:
+                    end_s = min(_window_end_s(windows, now_s), to_s)
+                    hang_s = orderer.closed_s(end_s, patience) - end_s if end_s < to_s else 0.0
+                    streams.append((hang_s, end_s))
+                else:
+                    down.append(orderer)
+            if streams and (pick is Pick.BEST or failures >= len(down) or now_s == -np.inf):
+                streams.sort(key=lambda stream: (stream[0], -stream[1]))
+                hang_s, end_s = streams[-1 if pick is Pick.WORST else 0]
                 connected.append((now_s, end_s))
-                now_s, failures = _detection_time_s(orderers[chosen], end_s, patience), 0
-            elif now_s == -np.inf:
-                now_s = 0.0
-            elif within(np.array([now_s]), unanswered[chosen])[0]:
+                now_s, failures = end_s + hang_s + patience.reconnect_s, 0
+                continue
+            now_s = max(now_s, 0.0)
+            if within(np.array([now_s]), down[failures % len(down)].silent)[0]:
                 now_s += patience.connect_timeout_s
-            now_s += min(patience.reconnect_s * patience.reconnect_growth**failures, patience.reconnect_cap_s)
             failures += 1
+            now_s += min(patience.reconnect_s * patience.reconnect_growth**failures, patience.reconnect_cap_s)
     return np.array(connected, float).reshape(-1, 2)
-
-
-def _detection_time_s(orderer: Orderer, end_s: float, patience: LedgerPatience) -> float:
-    """Return when a peer detects that its stream to *orderer* ended at *end_s*.
-
-    That is at once, unless the node failed. Then it takes the keepalive timeout, or until the orderer returns.
-    """
-    if end_s not in orderer.vanished_s:
-        return end_s
-    starts_s = orderer.up[:, 0]
-    returns_s = starts_s[starts_s > end_s]
-    return min(end_s + patience.keepalive_s, float(returns_s[0]) if len(returns_s) else np.inf)
 
 
 def _window_end_s(windows: Windows, time_s: float) -> float:

@@ -4,7 +4,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.hung_calls import ServerPool
 from gxsim.fabric.peer_speed import SpeedHistory, sustained_endorsement_s
 from gxsim.fabric.periods import build_periods, process_in_periods
 from gxsim.model.spec.ledger import GATEWAY
@@ -43,6 +42,7 @@ class EndorsingOrganisation:
         self.turns, self.turn_periods = _Queue(self.asked), build_periods(self.times_s, turns_s)
         self.blocks, self.block_periods = _Queue(self.asked), build_periods(self.times_s, blocks_s)
         self.rest_s = np.maximum(channel.endorsement_s - np.array(turns_s), 0.0)
+        self.chaincode_s = np.array([pace.chaincode_s[name] for pace in paces.paces])
         self.ahead_s = BLOCKS_AHEAD * channel.full_block * np.array(blocks_s)
         event_s = [pace.peers[channel.ledger.event_peer].interval_s(channel.full_block) for pace in paces.paces]
         is_bounded = 0 < channel.max_in_flight <= BLOCKS_AHEAD * channel.full_block
@@ -50,7 +50,7 @@ class EndorsingOrganisation:
         self.keeps_up = is_bounded and bool(np.less_equal(blocks_s, event_s).all())
 
     def answered_s(self, arrival_s: NDArray) -> NDArray:
-        """Return the response time of each proposal, given sorted arrivals.
+        """Return the response time of each proposal with a local chaincode, given sorted arrivals.
 
         While the organisation is not asked to endorse, its responses wait until it is asked again.
         """
@@ -70,44 +70,48 @@ class Endorsers:
     """
 
     def __init__(self, channel: Channel, paces: SpeedHistory, rng: np.random.Generator):
-        ledger, up = channel.ledger, channel.up
+        ledger = channel.ledger
         self.channel, self.rng = channel, rng
         self.organisations = {
             name: EndorsingOrganisation(channel, paces, name, windows)
             for name, windows in zip(ledger.endorsers, channel.endorsing, strict=True)
         }
-        self.callees = [
-            ServerPool(
-                [(up[peer], channel.vanished_s.get(peer, np.empty(0))) for peer in peers],
-                ledger.patience.call_timeout_s,
-            )
-            for peers in ledger.endorsers.values()
-        ]
+        self.callees = channel.endorser_pools()
 
-    def endorsed_s(self, proposed_s: NDArray) -> NDArray:
-        """Return when enough organisations have endorsed each proposal, given the sorted send times."""
+    def endorse(self, proposed_s: NDArray) -> tuple[NDArray, NDArray]:
+        """Return when each proposal first reads its keys, and when enough organisations have endorsed it.
+
+        *proposed_s* is sorted. A write between two organisations' reads makes their results differ, which fails the
+        transaction as a read conflict does.
+        """
         channel, gateway_org = self.channel, self.channel.gateway_organisation
-        sent_s, answers_s, route = self._after_hung_calls(proposed_s), [], "endorse"
+        sent_s, calls, route = proposed_s, [], "endorse"
         if gateway_org and channel.ledger.broadcast == GATEWAY:
-            answers_s.append(self._answered_s(gateway_org, route, sent_s))
-            sent_s, route = np.minimum(answers_s[0], window_end(sent_s, self.organisations[gateway_org].asked)), "relay"
-        others = [name for name in self.organisations if name != gateway_org or not answers_s]
-        answers_s += [self._answered_s(name, route, sent_s) for name in others]
-        if channel.endorsements == len(answers_s):
-            return np.maximum.reduce(answers_s)
-        return np.sort(answers_s, axis=0)[channel.endorsements - 1]
+            calls.append(self._call(gateway_org, route, sent_s))
+            sent_s, route = np.minimum(calls[0][1], window_end(sent_s, self.organisations[gateway_org].asked)), "relay"
+        others = [name for name in self.organisations if name != gateway_org or not calls]
+        calls += [self._call(name, route, sent_s) for name in others]
+        reads_s, answers_s = zip(*calls, strict=True)
+        if channel.endorsements == len(calls):
+            endorsed_s = np.maximum.reduce(answers_s)
+        else:
+            endorsed_s = np.sort(answers_s, axis=0)[channel.endorsements - 1]
+        read_s = np.minimum.reduce(reads_s)
+        is_repeated = endorsed_s > read_s + channel.ledger.patience.gateway_timeout_s  # the first attempt timed out
+        return np.where(is_repeated, endorsed_s, read_s), endorsed_s
 
-    def _answered_s(self, organisation: str, route: str, sent_s: NDArray) -> NDArray:
-        """Return when the responses of *organisation* arrive, including the round trip on *route*."""
-        delay_s = self.channel.delay_s(f"{route}/{organisation}", sent_s)
-        return self.organisations[organisation].answered_s(running_max(sent_s + delay_s)) + delay_s
+    def _call(self, name: str, route: str, sent_s: NDArray) -> tuple[NDArray, NDArray]:
+        """Return when the organisation *name* reads the state, and when its responses arrive over *route*."""
+        organisation, delay_s = self.organisations[name], self.channel.delay_s(f"{route}/{name}", sent_s)
+        read_s = organisation.answered_s(running_max(sent_s + delay_s))
+        return read_s, read_s + at(organisation.times_s, organisation.chaincode_s, read_s) + delay_s
 
-    def _after_hung_calls(self, proposed_s: NDArray) -> NDArray:
-        """Return the send times of proposals after any timeouts on peers whose node has failed.
+    def after_hung_calls(self, proposed_s: NDArray) -> NDArray:
+        """Return when each proposal is past any call to a silent peer. Other proposals overtake one that hangs.
 
         Each organisation is asked as often as the policy requires on average.
         """
-        ask_probability, sent_s = self.channel.endorsements / len(self.callees), proposed_s
+        ask_probability, sent_s = self.channel.endorsements / len(self.organisations), proposed_s
         for peers in self.callees:
             if peers.may_hang(proposed_s):
                 sent_s = np.maximum(

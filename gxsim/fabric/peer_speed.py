@@ -1,5 +1,6 @@
 """Compute how fast a channel's peers endorse and commit at a given time, from their work and resources."""
 
+import math
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -11,6 +12,7 @@ from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_costs import PeerWork
 from gxsim.fabric.resources import PeerHost, PeerResources
 from gxsim.model.spec.ledger import COUCHDB
+from gxsim.util.kernels.intervals import at
 from gxsim.util.kernels.uptime import next_up, within
 
 CFS_PERIOD_S = 0.1  # the kubelet's cpuCFSQuotaPeriod; a container can use one period's quota in a burst
@@ -26,6 +28,9 @@ class PeerSpeed:
 
     All of its work must also fit within its CPUs. ``endorsing_s`` is how long endorsement occupies all of them, per
     transaction of the channel. ``crowded`` is the peer's or its database's node, if CPU contention there slows it down.
+
+    A block waits for running chaincode. ``lock_s`` is such a wait that delays no other block, and ``serial_lock_s`` one
+    that is part of ``block_s``.
     """
 
     resources: PeerResources
@@ -35,6 +40,8 @@ class PeerSpeed:
     cpu_s: float  # how long validating and committing one transaction occupies all its CPUs
     endorsing_s: float
     crowded: PeerHost | None = None
+    lock_s: float = 0.0
+    serial_lock_s: float = 0.0
 
     @property
     def computes_s(self) -> float:
@@ -54,7 +61,7 @@ class PeerSpeed:
 
         The peer is throttled once it has used one CFS period's CPU quota.
         """
-        return max(float(self.block_time_s(size)), size * self.cpu_s - CFS_PERIOD_S)
+        return self.lock_s + max(float(self.block_time_s(size)), size * self.cpu_s - CFS_PERIOD_S)
 
     def interval_s(self, size: int) -> float:
         """Return the minimum sustained time per transaction with blocks of *size*."""
@@ -72,6 +79,7 @@ class ChannelSpeed:
     peers: Mapping[str, PeerSpeed]
     asked: Mapping[str, float]
     endorsing_s: Mapping[str, float]
+    chaincode_s: Mapping[str, float]  # by organisation: what the distance to its chaincode adds to a proposal
     best: Mapping[str, str]  # by organisation: the peer that commits fastest
     computes_s: Mapping[str, float]  # by node: CPU seconds per transaction of all its peers and databases
 
@@ -88,6 +96,9 @@ def build_speed_history(channel: Channel) -> SpeedHistory:
     """Compute the speed of *channel* at every change in its peers' availability or resources."""
     edges_s = [windows.ravel() for windows in (*channel.up.values(), *channel.endorsing)]
     changes_s = [time_s for history in channel.resources.values() for time_s, _ in history]
+    for route, (from_s, delays_s) in channel.delays.items():
+        if route.startswith("chaincode/"):
+            changes_s += from_s[1:][np.diff(delays_s) != 0].tolist()
     times_s = np.unique(np.concatenate([[-np.inf], changes_s, *edges_s]))
     times_s = times_s[times_s < np.inf]
     return SpeedHistory(times_s, tuple(speed_at(channel, time_s) for time_s in times_s.tolist()))
@@ -115,10 +126,20 @@ def speed_at(channel: Channel, time_s: float) -> ChannelSpeed:
             if host is not None:
                 computes_s[host.name] += each_s
     paces = {name: _apply_node_contention(peer, computes_s) for name, peer in paces.items()}
+    chaincode_s = {}
+    for name, peers in working.items():
+        chaincode_s[name], lock_s = _chaincode_waits_s(channel, name, asked[name], time_s)
+        gateway = [ledger.event_peer] if name == channel.gateway_organisation else []
+        for member in {*peers, *gateway} if lock_s else ():
+            if len(peers) > 1:  # a peer that falls behind gets no proposals until it has caught up
+                paces[member] = replace(paces[member], lock_s=lock_s)
+            else:
+                paces[member] = replace(paces[member], block_s=paces[member].block_s + lock_s, serial_lock_s=lock_s)
     each_s = channel.endorsement_s / channel.executions
     return ChannelSpeed(
         peers=paces,
         asked=asked,
+        chaincode_s=chaincode_s,
         computes_s=dict(computes_s),
         endorsing_s={name: max(endorsing_s[name], asked[name] * each_s) for name in working},
         best={
@@ -126,6 +147,24 @@ def speed_at(channel: Channel, time_s: float) -> ChannelSpeed:
             for name, peers in working.items()
         },
     )
+
+
+def _chaincode_waits_s(channel: Channel, organisation: str, share: float, time_s: float) -> tuple[float, float]:
+    """Return the mean time that the distance to the chaincode adds to a proposal, and to a block.
+
+    A running chaincode holds commitRWLock (core/ledger/kvledger/txmgmt/txmgr/lockbased_txmgr.go). A block waits for the
+    latest proposal to finish, and new proposals wait for the block. *organisation* gets a *share* of the proposals,
+    which are assumed to arrive as a Poisson process.
+    """
+    ledger, delays = channel.ledger, channel.delays.get(f"chaincode/{organisation}")
+    running_s = 2 * ledger.chaincode_round_trips * float(at(*delays, max(time_s, 0.0))) if delays else 0.0
+    if not (running_s and share and channel.rate):
+        return running_s, 0.0
+    rate = share * channel.rate
+    lock_s = running_s + math.expm1(-rate * running_s) / rate
+    interval_s = min(ledger.batch_timeout_s + 1 / channel.rate, channel.full_block / channel.rate)
+    locked_share = lock_s / max(interval_s, lock_s)
+    return running_s + locked_share * lock_s / 2, lock_s
 
 
 def sustained_endorsement_s(channel: Channel, pace: ChannelSpeed, organisation: str) -> float:

@@ -8,7 +8,6 @@ from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import gossip_pull_s, gossip_push_s, poll_blocks_s, pull_windows, simulate_deliver_streams
-from gxsim.fabric.hung_calls import unresponsive_windows
 from gxsim.fabric.peer_speed import CFS_PERIOD_S, PeerSpeed, build_speed_history
 from gxsim.fabric.periods import build_periods, process_in_periods
 from gxsim.traffic.vectorized.servers import IntermittentServers
@@ -34,19 +33,24 @@ class Committer:
         return done_s
 
 
+def connect_peers(channel: Channel) -> dict[str, Windows]:
+    """Return the windows in which each peer has a working Deliver stream from an orderer."""
+    patience, accepting, streams = channel.ledger.patience, channel.leader_terms.accepting, {}
+    for peer, leading in pull_windows(channel.ledger, channel.up).items():
+        pulls = intersect_windows(leading, channel.open_windows(f"deliver/{peer}"))
+        streams[peer] = simulate_deliver_streams(pulls, channel.orderers, accepting, patience, channel.pick)
+    return streams
+
+
 class Peers:
     """The block delivery and commit state of all peers of a channel, in the ledger's peer order."""
 
-    def __init__(self, channel: Channel, rng: np.random.Generator):
+    def __init__(self, channel: Channel):
         self.channel, self.ledger, self.up = channel, channel.ledger, channel.up
         self.paces = paces = build_speed_history(channel)
         self.gossip_s = channel.ledger.patience.gossip_s + channel.ledger.costs.hop_s
-        leading = pull_windows(channel.ledger, self.up).items()
-        pulls = {peer: intersect_windows(windows, channel.open_windows(f"deliver/{peer}")) for peer, windows in leading}
-        patience, accepting = channel.ledger.patience, channel.leader_terms.accepting
-        self.streams = {
-            peer: simulate_deliver_streams(pulls[peer], channel.orderers, accepting, patience, rng) for peer in self.up
-        }
+        self.streams = connect_peers(channel)
+        self.lock_s = np.array([[pace.peers[peer].lock_s for pace in paces.paces] for peer in self.up])
         self.stations = {peer: Committer(windows) for peer, windows in self.up.items()}
         self.periods = {
             peer: build_periods(paces.times_s, [pace.peers[peer] for pace in paces.paces]) for peer in self.up
@@ -75,10 +79,12 @@ class Peers:
         delivered_s = np.array([self._in_order(peer, times_s) for peer, times_s in arrival_s.items()])
         for peer, times_s in zip(self.up, delivered_s, strict=True):
             self.latest_s[peer] = float(times_s[-1]) if len(times_s) else self.latest_s[peer]
+        lock_s = self.lock_s[:, np.searchsorted(self.paces.times_s, sent_s, side="right") - 1]
+        unlocked_s = np.maximum.accumulate(delivered_s + lock_s, axis=1)
         return delivered_s, np.array(
             [
                 process_in_periods(station, self.periods[peer], times_s, sizes)
-                for (peer, station), times_s in zip(self.stations.items(), delivered_s, strict=True)
+                for (peer, station), times_s in zip(self.stations.items(), unlocked_s, strict=True)
             ]
         )
 
@@ -106,13 +112,13 @@ class Peers:
     def _arrival_at_selected_s(self, sent_s: NDArray, arrival_s: dict[str, NDArray]) -> NDArray:
         """Return when each block reaches the peer that clients of the event peer's Service follow, in the worst case.
 
-        A client may follow any selected peer. It stays until that peer stops or, if the node has failed, until its
+        A client may follow any selected peer. It stays until that peer stops or, if it falls silent, until its
         keepalive expires. Peers reject pings more often than every 60s (peer.keepalive.minInterval in core.yaml).
         """
-        peers, keepalive_s = self.channel.selected_peers, self.ledger.patience.keepalive_s
+        peers = self.channel.selected_peers
         latest_s = np.min([arrival_s[peer] for peer in peers], axis=0)
         for peer in peers:
-            hanging = unresponsive_windows(self.up[peer], self.channel.vanished_s.get(peer, np.empty(0)), keepalive_s)
+            hanging = self.channel.peer_server(peer).hangs(self.ledger.patience, is_sending=False)
             left_s = window_end(sent_s, union_windows([self.up[peer], hanging]))
             latest_s = np.maximum(latest_s, np.minimum(arrival_s[peer], left_s))
         return latest_s

@@ -16,7 +16,6 @@ from numpy.typing import NDArray
 from gxsim.fabric.broadcast import PersistentStreams, taken_s
 from gxsim.fabric.channel import Channel, TransactionSpan
 from gxsim.fabric.endorsement import Endorsers
-from gxsim.fabric.hung_calls import ServerPool
 from gxsim.fabric.peers import Peers
 from gxsim.fabric.slots import Slots
 from gxsim.fabric.submitters import Submitters
@@ -25,10 +24,11 @@ from gxsim.model.spec.ledger import ENVELOPE, LOST, PERSISTENT
 from gxsim.traffic.vectorized.servers import IntermittentServers
 from gxsim.util.kernels.batching import BlockCutterState, Blocks, cut_blocks
 from gxsim.util.kernels.intervals import at, running_max
-from gxsim.util.kernels.mvcc import validate_transactions
+from gxsim.util.kernels.mvcc import draw_keys, validate_transactions
 from gxsim.util.kernels.uptime import ALWAYS, next_up
 
 ROUNDING_S = 1e-6
+MAX_KEYS_AT_ONCE = 1_000_000  # bounds the memory of the MVCC check
 MAX_BLOCKWISE_CELLS = 16  # keeps block-by-block spans short, as the slow mode may soon be unnecessary
 
 
@@ -55,7 +55,7 @@ class Pipeline:
     def __init__(self, channel: Channel, rng: np.random.Generator):
         ledger, costs = channel.ledger, channel.ledger.costs
         self.channel, self.rng = channel, rng
-        self.peers = Peers(channel, rng)
+        self.peers = Peers(channel)
         self.now_s = 0.0
         self.submitters = Submitters(channel)
         self.slots, self.has_slots, self.is_full = Slots(channel.max_in_flight), channel.max_in_flight > 0, False
@@ -64,12 +64,10 @@ class Pipeline:
         self.endorsers = Endorsers(channel, self.peers.paces, rng)
         streams = PersistentStreams(costs.submitters, channel.leader_terms, ledger.patience)
         self.streams = streams if ledger.broadcast == PERSISTENT else None
-        max_concurrent = costs.submitters if self.streams is None else np.inf  # a stream only blocks its own messages
-        orderers = [(orderer.up, orderer.vanished_s) for orderer in channel.orderers]
-        self.orderers = ServerPool(orderers, ledger.patience.call_timeout_s, max_concurrent)
+        self.orderers = channel.orderer_pool()
         self.stream_draws = np.empty(0)  # per stream: picks the orderer that it is connected to
         self.in_transit = NO_TRANSACTIONS  # sent, not yet at a leader
-        self.orderer = IntermittentServers(ALWAYS)
+        self.orderer = IntermittentServers(channel.ordering)
         self.waiting = NO_TRANSACTIONS  # at a leader, not yet in a block
         self.rules = channel.cutting
         self.term, self.cutter = 0, BlockCutterState()
@@ -228,7 +226,7 @@ class Pipeline:
         begun_s, rows = rows.proposed_s, self._endorse(rows)
         delays_s = self.channel.delay_s("submit", rows.endorsed_s) + self.channel.delay_s("forward", rows.endorsed_s)
         rows, sent_s = self._drop_stale_leader_writes(rows, running_max(rows.endorsed_s + delays_s))
-        arrival_s = self._broadcast(sent_s)
+        arrival_s = self._broadcast(np.maximum(sent_s, self.endorsers.after_hung_calls(rows.proposed_s)))
         acknowledged_s, attempts = self._acknowledge(rows, arrival_s), rows.attempts + 1
         rows = replace(
             rows, acknowledged_s=acknowledged_s, answered_s=arrival_s, arrival_s=arrival_s, attempts=attempts
@@ -251,10 +249,10 @@ class Pipeline:
         """Return *rows* with their endorsement and read times. A resubmitted envelope is not endorsed again."""
         needs_endorsement = (rows.attempts == 0) | (self.channel.ledger.resubmission != ENVELOPE)
         if needs_endorsement.all():
-            endorsed_s = read_s = self.endorsers.endorsed_s(rows.proposed_s)
+            read_s, endorsed_s = self.endorsers.endorse(rows.proposed_s)
         else:
             endorsed_s, read_s = rows.proposed_s.copy(), rows.read_s.copy()
-            endorsed_s[needs_endorsement] = read_s[needs_endorsement] = self.endorsers.endorsed_s(
+            read_s[needs_endorsement], endorsed_s[needs_endorsement] = self.endorsers.endorse(
                 rows.proposed_s[needs_endorsement]
             )
         return replace(rows, endorsed_s=running_max(endorsed_s), read_s=read_s)
@@ -407,9 +405,11 @@ class Pipeline:
         valid = ~(ordered.original_s < np.inf)
         if self.channel.ledger.resubmission != ENVELOPE:
             valid |= ordered.original_s <= ordered.read_s
-        if self.channel.ledger.keys:
-            key = self.rng.integers(0, self.channel.ledger.keys, len(visible_s))
-            valid &= validate_transactions(key, ordered.read_s, visible_s, self.written_s)
+        total, each = self.channel.ledger.keys, self.channel.ledger.keys_written
+        if total and each:
+            for rows in np.array_split(np.arange(len(valid)), 1 + len(valid) * each // MAX_KEYS_AT_ONCE):
+                keys = draw_keys(self.rng, len(rows), each, total)
+                valid[rows] &= validate_transactions(keys, ordered.read_s[rows], visible_s[rows], self.written_s)
         return valid
 
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from gxsim.fabric.capacity import format_cpus, needed_peers, with_cost_scale
+from gxsim.fabric.capacity import format_cpus, needed_peers, with_chaincode_at, with_cost_scale
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.peer_speed import speed_at
 from gxsim.fabric.resources import ASSUMED_CPUS
@@ -23,7 +23,7 @@ DISTANT, DISTANCE_SPREAD = "distant orderers", 1.5  # assumed factor by which th
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CostRange:
-    """A channel with its peer costs at both ends of their range.
+    """A channel with its peer costs and the distance to its chaincode at both ends of their range.
 
     ``unmeasured`` lists its conditions that no benchmark covers. ``is_configured`` is True if the Model sets the range.
     """
@@ -42,8 +42,8 @@ def cost_range(channel: Channel) -> CostRange:
     low, high = configured or (1 / spread, spread)
     distance_factor = DISTANCE_SPREAD if DISTANT in unmeasured else 1.0
     return CostRange(
-        slowest=_scale_consensus(with_cost_scale(channel, high), distance_factor),
-        fastest=_scale_consensus(with_cost_scale(channel, low), 1 / distance_factor),
+        slowest=_scale_consensus(with_cost_scale(with_chaincode_at(channel, "farthest"), high), distance_factor),
+        fastest=_scale_consensus(with_cost_scale(with_chaincode_at(channel, "nearest"), low), 1 / distance_factor),
         unmeasured=unmeasured,
         is_configured=configured is not None,
     )

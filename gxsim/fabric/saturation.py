@@ -4,7 +4,7 @@ A stage counts as saturated when its wait keeps growing. Utilisation would miss 
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 
 import numpy as np
@@ -46,6 +46,7 @@ LEDGER_SATURATION = TableSchema(
         Column("latency_s", float, "Mean time from submission to commit; empty: unbounded", "Latency"),
         LOW_LATENCY,
         HIGH_LATENCY,
+        Column("conflicts_per_s", float, "Committed commands that a read conflict invalidates", "Conflicts"),
     ),
     given_by=("gxsim run", "gxsim ledger"),
 )
@@ -63,6 +64,7 @@ class LoadPoint:
     committed_per_s: float
     confirmed_per_s: float
     failed_per_s: float
+    conflicts_per_s: float
     retried_per_s: float
     latency_s: float
     stage: str
@@ -98,7 +100,9 @@ def run_load_test(
     """
     even_s = (np.arange(int(rate * duration_s)) // burst * burst + 0.5) / rate
     sent_s = even_s if rng is None else np.sort(rng.uniform(0.0, duration_s, len(even_s)))
-    parts = list(simulate_transactions(channel, np.array_split(sent_s, max(1, len(sent_s) // 200_000)), duration_s))
+    chunks = np.array_split(sent_s, max(1, len(sent_s) // 200_000))
+    parts = list(simulate_transactions(replace(channel, rate=rate), chunks, duration_s))
+    is_valid = np.concatenate([part.valid[~part.again] for part in parts])
     times_s = {
         name: np.concatenate([getattr(part, name)[~part.again] for part in parts])
         for name in ("created_s", *STAGES.values())
@@ -123,6 +127,7 @@ def run_load_test(
         committed_per_s=committed,
         confirmed_per_s=confirmed,
         failed_per_s=failed,
+        conflicts_per_s=committed * float((~is_valid[is_measured]).mean()) if is_measured.any() else 0.0,
         retried_per_s=0.0 if stage else sum(part.refused for part in parts) / duration_s,
         latency_s=float((committed_s - times_s["taken_s"])[is_measured].mean()) if is_measured.any() else np.nan,
         stage=stage,
@@ -197,6 +202,7 @@ def _sweep_row(channel: Channel, rate: float) -> dict[str, object]:
         "growth": point.growth,
         "confirmed_per_s": point.confirmed_per_s,
         "failed_per_s": point.failed_per_s,
+        "conflicts_per_s": point.conflicts_per_s,
         "retried_per_s": point.retried_per_s,
         "latency_s": None if point.stage or np.isnan(point.latency_s) else point.latency_s,
         "low_latency_s": low_latency_s,

@@ -17,6 +17,7 @@ from gxsim.fabric.backlog import (
 )
 from gxsim.fabric.channel import Channel, TransactionSpan
 from gxsim.fabric.pipeline import simulate_transactions
+from gxsim.fabric.stalls import with_ranges
 from gxsim.model.spec.ledger import Ledger
 from gxsim.util.kernels.histogram import BINS, bin_indices
 from gxsim.util.kernels.uptime import within
@@ -290,7 +291,7 @@ class _SeriesBuilder:
             most_outbox=backlogs.outbox.peaks,
             most_uncommitted=backlogs.uncommitted.peaks,
             most_behind=np.max([behind.peaks for behind in backlogs.behind], axis=0),
-            pauses=backlogs.pauses.close(self.horizon_s),
+            pauses=with_ranges(self.channel, backlogs.pauses.close(self.horizon_s)),
             arrears=tuple(arrears.worst for arrears in backlogs.arrears),
             others_ahead=int(backlogs.others_ahead.peaks.max()),
             projector_lag_s=self.lag_s,

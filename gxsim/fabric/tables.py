@@ -70,6 +70,7 @@ LEDGER_PAUSES = TableSchema(
         Column("from_s", float, "When it begins"),
         Column("to_s", float, "When it ends, at the latest with the run"),
         Column("caught_up_s", float, "When latency is back to normal; empty: idle, or not within the run"),
+        Column("shortest_s", float, "Duration with the best instead of the worst random connections; empty: the same"),
     ),
     GIVEN_BY,
 )

@@ -53,8 +53,8 @@ def test_legs_are_the_delays_between_the_nodes_of_their_ends(lost: Result) -> No
 
 def test_orderers_that_vanish_with_their_node_do_not_close_their_streams(lost: Result) -> None:
     orderers = channel(lost).orderers
-    vanished = [one for one in orderers if len(one.vanished_s)]
-    assert [one.vanished_s.tolist() for one in vanished] == [[300.0], [300.0]], "two of five were there"
+    vanished = [one for one in orderers if len(one.vanished)]
+    assert [one.vanished[:, 0].tolist() for one in vanished] == [[300.0], [300.0]], "two of five were there"
     assert all(one.up[0, 1] == 300.0 for one in vanished)
 
 

@@ -109,7 +109,7 @@ def test_a_couchdb_with_a_tenth_of_a_cpu_or_far_away_is_named() -> None:
 
 def test_a_limit_throttles_large_blocks_and_not_small_ones() -> None:
     """So a peer with a sixteenth of the capacity is as quick at light load."""
-    limited, free = (Peers(mainnet_channel(cpus(count)), np.random.default_rng(1)) for count in (1, 16))
+    limited, free = (Peers(mainnet_channel(cpus(count))) for count in (1, 16))
     sent_s, sizes = np.array([10.0, 20.0]), np.array([10, 500])
     small_s, large_s = limited.commit(sent_s, sizes)[1][0] - sent_s
     work = limited.channel.work
@@ -119,7 +119,7 @@ def test_a_limit_throttles_large_blocks_and_not_small_ones() -> None:
 
 def test_a_peer_catches_up_with_the_cpus_that_it_has_then() -> None:
     history = ((-math.inf, cpus(8)), (100.0, cpus(0.01)), (200.0, cpus(8)))
-    peers = Peers(replace(mainnet_channel(), resources={"other": history}), np.random.default_rng(1))
+    peers = Peers(replace(mainnet_channel(), resources={"other": history}))
     sent_s = np.arange(300.0)
     late_s = peers.commit(sent_s, np.full(300, 50))[1][1] - sent_s
     assert late_s[:100].max() < 0.1

@@ -10,8 +10,8 @@ import gxsim
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.fabric.channel import Channel, poisson_arrivals
-from gxsim.fabric.delivery import Orderer, gossip_pull_s, simulate_deliver_streams
-from gxsim.fabric.hung_calls import ServerPool
+from gxsim.fabric.connections import Pick, Server, ServerPool
+from gxsim.fabric.delivery import gossip_pull_s, simulate_deliver_streams
 from gxsim.fabric.inputs import input_table
 from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.fabric.series import LedgerSeries, ledger_series
@@ -32,8 +32,8 @@ LEDGER = Ledger(
 )
 FOLLOWING = replace(LEDGER, leader_peers="static", gossip=True)
 AWAY = np.array([[-np.inf, 100.0], [200.0, np.inf]])
-VANISHED = Orderer(up=AWAY, vanished_s=np.array([100.0]))
-KILLED = Orderer(up=AWAY, vanished_s=np.empty(0))
+VANISHED = Server(up=AWAY, vanished=np.array([[100.0, 200.0]]))
+KILLED = Server(up=AWAY)
 
 
 def watched(channel: Channel) -> LedgerSeries:
@@ -67,22 +67,22 @@ def test_commands_of_a_path_that_fails_do_not_come() -> None:
     assert np.histogram(came_s, [0, 100, 200, 300])[0] == pytest.approx([10_000, 2_500, 10_000], abs=150)
 
 
-def test_two_vanished_orderers_of_five_hold_two_submissions_of_five_for_twenty_seconds() -> None:
-    ledger = replace(LEDGER, costs=LedgerCosts(submitters=10_000))
-    created_s, wait_s = waits(Channel(ledger=ledger, orderers=(VANISHED,) * 2 + (Orderer.always(),) * 3))
+def test_two_vanished_orderers_of_five_hold_two_submissions_of_five_until_the_timeout_and_the_redial() -> None:
+    ledger = replace(LEDGER, gateway_limit=0, costs=LedgerCosts(submitters=10_000))
+    created_s, wait_s = waits(Channel(ledger=ledger, orderers=(VANISHED,) * 2 + (Server(),) * 3))
     assert (wait_s[(created_s > 100) & (created_s < 119)] > 0.5).mean() == pytest.approx(0.4, abs=0.06)
-    assert (created_s + wait_s)[wait_s > 0.5] == pytest.approx(120.0)
+    assert set((created_s + wait_s)[wait_s > 0.5].round(6)) == {120.0, 140.0}
 
 
 def test_submitters_that_all_hang_hold_up_the_others() -> None:
-    callees = ServerPool([(AWAY, np.array([100.0])), (ALWAYS, np.empty(0))], 20.0, max_concurrent=2)
+    callees = ServerPool([VANISHED, Server()], LedgerPatience(), max_concurrent=2)
     assert callees.passed_s(np.array([99.0, 101.0, 102.0]), np.array([0.1, 0.1, 0.9])).tolist() == [99, 120, 102]
-    assert callees.passed_s(np.array([103.0, 104.0, 121.0]), np.array([0.1, 0.9, 0.1])).tolist() == [120, 120, 121]
+    assert callees.passed_s(np.array([103.0, 104.0, 141.0]), np.array([0.1, 0.9, 0.1])).tolist() == [120, 120, 141]
 
 
 @pytest.mark.slow
 def test_a_persistent_stream_hangs_with_all_its_messages_or_with_none() -> None:
-    channel = Channel(ledger=replace(LEDGER, broadcast="persistent"), orderers=(VANISHED, Orderer.always()))
+    channel = Channel(ledger=replace(LEDGER, broadcast="persistent"), orderers=(VANISHED, Server()))
     shares = set()
     for seed in range(6):
         created_s, wait_s = waits(channel, seed)
@@ -91,24 +91,23 @@ def test_a_persistent_stream_hangs_with_all_its_messages_or_with_none() -> None:
 
 
 @pytest.mark.slow
-def test_proposals_hang_on_a_peer_that_vanished() -> None:
-    _, wait_s = waits(Channel(ledger=LEDGER, peers={"peer1": AWAY}, vanished_s={"peer1": np.array([100.0])}))
+def test_only_the_proposals_of_one_block_hang_on_a_peer_that_vanished() -> None:
+    ledger = replace(LEDGER, event_peer="gateway", costs=LedgerCosts(submitters=500))
+    created_s, wait_s = waits(Channel(ledger=ledger, peers={"peer1": AWAY}, peer_servers={"peer1": VANISHED}))
     assert wait_s.max() == pytest.approx(20.0, abs=0.3)
+    assert created_s[wait_s > 0.5].max() < 101.0
 
 
 def test_orderers_and_peers_that_end_on_a_live_node_hold_up_nothing() -> None:
-    _, wait_s = waits(Channel(ledger=LEDGER, peers={"peer1": AWAY}, orderers=(KILLED, Orderer.always())))
+    _, wait_s = waits(Channel(ledger=LEDGER, peers={"peer1": AWAY}, orderers=(KILLED, Server())))
     assert wait_s.max() < 0.2
 
 
 @pytest.mark.parametrize(("orderer", "least_s", "most_s"), [(KILLED, 0.1, 1.0), (VANISHED, 3.1, 30.0)])
-def test_only_a_vanished_orderer_lets_a_peer_wait_for_its_dial(orderer: Orderer, least_s: float, most_s: float) -> None:
-    pulls, orderers = np.array([[110.0, np.inf]]), [orderer, Orderer.always()]
-    found = [
-        simulate_deliver_streams(pulls, orderers, ALWAYS, LedgerPatience(), np.random.default_rng(seed))
-        for seed in range(12)
-    ]
-    assert least_s <= max(windows[0, 0] for windows in found) - 110.0 <= most_s
+def test_only_a_vanished_orderer_lets_a_peer_wait_for_its_dial(orderer: Server, least_s: float, most_s: float) -> None:
+    pulls, orderers = np.array([[110.0, np.inf]]), [orderer, Server()]
+    windows = simulate_deliver_streams(pulls, orderers, ALWAYS, LedgerPatience(), Pick.WORST)
+    assert least_s <= windows[0, 0] - 110.0 <= most_s
 
 
 def test_a_peer_that_follows_another_never_catches_up_without_state_transfer() -> None:

@@ -8,8 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.fabric.channel import Channel, poisson_arrivals
+from gxsim.fabric.connections import Pick, Server
 from gxsim.fabric.delivery import (
-    Orderer,
     elect_leader_peers,
     gossip_push_s,
     poll_blocks_s,
@@ -93,27 +93,19 @@ def test_an_organisation_that_was_away_elects_when_it_is_back() -> None:
     assert len(led["b"]) == 0
 
 
-def test_a_stream_is_moved_to_another_orderer() -> None:
-    """Killed, its stream is closed at once; vanished with its node, it hangs for the keepalive."""
-    for vanished, gap_s in (([], PATIENCE.reconnect_s), ([600.0], PATIENCE.keepalive_s + PATIENCE.reconnect_s)):
-        lost = Orderer(up=np.array([[-np.inf, 600.0]]), vanished_s=np.array(vanished))
-        for seed in range(8):
-            found = simulate_deliver_streams(
-                ALWAYS, [lost, Orderer.always()], ALWAYS, PATIENCE, np.random.default_rng(seed)
-            )
-            assert found[-1, 1] == np.inf
-            if len(found) > 1:
-                break
-        else:
-            pytest.fail("no seed has the peer begin at the orderer that is lost")
-        assert found[0].tolist() == [-np.inf, 600.0]
-        late_s = found[1, 0] - 600.0 - gap_s  # it may dial the dead one again first
-        assert late_s == pytest.approx(0.0, abs=1e-9) or late_s > PATIENCE.connect_timeout_s
+@pytest.mark.parametrize(("how", "gap_s"), [("", 0.0), ("vanished", 83.0), ("frozen", 83.0)])
+def test_a_stream_is_moved_to_another_orderer(how: str, gap_s: float) -> None:
+    """Killed, its stream is closed at once. Silent, it hangs for the keepalive, and may be dialled again."""
+    silence = {how: np.array([[600.0, np.inf]])} if how else {}
+    orderers = [Server(up=np.array([[-np.inf, 600.0]]), **silence), Server()]
+    worst, best = (simulate_deliver_streams(ALWAYS, orderers, ALWAYS, PATIENCE, pick) for pick in Pick)
+    np.testing.assert_allclose(worst, [[-np.inf, 600.0], [600.22 + gap_s, np.inf]])
+    assert best.tolist() == ALWAYS.tolist()
 
 
 def test_a_vanished_orderer_that_returns_closes_its_streams() -> None:
-    orderer = Orderer(up=np.array([[-np.inf, 600.0], [620.0, np.inf]]), vanished_s=np.array([600.0]))
-    found = simulate_deliver_streams(ALWAYS, [orderer], ALWAYS, PATIENCE, np.random.default_rng(1))
+    orderer = Server(up=np.array([[-np.inf, 600.0], [620.0, np.inf]]), vanished=np.array([[600.0, 620.0]]))
+    found = simulate_deliver_streams(ALWAYS, [orderer], ALWAYS, PATIENCE, Pick.WORST)
     np.testing.assert_allclose(found, [[-np.inf, 600.0], [620.1, np.inf]])
 
 
@@ -127,7 +119,7 @@ def test_peers_without_a_static_leader_ask_another_organisation() -> None:
     """The first of org1 is away: nobody of org1 pulls, and its other peer gets blocks every ten seconds."""
     ledger = replace(GOSSIPING, leader_peers="static", event_peer="peer1-org1")
     channel = Channel(ledger=ledger, peers={"peer0-org1": AWAY})
-    peers = Peers(channel, np.random.default_rng(1))
+    peers = Peers(channel)
     sent_s = np.arange(500.0, 1000.0)
     delivered_s, _ = peers.commit(sent_s, np.full(len(sent_s), 10))
     waits_s = dict(zip(peers.up, delivered_s - sent_s, strict=True))
@@ -221,13 +213,14 @@ def test_leaders_among_peers_need_gossip() -> None:
 def gateway_waits_s(sent_s: list[float], **channel: object) -> list[float]:
     """Return the wait for each block at a gateway Service that selects both peers of org1."""
     ledger = replace(LEDGER, event_peer="gateway")
-    peers = Peers(Channel(ledger=ledger, selected_peers=PEERS["org1"], **channel), np.random.default_rng(1))
+    peers = Peers(Channel(ledger=ledger, selected_peers=PEERS["org1"], **channel))
     delivered_s, _ = peers.commit(np.array(sent_s), np.full(len(sent_s), 10))
     return (delivered_s[peers.event] - sent_s).tolist()
 
 
 def test_clients_of_a_gateway_service_leave_a_failed_node_after_the_keepalive() -> None:
-    waits_s = gateway_waits_s([590, 610, 700], peers={"peer0-org1": AWAY}, vanished_s={"peer0-org1": np.array([600.0])})
+    vanished = Server(up=AWAY, vanished=np.array([[600.0, 900.0]]))
+    waits_s = gateway_waits_s([590, 610, 700], peers={"peer0-org1": AWAY}, peer_servers={"peer0-org1": vanished})
     assert waits_s == pytest.approx([0, 600 + PATIENCE.keepalive_s - 610, 0], abs=0.1)
 
 

@@ -124,14 +124,14 @@ def test_a_peer_that_was_refused_for_long_asks_again_late() -> None:
     pauses = np.minimum(0.1 * 1.2 ** np.arange(100), 3600.0)
     tries_s = lost_s + np.cumsum(pauses)
     again_s = tries_s[tries_s >= back_s][0]
-    streams = Peers(channel, np.random.default_rng(1)).streams["peer"]
+    streams = Peers(channel).streams["peer"]
     np.testing.assert_allclose(streams, [[-np.inf, lost_s], [again_s, np.inf]])
     passed = run(channel, 5, back_s + 5000)
     after = passed.block_s > back_s
     assert passed.block_s[after].min() < back_s + 2.0
     assert passed.committed_s[passed.created_s > lost_s + 1].min() > again_s
     restarted = replace(channel, peers={"peer": np.array([[-np.inf, lost_s], [back_s - 3.0, np.inf]])})
-    streams = Peers(restarted, np.random.default_rng(1)).streams["peer"]
+    streams = Peers(restarted).streams["peer"]
     assert streams[1, 0] - back_s < 0.8  # a fresh process begins with short pauses
 
 

@@ -6,12 +6,14 @@ from typing import NamedTuple
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.traffic_problems import Row, format_rate
-from gxsim.fabric.backlog import STALLED
+from gxsim.fabric.backlog import STALLED, Pause
 from gxsim.fabric.series import LedgerSeries
 from gxsim.model.spec.ledger import LOST
 from gxsim.simulation.dependencies.graph import CHANNEL
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.util.units import approximate_duration, time_of_day
+
+MAX_CONFLICT_SHARE = 0.01  # assumed: fewer read conflicts are only a warning
 
 
 class ChannelProblem(NamedTuple):
@@ -42,12 +44,52 @@ def find_channel_problems(result: Result, series: LedgerSeries) -> Iterator[Chan
         channel_row(result, "ledger_limit", name),
         channel_row(result, "ledger_inputs", name)["writes_per_s"],
     )
-    if rate >= limit["low_per_s"]:
-        verdict, verb = (Verdict.DEGRADED, "is") if rate >= limit["high_per_s"] else (Verdict.AT_RISK, "may be")
-        text = f"Channel {name} {verb} overloaded: load {format_rate(rate)}, capacity {rate_range(limit)}."
-        yield ChannelProblem(verdict, text, fix=f"Add {limit['low_limit']} capacity, or lower the write rate.")
+    yield from _overloads(limit, rate)
+    if series.void:
+        yield _conflicts(name, series.void / max(int(series.committed.sum()), series.void), rate)
+    if series.timed_out and not series.longest_pause(STALLED):
+        text = f"Channel {name} commits {series.timed_out:,} writes after their clients have timed out."
+        yield ChannelProblem(Verdict.DEGRADED, text)
     if not series.committed.sum() and not series.longest_pause(STALLED):
         yield ChannelProblem(Verdict.UNKNOWN, f"Channel {name} commits no writes in this run.")
+
+
+def find_load_problems(limit: Row, load: Row) -> Iterator[ChannelProblem]:
+    """Yield the problems at a rate that the user asked about, given its rows of the limit and saturation tables."""
+    name, rate = load["channel"], load["offered_per_s"]
+    if load["saturated"] or load["failed_per_s"]:
+        failing = f"{format_rate(load['failed_per_s'])} fail" if load["failed_per_s"] else "its backlog keeps growing"
+        text = f"Channel {name} does not sustain {format_rate(rate)}: {failing}."
+        yield ChannelProblem(Verdict.DEGRADED, text, fix=f"Add {limit['limit']} capacity, or lower the write rate.")
+    else:
+        yield from _overloads(limit, rate)
+    if load["conflicts_per_s"]:
+        yield _conflicts(name, load["conflicts_per_s"] / load["committed_per_s"], rate)
+
+
+def _overloads(limit: Row, rate: float) -> Iterator[ChannelProblem]:
+    if rate >= limit["low_per_s"]:
+        verdict, verb = (Verdict.DEGRADED, "is") if rate >= limit["high_per_s"] else (Verdict.AT_RISK, "may be")
+        text = f"Channel {limit['channel']} {verb} overloaded: load {format_rate(rate)}, capacity {rate_range(limit)}."
+        yield ChannelProblem(verdict, text, fix=f"Add {limit['low_limit']} capacity, or lower the write rate.")
+
+
+def _conflicts(name: str, share: float, rate: float) -> ChannelProblem:
+    verdict, amount = Verdict.DEGRADED, f"{share:.0%}"
+    if share < MAX_CONFLICT_SHARE:
+        verdict, amount = Verdict.WARNING, f"under {MAX_CONFLICT_SHARE:.0%}"
+    text = f"Channel {name} rejects {amount} of its writes at {format_rate(rate)} because of read conflicts."
+    return ChannelProblem(verdict, text, fix="Spread writes over more keys, or shorten batchTimeout.")
+
+
+def stall_range(stall: Pause) -> str:
+    """Format the duration of *stall*, as a range if it depends on Fabric's random picks."""
+    longest = approximate_duration(stall.duration_s)
+    if stall.shortest_s is None:
+        return longest
+    if stall.shortest_s < 1:
+        return f"up to {longest}"
+    return " to ".join(dict.fromkeys([approximate_duration(stall.shortest_s), longest]))
 
 
 def _outages(result: Result, series: LedgerSeries) -> Iterator[ChannelProblem]:
@@ -62,7 +104,7 @@ def _outages(result: Result, series: LedgerSeries) -> Iterator[ChannelProblem]:
     if stall := series.longest_pause(STALLED):
         count = sum(pause.state == STALLED for pause in series.pauses)
         text = f"Channel {name} stalls {f'{count:,} times, at worst ' if count > 1 else ''}"
-        text += f"for {approximate_duration(stall.duration_s)} from {time_of_day(stall.from_s, clock_s)}"
+        text += f"for {stall_range(stall)} from {time_of_day(stall.from_s, clock_s)}"
         ending = " and does not catch up in this run" if stall.caught_up_s is None else ""
         yield ChannelProblem(Verdict.OUTAGE, f"{text}{ending}.", cause)
     elif failure and failure["failing_s"]:

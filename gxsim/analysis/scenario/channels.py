@@ -43,8 +43,9 @@ LEDGER_ASSUMPTIONS = (
     "A command that a full gateway rejects is sent again as soon as the gateway has capacity.",
     "After a timeout, clients follow the Model's resubmission policy. They learn of a commit once any peer has it.",
     "Messages within a channel take the mean delay between its nodes that are up. Gossip has no delay.",
-    "Calls to a failed orderer or peer hang until the connection closes, and new connections fail at once. Proposals "
-    "stay in order, so one that hangs delays the rest.",
+    "Where a peer or client picks its server at random, it is connected to the one that fails. A stall's lower end "
+    "assumes the best pick.",
+    "Chaincode reads and writes each key in its own round trip to the peer, unless the Model sets stateCalls.",
 )
 
 

@@ -14,7 +14,12 @@ from gxsim.analysis.core.runner import RunSpec, simulate_failures
 from gxsim.analysis.core.seeds import simulate_with_ranges
 from gxsim.analysis.core.tables import RunTables
 from gxsim.analysis.core.verdict import Verdict, derive_verdict, qualify_verdict
-from gxsim.analysis.scenario.channel_problems import ChannelProblem, find_channel_problems
+from gxsim.analysis.scenario.channel_problems import (
+    ChannelProblem,
+    channel_row,
+    find_channel_problems,
+    find_load_problems,
+)
 from gxsim.analysis.scenario.channels import build_channels
 from gxsim.analysis.scenario.data_plane import simulate_consensus
 from gxsim.analysis.scenario.result import Result
@@ -42,7 +47,7 @@ class LedgerAnswer(CommandResult):
     """The result of ``ledger``: the ledger tables of ``result``, and the load test in ``saturation``.
 
     With several ``runs``, these describe the first, and ``ranges`` covers all. ``fit`` holds the costs fitted to a
-    Caliper report.
+    Caliper report. ``rates`` are the write rates that the user asked about, which count towards the verdict.
     """
 
     result: Result
@@ -50,6 +55,7 @@ class LedgerAnswer(CommandResult):
     ranges: Table | None = None
     runs: int = 1
     fit: CaliperFit | None = None
+    rates: tuple[float, ...] = ()
 
     @property
     def beginning(self) -> InputSummary | None:
@@ -67,7 +73,11 @@ class LedgerAnswer(CommandResult):
     @property
     def problems(self) -> dict[str, list[ChannelProblem]]:
         """The problems of each channel, by its name."""
-        return {series.name: list(find_channel_problems(self.result, series)) for series in self.result.ledgers}
+        problems = {series.name: list(find_channel_problems(self.result, series)) for series in self.result.ledgers}
+        for point in self.saturation.rows() if self.rates else ():
+            limit = channel_row(self.result, "ledger_limit", point["channel"])
+            problems[point["channel"]] += find_load_problems(limit, point)
+        return problems
 
     @property
     def verdict(self) -> Verdict:
@@ -176,7 +186,9 @@ def ledger(
     saturation = result.tables["ledger_saturation"]
     if rates:
         saturation = Table.stacked([saturation_sweep(series.channel, as_list(rates)) for series in result.ledgers])
-    return LedgerAnswer(result=result, saturation=saturation, ranges=ranges, runs=runs, fit=fitted)
+    return LedgerAnswer(
+        result=result, saturation=saturation, ranges=ranges, runs=runs, fit=fitted, rates=tuple(as_list(rates))
+    )
 
 
 def _fit_costs(

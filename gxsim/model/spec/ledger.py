@@ -83,19 +83,26 @@ class LedgerPatience:
     )
     connect_timeout_s: float = spec(
         3.0,
-        doc="Timeout for a peer dialling an unreachable orderer (connTimeout). A refused connection fails immediately",
+        doc="Timeout for a peer dialling an unreachable orderer (connTimeout) or chaincode (dial_timeout). A refused "
+        "connection fails immediately",
         gt=0,
     )
     # grpc-go sets TCP_USER_TIMEOUT to the keepalive timeout (internal/transport/http2_client.go), which is 20 s in
     # Fabric (internal/pkg/comm/config.go). It expires before the gateway's 30 s endorsementTimeout and
     # broadcastTimeout.
     call_timeout_s: float = spec(
-        20.0, doc="Timeout of proposals and submissions to an unreachable peer or orderer (TCP_USER_TIMEOUT)", ge=0
+        20.0, doc="Time until unacknowledged data closes a connection to a failed node (TCP_USER_TIMEOUT)", ge=0
     )
     keepalive_s: float = spec(
         80.0,
-        doc="Time until a stream from an unreachable node is closed (keepalive.deliveryClient: 60s plus 20s)",
+        doc="Keepalive interval plus timeout. It closes connections to a hung process, and idle ones to a failed node",
         ge=0,
+    )
+    redial_s: float = spec(
+        20.0, doc="Time that calls wait while gRPC redials a silent server (minConnectTimeout in grpc-go)", ge=0
+    )
+    gateway_timeout_s: float = spec(
+        30.0, doc="Time until the gateway tries another server (endorsementTimeout and broadcastTimeout)", gt=0
     )
     reconnect_s: float = spec(0.1, doc="Initial back-off before a peer tries the next orderer (core.yaml)", gt=0)
     reconnect_growth: float = spec(1.2, doc="Multiplier of the reconnect back-off (blocksprovider/deliverer.go)", gt=1)
@@ -154,9 +161,18 @@ class Ledger:
         doc="Implicit endorsement policy: how many organisations must endorse",
         choices=("ALL", "MAJORITY", "ANY"),
     )
-    chaincode: str = spec("", doc="Service that runs the chaincode for the peers", names="Service")
+    chaincode: str = spec(
+        "", doc="Service that runs the chaincode for the peers. Omit it if each peer has its own", names="Service"
+    )
+    state_calls: int | None = spec(
+        None,
+        doc="Calls such as GetState and PutState per transaction, each a round trip between chaincode and peer. "
+        "Defaults to two per written key",
+        ge=0,
+        le=200_000,
+    )
     keys: int = spec(0, doc="Number of keys that commands access uniformly. 0 means no conflicts", ge=0)
-    keys_written: int = spec(1, doc="Keys written per transaction", ge=0, le=100_000)
+    keys_written: int = spec(1, doc="Keys that each transaction reads and writes", ge=0, le=100_000)
     broadcast: str = spec(
         GATEWAY,
         doc="Orderer streams: one per transaction (gateway) or one per submitter (persistent)",
@@ -232,6 +248,11 @@ class Ledger:
     def endorsements(self) -> int:
         """The number of organisations that must endorse."""
         return {"ALL": len(self.endorsers), "MAJORITY": len(self.endorsers) // 2 + 1, "ANY": 1}[self.endorsement]
+
+    @property
+    def chaincode_round_trips(self) -> int:
+        """The round trips between peer and chaincode per endorsement: the invocation, and each call for state."""
+        return 1 + (2 * self.keys_written if self.state_calls is None else self.state_calls)
 
     @property
     def peers(self) -> Mapping[str, str]:

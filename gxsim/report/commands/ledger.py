@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.scenario.channel_problems import channel_row, rate_range
+from gxsim.analysis.scenario.channel_problems import channel_row, rate_range, stall_range
 from gxsim.analysis.scenario.ledger import LedgerAnswer
 from gxsim.analysis.scenario.traffic_problems import format_rate
 from gxsim.fabric.backlog import STALLED
@@ -12,7 +12,7 @@ from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
-from gxsim.report.text.formatting import approximate_duration, duration, listed
+from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.traffic import ledger_fit
 from gxsim.report.traffic.channel_grids import channel_grids, format_latency_range, latency_caveats, saturation_grid
@@ -31,6 +31,7 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
     ledgers = sorted(run.ledgers, key=lambda series: -max((p.verdict for p in problems[series.name]), default=0))
     sentences = [text for problem in ranked for text in (problem.text, problem.cause) if text]
     fixes = [Fix(text) for text in dict.fromkeys(problem.fix for problem in ranked) if text]
+    fixes += _chaincode_fixes(result)
     latency_caveat = latency_caveats(run.ledgers)
     caveats = [*latency_caveat, *_caveats(result)]
     if fit:
@@ -72,8 +73,18 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
     )
 
 
+def _chaincode_fixes(result: LedgerAnswer) -> Iterator[Fix]:
+    for limit in result.tables["ledger_limit"].rows():
+        local = {end: limit[f"local_{end}"] for end in ("low_latency_s", "high_latency_s")}
+        if after := format_latency_range(local):
+            yield Fix(f"Run the chaincode of {limit['channel']} beside each peer (mean latency falls to {after}).")
+
+
 def _describe_healthy(result: LedgerAnswer) -> str:
     ledgers = result.result.ledgers
+    if result.rates:
+        subject = f"Channel {ledgers[0].name}" if len(ledgers) == 1 else "Each channel"
+        return f"{subject} sustains {format_rate(max(result.rates)).replace('/s', ' writes/s')}."
     rate = format_rate(sum(result.tables["ledger_inputs"].columns["writes_per_s"]))
     subject = f"Channel {ledgers[0].name} sustains" if len(ledgers) == 1 else f"All {len(ledgers)} channels sustain"
     return f"{subject} {rate.replace('/s', ' writes/s')} for {duration(float(ledgers[0].time_s[-1]))} without a stall."
@@ -97,7 +108,7 @@ def _summary_grid(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> Grid
                 Cell(format_rate(rate), "bad" if rate >= limit["low_per_s"] else ""),
                 rate_range(limit),
                 *(Cell("too few", "quiet") if value_s is None else duration(value_s) for value_s in quantiles_s),
-                Cell(approximate_duration(stall.duration_s), "bad") if stall else "none",
+                Cell(stall_range(stall), "bad") if stall else "none",
                 limit["limit"],
             )
         )
@@ -107,6 +118,8 @@ def _summary_grid(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> Grid
 
 
 def _caveats(result: LedgerAnswer) -> Iterator[str]:
+    if any(pause.shortest_s is not None for series in result.result.ledgers for pause in series.pauses):
+        yield "The stall depends on which servers Fabric picked at random. The tables show the worst pick."
     limits = list(result.tables["ledger_limit"].rows())
     if not all(limit["own_range"] for limit in limits) and not result.fit:
         yield "Capacity is estimated from published benchmarks; calibrate it with --fit."

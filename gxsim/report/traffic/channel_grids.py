@@ -16,7 +16,7 @@ from gxsim.model.base.table import Table
 from gxsim.report.text.formatting import duration, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, heading, headings, row
 
-LATENCY_CAVEAT = "Latency is an estimate that benchmarks of Fabric 2.4 and 2.5 cannot confirm (1 of 7 agrees)."
+LATENCY_CAVEAT = "Latency is checked against Fabric 2.5 only up to 36 writes/s, and not with CouchDB."
 LATENCY_NAMES = {
     "created_to_acknowledged": "command to acknowledgement",
     "submitted_to_committed": "submission to commit",
@@ -197,4 +197,6 @@ def _sweep_latency(load: Row) -> str:
 def _failed_writes(load: Row) -> Cell:
     if load["failed_per_s"]:
         return Cell(format_rate(load["failed_per_s"]), "bad")
+    if load["conflicts_per_s"]:
+        return Cell(f"{format_rate(load['conflicts_per_s'])} conflict", "bad")
     return Cell(f"{format_rate(load['retried_per_s'])} retried", "warn") if load["retried_per_s"] else Cell("–")

@@ -10,6 +10,7 @@ from gxsim.util.kernels.intervals import look_up, running_max, runs
 Windows = NDArray  # (windows, 2) start and end times, sorted and disjoint; no rows means never up
 
 ALWAYS = np.array([[-np.inf, np.inf]])
+NEVER = np.empty((0, 2))
 _FIRST, _LAST = ALWAYS.T
 
 
@@ -22,15 +23,21 @@ def windows_from_steps(times_s: NDArray, up: NDArray) -> Windows:
 
 def intersect_windows(first: Windows, second: Windows) -> Windows:
     """Return the windows in which both are up."""
-    return _combined([first, second], 2)
+    return combine_windows([first, second], 2)
 
 
 def union_windows(several: list[Windows]) -> Windows:
     """Return the windows in which at least one of *several* is up."""
-    return _combined(several, 1)
+    return combine_windows(several, 1)
 
 
-def _combined(several: list[Windows], min_up: int) -> Windows:
+def subtract_windows(windows: Windows, removed: list[Windows]) -> Windows:
+    """Return the parts of *windows* that lie in none of *removed*."""
+    gaps = np.concatenate([_FIRST, union_windows(removed).ravel(), _LAST]).reshape(-1, 2)
+    return intersect_windows(windows, gaps)
+
+
+def combine_windows(several: list[Windows], min_up: int) -> Windows:
     """Return the windows in which at least *min_up* of *several* are up."""
     edges = np.concatenate([*several, np.empty((0, 2))])
     times_s = np.unique(np.concatenate([[-np.inf], edges.ravel()]))

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from gxsim.traffic.vectorized.servers import IntermittentServers
 from gxsim.util.kernels.batching import BlockCutterRules, BlockCutterState, cut_blocks, poll_times
 from gxsim.util.kernels.intervals import MIN_SHORTCUT_SIZE, at, running_max
-from gxsim.util.kernels.mvcc import validate_transactions
+from gxsim.util.kernels.mvcc import draw_keys, validate_transactions
 from gxsim.util.kernels.uptime import (
     ALWAYS,
     UpTime,
@@ -203,27 +203,32 @@ def test_windows_combine_as_conditions_do(spans: list[tuple[float, float]], time
 
 
 @given(
-    st.lists(st.tuples(st.integers(0, 2), st.integers(0, 9), st.integers(0, 9)), min_size=1, max_size=40),
+    st.lists(st.tuples(st.permutations(range(6)), st.integers(0, 9), st.integers(0, 9)), min_size=1, max_size=40),
     st.integers(0, 40),
+    st.integers(1, 3),
 )
-def test_a_transaction_is_void_if_its_key_was_written_since_it_was_endorsed(
-    rows: list[tuple[int, int, int]], cut: int
-) -> None:
+def test_a_transaction_is_void_if_one_of_its_keys_was_written_since_it_was_endorsed(rows, cut, width) -> None:
     key, gap, age = (np.array(column) for column in zip(*rows, strict=True))
-    committed = np.cumsum(gap).astype(float) + 10
+    key, committed = key[:, :width], np.cumsum(gap).astype(float) + 10
     endorsed = committed - age - 0.5
-    last, expected = {0: 0.0, 1: 0.0, 2: 0.0}, []
-    for k, read, commit in zip(key.tolist(), endorsed, committed, strict=True):
-        expected.append(last[k] <= read)
+    last, expected = np.zeros(6), []
+    for keys, read, commit in zip(key, endorsed, committed, strict=True):
+        expected.append(all(last[keys] <= read))
         if expected[-1]:
-            last[k] = commit
-    written = np.zeros(3)
+            last[keys] = commit
+    written = np.zeros(6)
     parts = [
         validate_transactions(key[rows], endorsed[rows], committed[rows], written)
         for rows in (slice(0, cut), slice(cut, None))
     ]
     assert np.concatenate(parts).tolist() == expected
-    assert written.tolist() == [last[0], last[1], last[2]]
+    assert written.tolist() == last.tolist()
+
+
+def test_every_set_of_different_keys_is_as_likely() -> None:
+    pairs, counts = np.unique(draw_keys(np.random.default_rng(0), 6000, 2, 4), axis=0, return_counts=True)
+    assert (pairs[:, 0] < pairs[:, 1]).all()
+    assert counts == pytest.approx([1000] * 6, rel=0.1)
 
 
 @pytest.mark.parametrize("windows", [ALWAYS, WINDOWS, np.array([[-np.inf, 7.0]]), np.empty((0, 2))])
