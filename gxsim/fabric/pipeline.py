@@ -404,7 +404,7 @@ class Pipeline:
         """
         valid = ~(ordered.original_s < np.inf)
         if self.channel.ledger.resubmission != ENVELOPE:
-            valid |= ordered.original_s <= ordered.read_s
+            valid |= ordered.original_s <= ordered.endorsed_s
         total, each = self.channel.ledger.keys, self.channel.ledger.keys_written
         if total and each:
             for rows in np.array_split(np.arange(len(valid)), 1 + len(valid) * each // MAX_KEYS_AT_ONCE):

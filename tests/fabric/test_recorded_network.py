@@ -23,8 +23,8 @@ pytestmark = pytest.mark.slow
 STEADY, FAULTS = read_recording("steady"), read_recording("faults")
 VICTIMS = {"endorser": "peer0-org2", "gateway": "peer0-org1", "chaincode": "chaincode0", "replica": "chaincode0"}
 ELECTION_TIMEOUT_S, USUAL_GAP_S = 5.0, 1.5
-# Load stretched this run's latency by half, and its window for conflicts with it.
-DISAGREES = {"wan-2s-500-r5-k100-w3": 0.15}
+# gxsim is 0.08 too low here. Machine load lengthened this run's latency, and with it the window for conflicts.
+DISAGREES = {"wan-2s-500-r5-k100-w3": 0.1}
 
 
 @cache
