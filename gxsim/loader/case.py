@@ -338,7 +338,7 @@ def build_case(
         profile = scheduling.profile()
         cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *scheduling.unmodelled))
     with locate_errors(*filter(None, [model_document])):
-        cluster = with_node_pools(cluster, documents, model)
+        cluster = with_node_pools(replace(cluster, software=model.software), documents, model)
     notes = [*notes_on_unrendered(inputs.unrendered), *inputs.notes, *cluster.notes, *notes, *assumptions, *assumed]
     if strict:
         raise_if_any_left_out(notes)

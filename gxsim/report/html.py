@@ -129,7 +129,8 @@ def _fix_html(fix: Fix) -> str:
     if fix.commands:
         commands = f"<p>{'<br>'.join(map(code, fix.commands))}</p>"
         content += collapsed("Destructive commands" if fix.is_destructive else "Commands", commands)
-    sentence = f'<p style="margin:0.3em 0"><strong>Fix:</strong> {_text(fix.text)}</p>'
+    label = "" if fix.is_decision else "<strong>Fix:</strong> "
+    sentence = f'<p style="margin:0.3em 0">{label}{_text(fix.text)}</p>'
     return f'<div class="fix">{sentence}<div style="margin-left:2em">{content}</div></div>'
 
 

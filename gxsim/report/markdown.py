@@ -52,8 +52,13 @@ def _table(grid: Grid, max_rows: int) -> str:
     return f"{table}\n\nShowing {max_rows} of {len(grid.rows)} rows. Use `-o json` for all."
 
 
+def fix_markdown(fix: Fix) -> str:
+    """Return the sentence of *fix*, with its label."""
+    return escape_markdown(fix.text) if fix.is_decision else f"**Fix:** {escape_markdown(fix.text)}"
+
+
 def _fix_blocks(fix: Fix) -> Iterator[str]:
-    yield f"**Fix:** {escape_markdown(fix.text)}"
+    yield fix_markdown(fix)
     if fix.commands:
         yield _code([*fix.safeguard, *(["# Destructive:"] if fix.is_destructive else []), *fix.commands])
 

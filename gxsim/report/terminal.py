@@ -91,8 +91,12 @@ def _closing(answer: Answer, screen: Screen) -> Iterator[Line]:
     for fact in answer.facts:
         yield from _paragraph(fact, screen.width)
     fixes = answer.fixes if screen.verbose else [fix for fix in answer.fixes if not fix.is_contingency][:MAX_FIXES]
-    for number, fix in enumerate(fixes):
-        yield from _labelled("     " if number else "Fix: ", fix.text, screen.width)
+    for number, fix in enumerate(sorted(fixes, key=lambda fix: fix.is_decision)):
+        if fix.is_decision:
+            verb, _, rest = fix.text.partition(" ")
+            yield from _labelled(f"{verb} ", rest, screen.width)
+        else:
+            yield from _labelled("     " if number else "Fix: ", fix.text, screen.width)
         if screen.verbose:
             yield from _fix_commands(fix, screen.width)
     if command := next_command(answer, screen.input_options):

@@ -103,6 +103,7 @@ def build_edited_cluster(
     cluster, required = with_required_objects(cluster, edited, present.workloads)
     cluster = with_pod_security(cluster, model, after, running or ClusterBeforeEdit(present, before))
     cluster = drop_rejected_pods(cluster, {pod.key for pod in present.pods})
+    cluster = replace(cluster, software=model.software)
     cluster = _with_launched_nodes(with_node_pools(cluster, in_apply_order(after), model), present, before)
     return replace(
         cluster,

@@ -204,7 +204,7 @@ class ImpactClassifier:
         return {
             workload: software
             for workload, template in templates.items()
-            if template and (software := find_software(template))
+            if template and (software := find_software(template, self.model.software))
         }
 
     @cached_property

@@ -10,6 +10,7 @@ import numpy as np
 from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.outage.outages import QUORUM, OutageSubject, RunOutages
+from gxsim.analysis.remediation.causes import NodeOutOfMemory, Preempted, find_displacement
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, plan_control_plane
 from gxsim.analysis.remediation.fixes import (
     CONTROL_PLANE_FIXES,
@@ -86,7 +87,8 @@ class FixCandidates:
         """
         workload, placement = self.workloads[target], self.run.nodes_before(subject)
         moves, is_pinned = self._volume_moves(subject), self.is_pinned(workload.template)
-        redundancy = self._redundancy(subject, target, can_spread=not moves)
+        is_displaced = self.find_displacement(subject, target) is not None
+        redundancy = self._redundancy(subject, target, can_spread=not (moves or is_displaced))
         # Pods on healthy nodes are down because they were preempted, so capacity alone may be enough.
         extras = [(), *redundancy] if self.affected.isdisjoint(placement.values()) else [*redundancy, ()]
         if not is_pinned:
@@ -106,34 +108,33 @@ class FixCandidates:
             yield (Fix(FixKind.STANDBY, target),)
         if workload.key in self._short_of_capacity:
             yield from (access + fixes for access in self._access_to_nodes(target) for fixes in extras)
-        if self.failed & set(placement.values()) and workload.kind != "StatefulSet":  # it waits for its old pod
-            yield (Fix(FixKind.FAST_EVICTION, target),)
+        yield from self.faster_eviction(subject, target)
         if moves and len(placement) == 1:
             yield moves
 
     def routine(self, subject: OutageSubject, target: ObjectTarget) -> list[Fixes]:
-        """List the fixes that avoid the outage of *subject* and need no judgement.
-
-        A replica comes with a spread constraint if possible, so that the result does not rest on the scheduler's ties.
-        """
+        """List the fixes that avoid the outage of *subject* and need no judgement."""
         workload = self.workloads[target]
-        if self.is_preempted(subject, target):
+        if self.find_displacement(subject, target):
             return [self.new_node(workload.template)] if self.spread == FixKind.SPREAD else []
         if self.is_pinned(workload.template):
             return []
-        redundancy = self._redundancy(subject, target, can_spread=not self.has_pinned_volumes(subject))
-        return sorted(redundancy, key=len, reverse=True)
+        return self._redundancy(subject, target, can_spread=not self.has_pinned_volumes(subject))
+
+    def faster_eviction(self, subject: OutageSubject, target: ObjectTarget) -> list[Fixes]:
+        """List the fix that replaces the pods of a failed node sooner. A StatefulSet waits for its old pod anyway."""
+        is_failed = not self.failed.isdisjoint(self.run.nodes_before(subject).values())
+        return [(Fix(FixKind.FAST_EVICTION, target),)] if is_failed and target.kind != "StatefulSet" else []
 
     def is_hit(self, subject: OutageSubject) -> bool:
         """Return True if a pod of *subject* runs on a failed or drained node."""
         return not self.affected.isdisjoint(self.run.nodes_before(subject).values())
 
-    def is_preempted(self, subject: OutageSubject, target: ObjectTarget) -> bool:
-        """Return True if *subject* is down although the failure spared a pod that was Ready."""
-        if subject.kind == QUORUM:
-            return not self.is_hit(subject)
-        spared = [pod for pod, node in self.run.nodes_before(subject).items() if node not in self.affected]
-        return len(spared) > len(self.broken_pods(subject, target))
+    def find_displacement(self, subject: OutageSubject, target: ObjectTarget) -> Preempted | NodeOutOfMemory | None:
+        """Return the recorded reason why a pod of *subject* stopped although the failure spared it."""
+        spared = (pod for pod, node in self.run.nodes_before(subject).items() if node not in self.affected)
+        ready = set(spared).difference(self.broken_pods(subject, target))
+        return find_displacement(self.run.timeline, ready) if ready else None
 
     def has_standby(self, subject: OutageSubject) -> bool:
         """Return True if *subject* is a Service that follows a leader, and an unaffected pod can take that role."""
@@ -165,7 +166,8 @@ class FixCandidates:
         """List the combinations of a second replica, a PDB and a spread constraint that apply to *target*.
 
         A PDB applies if a pod of *subject* is on a drained node, and a spread constraint if one is on an affected node.
-        Without *can_spread*, a spread constraint is offered only together with a second replica.
+        Without *can_spread*, a spread constraint is offered only together with a second replica. That pair comes
+        first, so that the result does not rest on the scheduler's ties.
         """
         workload, hosts = self.workloads[target], set(self.run.nodes_before(subject).values())
         pdb: list[Fixes] = [(Fix(FixKind.PDB, target),)] if hosts & self.drained else []
@@ -175,7 +177,10 @@ class FixCandidates:
             return pdb
         if workload.replicas < 2 and subject.kind != QUORUM:
             replica = (Fix(FixKind.REPLICA, target),)
-            return [replica, *(replica + fixes for fixes in pdb + spread)]
+            variants = [*(replica + fixes for fixes in spread), replica]
+            if workload.kind == "StatefulSet":  # a standby, which is only measured
+                variants.reverse()
+            return [variant + fixes for variant in variants for fixes in ((), *pdb)]
         return pdb + spread if can_spread and not self.selects_primary(subject, workload) else pdb
 
     def _needs_standby(self, workload: Workload, pod: int) -> bool:

@@ -1,84 +1,89 @@
-"""Name the concrete step for a workload that no patch makes redundant safely."""
+"""Explain what no safe change fixes: the causes, and the product's own remedy if the product is identified."""
+
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
 
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.kube.datastores.catalog import find_datastores
+from gxsim.kube.datastores.catalog import is_voter
 from gxsim.model.catalogue.custom_resources import REPLICA_SETTINGS
-from gxsim.model.catalogue.lookup import find_software, guess_datastore
-from gxsim.model.catalogue.software import Datastore
+from gxsim.model.catalogue.lookup import find_chart_name, find_software, identify_software
+from gxsim.model.catalogue.software import Datastore, Software
 from gxsim.model.k8s.cluster import Cluster, Workload
-from gxsim.model.spec.impact_class import IMPACT_CLASS_ANNOTATION
 
-NEEDS_SETUP = (
-    ObjectionCode.NO_ELECTION,
-    ObjectionCode.SHARED_VOLUME,
-    ObjectionCode.LOCAL_DATA,
-    ObjectionCode.SEPARATE_STATE,
-    ObjectionCode.HAS_IDENTITY,
+NEEDS_SETUP = frozenset(
+    {
+        ObjectionCode.NO_ELECTION,
+        ObjectionCode.SHARED_VOLUME,
+        ObjectionCode.LOCAL_DATA,
+        ObjectionCode.EMPTY_DIR,
+        ObjectionCode.SEPARATE_STATE,
+        ObjectionCode.SHARDED,
+        ObjectionCode.SINGLE_OPERATOR,
+        ObjectionCode.HAS_IDENTITY,
+    }
 )
-ACCEPT = "accept the pause with the annotation {annotation}: background"
-EMPTY_DIR = "run 2 replicas if the emptyDir {path} holds only scratch files; otherwise move that data out first"
-ACTIONS = {
-    ObjectionCode.SHARED_VOLUME: "move the data in volume {object} to a database or object store, then run 2 replicas",
-    ObjectionCode.LOCAL_DATA: "turn on its clustering, or move its data to a replicated store and run 2 replicas",
-    ObjectionCode.SEPARATE_STATE: "turn on its clustering or replication, then run 3 replicas",
-    ObjectionCode.HAS_IDENTITY: "check that its pods share their state, then run 2 replicas",
-    ObjectionCode.ELECTION_OFF: "turn on leader election ({object}), then run 2 replicas",
-    ObjectionCode.NO_ELECTION: "turn on leader election if it has any, then run 2 replicas",
-    ObjectionCode.SINGLETON: "if two pods may overlap, set strategy: RollingUpdate and run 2 replicas",
-    ObjectionCode.FIXED_BY_CHART: "if it can run twice, change replicas: 1 in the template of chart {object}",
-    ObjectionCode.SHARDED: ACCEPT,
-    ObjectionCode.SINGLE_OPERATOR: ACCEPT,
-    ObjectionCode.RUNS_ONCE: ACCEPT,
-    ObjectionCode.OPERATOR_OWNED: "set at least 2 replicas, on different nodes, through {object}",
-    ObjectionCode.PINNED: "widen its nodeSelector or node affinity to a second node, then run 2 replicas",
-    ObjectionCode.VOLUMES_TOGETHER: "recreate one of its pods, with a new volume, in another place",
-    ObjectionCode.ONE_MEMBER: "check that clients can use the other members, which hold the same data",
-    ObjectionCode.ONE_PRIMARY: "set up failover, so that its Service follows the primary",
-    ObjectionCode.FEW_SERVERS: "run 3 control-plane nodes, in different zones if there are any",
-    ObjectionCode.SHORT_OF_CPU: "{object}",
-    ObjectionCode.PREEMPTED: "add capacity for that failure or raise its priority, because its pods are preempted",
-    ObjectionCode.NOT_READY: "make room for another pod in a second place (nodes, quota), then plan again",
-    ObjectionCode.USES_HEADROOM: "add capacity for the pods of {object}, then plan again",
-    ObjectionCode.PREEMPTS: "add capacity, because the rollout of its fix would preempt {object}",
-    ObjectionCode.OVER_BUDGET: "apply the other fixes, then plan again",
-    ObjectionCode.POD_SECURITY: "make its template pass Pod Security {object}",
-    ObjectionCode.BARE_POD: "run it from a Deployment, then plan again",
-    ObjectionCode.JOB: "run it from a Deployment, then plan again",
-    ObjectionCode.STATIC_POD: "run its static pod on more nodes (for the control plane: 3 control-plane nodes)",
-    ObjectionCode.DAEMON_SET: "let its DaemonSet select a second node",
-    ObjectionCode.NO_WORKLOAD: "add its workload to the input",
-    ObjectionCode.UNSIMULATED_OWNER: "set at least 2 replicas in the resource that owns its pod",
-}
 
 
-def describe_decision(cluster: Cluster, workload: Workload | None, objection: Objection) -> str:
-    """Return an imperative clause that gets *workload* past *objection*; empty if there is no known step."""
-    if workload and objection.code is ObjectionCode.OPERATOR_OWNED and (action := _owner_action(cluster, workload)):
-        return action
-    if workload and objection.code in NEEDS_SETUP and (action := _high_availability(workload)):
-        return action
-    if objection.code is ObjectionCode.LOCAL_DATA and objection.object:
-        return EMPTY_DIR.format(path=objection.object)
-    return ACTIONS.get(objection.code, "").format(object=objection.object, annotation=IMPACT_CLASS_ANNOTATION)
+class Grounds(NamedTuple):
+    """Why something is left to a person. *remedy* is an imperative clause, and empty unless it is known to apply.
+
+    *tried* names the fix that a simulation rejected, if the *objections* come from that.
+    """
+
+    objections: tuple[Objection, ...]
+    remedy: str = ""
+    tried: str = ""
+
+    @property
+    def cause(self) -> str:
+        reasons = "; ".join(map(str, self.objections)) or "no known change helps"
+        return f"gxsim tried {self.tried} ({reasons})" if self.tried else reasons
+
+    def __str__(self) -> str:
+        return f"{self.cause}. To make it redundant, {self.remedy}" if self.remedy else self.cause
 
 
-def _owner_action(cluster: Cluster, workload: Workload) -> str:
-    """Name the field of the custom resource that sets the replicas of *workload*, if it is known."""
-    owner = workload.owner
-    if owner and workload.replicas > 1:
-        return f"spread its pods over nodes and zones through {owner.kind} {owner.name}"
-    if owner and owner.kind in REPLICA_SETTINGS:
-        return f"set {REPLICA_SETTINGS[owner.kind]} in {owner.kind} {owner.name}"
-    hpas = (hpa for hpa in cluster.autoscalers if hpa.target == workload.full_key)
-    scaler = next((hpa.owner for hpa in hpas if hpa.owner and hpa.owner.kind in REPLICA_SETTINGS), None)
-    return f"set {REPLICA_SETTINGS[scaler.kind]} in {scaler.kind} {scaler.name}" if scaler else ""
+def find_grounds(cluster: Cluster, workload: Workload | None, objections: Iterable[Objection]) -> Grounds:
+    """Return the *objections* to fixing *workload*, with the remedy of its product if it runs as a single pod."""
+    objections = tuple(dict.fromkeys(objections))
+    if workload is None or workload.replicas > 1:
+        return Grounds(objections)
+    codes, software = {objection.code for objection in objections}, identify_software(workload, cluster.software)
+    if ObjectionCode.OPERATOR_OWNED in codes:
+        return Grounds(objections, _owner_remedy(cluster, workload, software, codes))
+    if software and codes & NEEDS_SETUP:
+        return Grounds(objections, _product_remedy(cluster, workload, software))
+    return Grounds(objections)
 
 
-def _high_availability(workload: Workload) -> str:
-    """Return the catalogue's way to replicate the software of *workload*, if it has one."""
-    software = find_software(workload.template) or guess_datastore(workload.template)
-    if software and software.high_availability:
+def _owner_remedy(
+    cluster: Cluster, workload: Workload, software: Software | None, codes: Collection[ObjectionCode]
+) -> str:
+    """Name the field of the custom resource that sets the replicas of *workload*, if raising it is safe.
+
+    An operator sets up replication for its own product. An autoscaler only copies the pod.
+    """
+    owner, current, product = workload.owner, workload.replicas, software.name if software else None
+    hpa = next((hpa for hpa in cluster.autoscalers if hpa.target == workload.full_key), None)
+    if hpa and not owner and len(codes) == 1:
+        owner, current, product = hpa.owner, hpa.min_replicas, ""
+    setting = REPLICA_SETTINGS.get(owner.kind) if owner else None
+    if owner and setting and setting.software == product and current < setting.replicas:
+        return f"change {owner.kind} {owner.name}: {setting.field} {current} → {setting.replicas}"
+    return ""
+
+
+def _product_remedy(cluster: Cluster, workload: Workload, software: Software) -> str:
+    """Return the catalogue's way to replicate *software*, with the setting of the chart that installed it."""
+    if software.high_availability:
+        chart, image = find_chart_name(workload), workload.template.containers[0].image
+        for setting in software.chart_settings:
+            if setting.chart == chart and setting.vendor in image:
+                return f"{software.high_availability} ({setting.values} in its chart)"
         return software.high_availability
-    stores = (software, *find_datastores(workload.template, has_volume=True))
-    has_quorum = any(isinstance(store, Datastore) and store.quorum for store in stores)
-    return "run 3 members, configured as one cluster" if has_quorum else ""
+    quorum = software.quorum if isinstance(software, Datastore) else None
+    if quorum is None or not is_voter(quorum, workload.template, has_volume=True):
+        return ""
+    neighbours = (other for other in cluster.workloads if other.namespace == workload.namespace and not other.owner)
+    is_alone = sum(find_software(other.template) is software for other in neighbours) <= 1
+    return f"run {software.name} as one cluster of 3 members" if is_alone else ""

@@ -9,11 +9,13 @@ from math import inf
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import DOWNTIME_NOISE_S, QUORUM, RunOutages
 from gxsim.analysis.remediation.apply import ROLLOUT_FIELDS
+from gxsim.analysis.remediation.changes import Change, list_changes
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, plan_control_plane
-from gxsim.analysis.remediation.decisions import describe_decision
+from gxsim.analysis.remediation.decisions import Grounds, find_grounds
 from gxsim.analysis.remediation.fixes import (
     CONTROL_PLANE_FIXES,
     KINDS_WITHOUT_ROLLOUT,
+    NOT_SIMULATED,
     TOLERATION_S,
     Fix,
     Fixes,
@@ -25,15 +27,15 @@ from gxsim.analysis.remediation.fixes import (
     group_by_workload,
     replicated_workloads,
 )
-from gxsim.analysis.remediation.patches import build_patches, has_unsafe_surge, hpa_patches
-from gxsim.analysis.remediation.plan import NOT_SIMULATED, Advice, Decision, FixCell, Plan, Step, Verification
+from gxsim.analysis.remediation.patches import build_patches, has_unsafe_surge
+from gxsim.analysis.remediation.plan import Advice, Decision, FixCell, Plan, Step, Verification
 from gxsim.analysis.remediation.problems import Problem
 from gxsim.analysis.remediation.scopes import OneRun, Scope
 from gxsim.analysis.remediation.second_replica import (
     STANDBY_CONDITION,
     STATELESS_CONDITION,
-    check_second_replica,
     is_assumed_stateless,
+    list_software_objections,
 )
 from gxsim.analysis.remediation.trial import Trial
 from gxsim.loader.case import Case
@@ -41,7 +43,6 @@ from gxsim.loader.scenario.targets import ObjectTarget, node_location
 from gxsim.loader.write_back.origins import Origins
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import OwningRelease
-from gxsim.model.spec.storage import find_deployed_store
 from gxsim.util.units import human_duration, listed
 
 WITHOUT_PATCH = (FixKind.MOVE_VOLUME, *CONTROL_PLANE_FIXES)
@@ -96,7 +97,7 @@ class FixDescriber:
     def is_standby(self, fix: Fix) -> bool:
         """Return True if *fix* adds a pod that is useless until the application replicates data to it."""
         if fix.kind == FixKind.REPLICA and (workload := self.workloads[fix.target]).kind == "StatefulSet":
-            return bool(workload.claim_templates or check_second_replica(self.cluster, workload))
+            return bool(workload.claim_templates or any(list_software_objections(self.cluster, workload)))
         return fix.kind == FixKind.STANDBY
 
     def has_patches(self, fixes: Fixes) -> bool:
@@ -110,8 +111,9 @@ class FixDescriber:
         """Fill in the words of the advice for *problem*, whose fixes *scope* has simulated in *trial* if at all."""
         advice = problem.advice
         shown = tuple(fix._replace(kind=FixKind.STANDBY) if self.is_standby(fix) else fix for fix in advice.fixes)
-        action = self._find_action(problem)[1] if any(fix.kind == FixKind.STANDBY for fix in shown) else ""
-        advice.change = FixCell(shown, tuple(map(self._label, advice.fixes)), self.shared_names, action)
+        labels, changes = tuple(map(self._label, advice.fixes)), self._list_changes(advice.target, shown)
+        grounds = self._find_grounds(problem) if any(fix.kind == FixKind.STANDBY for fix in shown) else None
+        advice.change = FixCell(shown, labels, self.shared_names, changes, grounds)
         nodes = (fix for fix in trial.fixes[len(self.base.fixes) :] if fix.kind == FixKind.ADD_NODE)
         advice.options = format_options(dict.fromkeys((*nodes, *advice.fixes)), self._ambiguous) if advice.fixes else ""
         advice.tried = "; ".join(f"{self.phrase(fixes)} ({objection})" for fixes, objection in advice.rejected.items())
@@ -122,6 +124,9 @@ class FixDescriber:
             advice.caveats = tuple(self._workload_caveats(problem, advice.target, after))
         elif advice.is_tried:
             advice.caveats = tuple(self._control_plane_caveats(problem, trial, after))
+
+    def _list_changes(self, target: ObjectTarget | None, fixes: Fixes) -> tuple[Change, ...]:
+        return list_changes(self.cluster, self.workloads[target], fixes) if target in self.workloads else ()
 
     def phrase(self, fixes: Fixes) -> str:
         """Join the labels of *fixes*."""
@@ -165,10 +170,11 @@ class FixDescriber:
         if release := self._find_release(target):
             notes += (f"Preview only: {release.label} manages this object, and would undo or reject this patch.",)
         patches = build_patches(self.cluster, self.workloads[target], together) if self.has_patches(together) else []
-        return Step(target, fixes, tuple(replace(patch, notes=notes) for patch in patches), outages)
+        annotated = tuple(replace(patch, notes=notes) for patch in patches)
+        return Step(target, fixes, annotated, outages, self._list_changes(target, fixes))
 
     def list_decisions(self, problems: Sequence[Problem], plan: Plan) -> tuple[Decision, ...]:
-        """Group by workload the root causes that *plan* leaves and that users notice, each with its concrete step."""
+        """Group by workload the root causes that *plan* leaves and that users notice, each with its grounds."""
         helped = {advice for step in plan.steps for advice in step.outages}
         groups: dict[str, list[Problem]] = {}
         for problem in problems:
@@ -179,24 +185,28 @@ class FixDescriber:
                 groups.setdefault(advice.target.key if advice.target else advice.subject.name, []).append(problem)
         decisions = []
         for name, group in groups.items():
-            reason, action = self._find_action(group[0])
-            decisions.append(Decision(name, reason, action, tuple(problem.advice for problem in group)))
-            if reason and reason.code is not ObjectionCode.BARE_POD:  # reports name that fix even without advice
-                for advice in (problem.advice for problem in group if not problem.advice.fixes):
-                    advice.change = replace(advice.change, action=action)
+            grounds = self._find_grounds(min(group, key=lambda problem: problem.is_zonal))
+            decisions.append(Decision(name, grounds, tuple(problem.advice for problem in group)))
+            for advice in (problem.advice for problem in group if not problem.advice.fixes):
+                advice.change = replace(advice.change, grounds=grounds if grounds.objections else None)
         return tuple(decisions)
 
-    def _find_action(self, problem: Problem) -> tuple[Objection | None, str]:
-        """Return why no patch ends *problem*, and what a person can do about it."""
+    def _find_grounds(self, problem: Problem) -> Grounds:
+        """Return why no patch ends *problem*."""
         advice = problem.advice
-        reason = advice.obstacle or problem.find_obstacle() or next(reversed(advice.rejected.values()), None)
+        objections = [advice.obstacle] if advice.obstacle else []
+        if advice.target or not objections:
+            objections += problem.list_obstacles()
         has_peers = advice.subject.kind == QUORUM and len(problem.candidates.run.nodes_before(advice.subject)) > 1
-        if has_peers and reason and reason.code is ObjectionCode.LOCAL_DATA:  # its members replicate already
-            reason = Objection(ObjectionCode.VOLUMES_TOGETHER)
+        if has_peers and any(objection.code is ObjectionCode.LOCAL_DATA for objection in objections):
+            objections = [Objection(ObjectionCode.VOLUMES_TOGETHER)]  # its members replicate already
+        if not objections and advice.rejected:
+            fixes, objection = next(iter(advice.rejected.items()))
+            return Grounds((objection,), tried=self.phrase(fixes))
         workload = self.workloads.get(advice.target) if advice.target else None
         if workload is None and (owners := problem.candidates.run.workloads(advice.subject)):
             workload = next((other for other in self.cluster.workloads if other.full_key == owners[0]), None)
-        return reason, describe_decision(self.cluster, workload, reason) if reason else ""
+        return find_grounds(self.cluster, workload, objections)
 
     def _label(self, fix: Fix) -> str:
         """Return the short phrase for *fix* that appears in reports, such as "a second replica"."""
@@ -221,10 +231,8 @@ class FixDescriber:
         yield from (text for kind, text in CAVEATS.items() if kind in kinds)
         if any(map(self.is_standby, advice.fixes)):
             yield STANDBY_CONDITION
-        elif FixKind.REPLICA in kinds and is_assumed_stateless(workload):
+        elif FixKind.REPLICA in kinds and is_assumed_stateless(self.cluster, workload):
             yield STATELESS_CONDITION
-        if FixKind.REPLICA in kinds and any(hpa_patches(state.cluster, workload, 2)):
-            yield "the replica count is minReplicas of its HPA"
         is_patch = any(fix.target == target for fix in advice.fixes) and self.has_patches(advice.fixes)
         if (after or advice.is_proposed) and is_patch and (release := self._find_release(target)):
             yield f"set it in {release.label}, not with kubectl"
@@ -238,10 +246,6 @@ class FixDescriber:
         if after and subject in after.by_subject and not after.by_subject[subject].is_direct:
             cause = after.find_root_causes(list(after.by_subject)).get(subject)
             yield f"it also needs a fix for {cause.name if cause else 'a dependency'}"
-        if not advice.fixes and candidates.selects_primary(subject, workload):
-            store = find_deployed_store(self.base.case.model.stores, target.namespace, target.name)
-            missing = "replication and failover" if store and not store.replicas else "failover"
-            yield f"set up {missing} to another pod"
         if broken := candidates.broken_pods(subject, target):
             names = [f"{state.pod_names[pod]} on {state.nodes[node].name}" for pod, node in broken.items()]
             yield f"first repair {listed(names, 2)} (not Ready before the failure)"

@@ -43,7 +43,7 @@ def build_patches(cluster: Cluster, workload: Workload, fixes: Sequence[Fix]) ->
         purpose = "-".join(kind for kind in kinds if kind not in (FixKind.PDB, FixKind.MAX_REPLICAS))
         patches.append(Patch(*workload.full_key, spec, purpose))
     if FixKind.PDB in kinds:
-        patches.append(_pdb_patch(cluster, workload))
+        patches.append(pdb_patch(cluster, workload))
     return patches
 
 
@@ -132,7 +132,7 @@ def _spread_constraints(workload: Workload, kinds: Sequence[FixKind]) -> Object:
     return {"topologySpreadConstraints": rules} if rules else {}
 
 
-def _pdb_patch(cluster: Cluster, workload: Workload) -> Patch:
+def pdb_patch(cluster: Cluster, workload: Workload) -> Patch:
     """Set ``maxUnavailable: 1`` on the workload's PDB, or create one under a name that is still free."""
     name = workload.name
     for pdb in (pdb for pdb in cluster.disruption_budgets if pdb.namespace == workload.namespace):

@@ -8,6 +8,8 @@ from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.failures import FailureKey
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import OutageSubject
+from gxsim.analysis.remediation.changes import Change
+from gxsim.analysis.remediation.decisions import Grounds
 from gxsim.analysis.remediation.fixes import Fixes, Objection
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
@@ -15,20 +17,19 @@ from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node import Node
 
-NOT_SIMULATED = "not simulated"  # the caveat of a fix that is only proposed
-
 
 @dataclass(frozen=True, slots=True)
 class FixCell(TypedCell):
     """The cell ``change``: the advised *fixes*, each with its label. A replica that is a standby counts as one.
 
-    *action* is the concrete step that gives a standby its data.
+    *changes* are the fields that they set. With *grounds*, they are left to a person, or there are none.
     """
 
     fixes: Fixes = ()
     labels: tuple[str, ...] = ()
     shared_names: frozenset[str] = field(default=frozenset(), compare=False)  # those that several namespaces use
-    action: str = ""
+    changes: tuple[Change, ...] = ()
+    grounds: Grounds | None = None
 
     def short_name(self, key: str) -> str:
         """Return the *key* of a workload or Service without its namespace, unless that is needed to identify it."""
@@ -90,15 +91,25 @@ class Step(NamedTuple):
     fixes: Fixes
     patches: tuple[Patch, ...]
     outages: tuple[Advice, ...]
+    changes: tuple[Change, ...] = ()
 
 
 class Decision(NamedTuple):
-    """Outages that no patch ends safely. *name* is the workload or subject, and *action* an imperative clause."""
+    """Outages that no patch ends safely. *name* is the workload or subject."""
 
     name: str
-    reason: Objection | None
-    action: str
+    grounds: Grounds
     outages: tuple[Advice, ...]
+
+    @property
+    def reason(self) -> Objection | None:
+        """The first objection to a patch."""
+        return next(iter(self.grounds.objections), None)
+
+    @property
+    def action(self) -> str:
+        """The product's own remedy; empty if none is known."""
+        return self.grounds.remedy
 
 
 class Standing(NamedTuple):

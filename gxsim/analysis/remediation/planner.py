@@ -18,7 +18,6 @@ from math import inf
 from typing import NamedTuple
 
 from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
-from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, QUORUM
 from gxsim.analysis.remediation.describe import FixDescriber
 from gxsim.analysis.remediation.fixes import (
@@ -314,13 +313,8 @@ class Planner:
         return has_moved
 
     def _add_node(self, setback: _Setback, tasks: Sequence[_Task], check: Check) -> bool:
-        """Give the tasks behind *setback* a new node if *check*, which found it, then finds less.
-
-        A pause of background software is not worth a node.
-        """
+        """Give the tasks behind *setback* a new node if *check*, which found it, then finds less."""
         needy = list(setback.objections) or [task for task in tasks if _takes_capacity(task)] or tasks
-        if all(task.problems[0].advice.impact_class is ImpactClass.BACKGROUND for task in needy):
-            return False
         for model in setback.node_models if self._can_retry else ():
             node = another_node(model, self._try(tasks).fixes)
             rest = check(self._try(tasks, (node,)), tasks)

@@ -2,14 +2,15 @@
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from math import ceil
 
+from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject, RunOutages
 from gxsim.analysis.remediation.candidates import FixCandidates
+from gxsim.analysis.remediation.causes import Preempted
 from gxsim.analysis.remediation.fixes import Fix, Fixes, FixKind, Objection, ObjectionCode
 from gxsim.analysis.remediation.plan import Advice
-from gxsim.analysis.remediation.propose import propose_fix
-from gxsim.analysis.remediation.safety import check_fixes, check_single_pod
+from gxsim.analysis.remediation.propose import list_maximums
+from gxsim.analysis.remediation.safety import check_fixes, list_single_pod_objections
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
 from gxsim.kube.state import NO_OWNER, pod_top_owner
 from gxsim.kube.state.ownership import is_bare
@@ -18,7 +19,6 @@ from gxsim.simulation.reasons import ReasonCode
 from gxsim.simulation.results.overloads import Overload
 
 OVERLOAD = "overload"  # the kind of an OutageSubject that stays up but gets too little CPU
-HPA_MARGINS = (1.5, 3.0)  # assumed: an HPA aims below full use, so it wants more pods than just end the overload
 
 
 @dataclass(slots=True, eq=False)
@@ -56,29 +56,33 @@ class Problem:
                     yield fixes
 
     def find_obstacle(self) -> Objection | None:
-        """Return why the workload cannot simply be made redundant, if there is such a reason."""
+        """Return the first of ``list_obstacles``."""
+        return next(iter(self.list_obstacles()), None)
+
+    def list_obstacles(self) -> list[Objection]:
+        """Return the reasons why the workload cannot simply be made redundant."""
         subject, target, candidates = self.advice.subject, self.advice.target, self.candidates
         if target is None:
-            return Objection(ObjectionCode.FEW_SERVERS)
+            return [Objection(ObjectionCode.FEW_SERVERS)]
         if self.overload:
-            remedy = str(propose_fix(self.overload.cause, candidates.run.state, candidates.run.health.model))
-            return Objection(ObjectionCode.SHORT_OF_CPU, remedy[0].lower() + remedy[1:])
-        state, workload = candidates.run.state, candidates.workloads[target]
+            return [Objection(ObjectionCode.SHORT_OF_CPU, self.overload.cause.bottleneck.value)]
+        state, model, workload = candidates.run.state, candidates.run.health.model, candidates.workloads[target]
         if candidates.has_standby(subject):
-            return Objection(ObjectionCode.FAILS_OVER)
-        if candidates.is_preempted(subject, target):
-            return Objection(ObjectionCode.PREEMPTED)
+            return [Objection(ObjectionCode.FAILS_OVER)]
+        if cause := candidates.find_displacement(subject, target):
+            return [Objection(ObjectionCode.PREEMPTED if isinstance(cause, Preempted) else ObjectionCode.OUT_OF_MEMORY)]
         if candidates.selects_primary(subject, workload):
-            return Objection(ObjectionCode.ONE_PRIMARY)
+            return [Objection(ObjectionCode.ONE_PRIMARY)]
+        obstacles = []
         if workload.replicas < 2:
-            hazard = check_single_pod(state, candidates.run.health.model, self.pod, is_quorum=subject.kind == QUORUM)
-        else:
-            hazard = check_fixes(state, candidates.run.health.model, [Fix(candidates.spread, target)], self.pod)
-        if hazard:
-            return hazard
+            obstacles += list_single_pod_objections(state, model, self.pod, is_quorum=subject.kind == QUORUM)
+        elif hazard := check_fixes(state, model, [Fix(candidates.spread, target)], self.pod):
+            obstacles.append(hazard)
         if candidates.has_pinned_volumes(subject):
-            return Objection(ObjectionCode.VOLUMES_TOGETHER)
-        return Objection(ObjectionCode.PINNED) if candidates.is_pinned(workload.template) else None
+            obstacles.append(Objection(ObjectionCode.VOLUMES_TOGETHER))
+        if candidates.is_pinned(workload.template):
+            obstacles.append(Objection(ObjectionCode.PINNED))
+        return obstacles
 
     def _filter(self, proposals: Iterable[Fixes]) -> Iterator[Fixes]:
         run = self.candidates.run
@@ -98,6 +102,8 @@ def diagnose(advice: Advice, candidates: FixCandidates, dependency: str = "") ->
         workload = candidates.workloads[advice.target]
         if denial := pod_security_denial(run.state.cluster, workload.template, workload.full_key):
             advice.obstacle = Objection(ObjectionCode.POD_SECURITY, denial.rule_name)
+        elif advice.impact_class is ImpactClass.BACKGROUND:
+            advice.obstacle = Objection(ObjectionCode.BACKGROUND)
     else:
         advice.obstacle = _explain_missing_workload(run, subject)
     return problem
@@ -107,8 +113,8 @@ def _raise_maximum(overload: Overload, target: ObjectTarget) -> Iterator[Fixes]:
     """Yield higher values of ``maxReplicas`` if the present one prolongs *overload*."""
     for blocker in overload.blockers:
         if blocker.code is ReasonCode.HPA_AT_MAXIMUM:
-            needed = blocker.details["replicas"] * overload.peak_saturation
-            yield from ((Fix(FixKind.MAX_REPLICAS, target, size=ceil(needed * margin)),) for margin in HPA_MARGINS)
+            sizes = list_maximums(blocker.details["replicas"], overload.peak_saturation)
+            yield from ((Fix(FixKind.MAX_REPLICAS, target, size=size),) for size in sizes)
 
 
 def _pods_by_workload(candidates: FixCandidates, subject: OutageSubject) -> dict[ObjectTarget, int]:

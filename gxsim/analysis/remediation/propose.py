@@ -5,9 +5,12 @@ spreads, moves or resizes a workload, or adds a node.
 """
 
 from collections.abc import Collection
+from dataclasses import replace
+from math import ceil, isfinite
 
 import numpy as np
 
+from gxsim.analysis.placement.new_node import NewNodePredictor
 from gxsim.analysis.remediation.causes import (
     BlockedEviction,
     Cause,
@@ -19,10 +22,17 @@ from gxsim.analysis.remediation.causes import (
     Unschedulable,
     names_host,
 )
-from gxsim.analysis.remediation.decisions import describe_decision
-from gxsim.analysis.remediation.fixes import Fix, FixKind, Objection, ObjectionCode
+from gxsim.analysis.remediation.changes import HPA, Change, allow_one_eviction, list_changes, scale_to
+from gxsim.analysis.remediation.decisions import find_grounds
+from gxsim.analysis.remediation.fixes import Fix, Fixes, FixKind, Objection, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
-from gxsim.analysis.remediation.safety import check_edit, check_fixes, check_growth, check_scale_up, check_single_pod
+from gxsim.analysis.remediation.safety import (
+    check_edit,
+    check_fixes,
+    check_growth,
+    list_replica_objections,
+    list_single_pod_objections,
+)
 from gxsim.analysis.remediation.second_replica import is_assumed_stateless
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
@@ -33,14 +43,18 @@ from gxsim.kube.state.usage import PodUsage
 from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes, pinning_volumes, volume_nodes
 from gxsim.loader.nodes.cloned_nodes import is_pool_taint
 from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, NODE_AFFINITY_CONSTRAINTS, Constraint
-from gxsim.model.k8s.node import zone_of
+from gxsim.model.k8s.node import Node, zone_of
+from gxsim.model.k8s.node_pool import NODE_COUNT, RefusalCause
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
+from gxsim.simulation.reasons.pools import format_limit
 from gxsim.simulation.results.overloads import Bottleneck, ShortOfCpu
 
+HPA_MARGINS = (1.5, 3.0)  # assumed: an HPA aims below full use, so it wants more pods than just end the overload
 WITHOUT_REPLICAS = {"DaemonSet": ObjectionCode.DAEMON_SET, "Job": ObjectionCode.JOB, "CronJob": ObjectionCode.JOB}
 VOLUME_PLACE_CONSTRAINTS = frozenset({Constraint.VOLUME_NODE_AFFINITY, Constraint.VOLUME_ZONE})
 MISSING_VOLUME_CONSTRAINTS = frozenset(
@@ -74,7 +88,7 @@ CLUSTER_CPU_REMEDIES = {  # these leave the workload as it is
 
 
 def propose_fix(cause: Cause, state: ClusterState, model: Model) -> Proposal:
-    """Return the fix for *cause* in *state*. If the ordinary one is unsafe, name the step for a person."""
+    """Return the fix for *cause* in *state*. If the ordinary one is unsafe, give the causes for a decision."""
     match cause:
         case TooFewPods():
             return _add_redundancy(cause, state, model)
@@ -103,13 +117,24 @@ def propose_control_plane(*, is_zonal: bool = False) -> Proposal:
     return Proposal(Remedy.CONTROL_PLANE, fixes=(Fix(FixKind.CONTROL_PLANE, size=3),))
 
 
-def propose_for_overload(cause: ShortOfCpu) -> Proposal:
+def propose_for_overload(cause: ShortOfCpu, saturation: float | None = None) -> Proposal:
     """Return the fix for an overload once the state in which it occurred is gone.
 
-    Without the state, only an HPA or several replicas are evidence that the workload may be scaled.
+    Without the state, only an HPA or several replicas are evidence that the workload may be scaled. The peak
+    *saturation* gives the new ``maxReplicas``.
     """
     max_replicas = cause.hpa.max_replicas if cause.hpa else cause.workload.replicas
-    return _add_cpu(cause, can_scale=max_replicas > 1)
+    proposal = _add_cpu(cause, can_scale=max_replicas > 1)
+    if proposal.remedy is Remedy.MAX_REPLICAS and cause.hpa and saturation and isfinite(saturation):
+        hpa, maximum = ObjectRef(HPA, cause.hpa.namespace, cause.hpa.name), list_maximums(max_replicas, saturation)[0]
+        change = Change(hpa, "maxReplicas", str(max_replicas), str(maximum))
+        return Proposal(Remedy.CHANGE, proposal.name, changes=(change,))
+    return proposal
+
+
+def list_maximums(replicas: int, saturation: float) -> list[int]:
+    """Return the values of ``maxReplicas`` to try for so many *replicas* at this *saturation*, lowest first."""
+    return [ceil(replicas * saturation * margin) for margin in HPA_MARGINS]
 
 
 # ---- redundancy -------------------------------------------------------------------------------------------------
@@ -120,7 +145,8 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     name, row = pod_workload_key(state, pod), pod_top_owner(state, pod)
     workload = None if row == NO_OWNER else state.owners[row].workload
     if objection := _check_replaceable(state, pod, workload):
-        return _decision(state, name, workload, objection)
+        is_owned = workload and workload.replicas < 2 and objection == check_edit(workload)
+        return _decision(state, name, workload, objection, *(list_replica_objections(state, pod) if is_owned else ()))
     assert workload is not None
     if cause.is_quorum and len(cause.failed) == 1:  # no member is spare, wherever it runs
         is_incomplete = len(cause.pods) < workload.replicas
@@ -133,8 +159,8 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
     spread = Fix(FixKind.ZONE_SPREAD if cause.is_zonal else FixKind.SPREAD, target)
     details = {"domain": "zone" if cause.is_zonal else "node"}
-    if workload.replicas < 2 and (objection := check_single_pod(state, model, pod, is_quorum=cause.is_quorum)):
-        return _decision(state, name, workload, objection)
+    if workload.replicas < 2 and (hazards := list_single_pod_objections(state, model, pod, is_quorum=cause.is_quorum)):
+        return _decision(state, name, workload, *hazards)
     if sum(bool(pinning_volumes(state, failed)) for failed in cause.failed) > 1:
         return _decision(state, name, workload, Objection(ObjectionCode.VOLUMES_TOGETHER))
     if confinement := _find_confinement(state, workload, is_zonal=cause.is_zonal):
@@ -144,13 +170,16 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     if objection and not is_set:
         return _decision(state, name, workload, objection)
     if workload.replicas < 2:
-        fixes = (Fix(FixKind.REPLICA, target), *(() if is_set else (spread,)))
-        return Proposal(
-            Remedy.STATELESS_REPLICA if is_assumed_stateless(workload) else Remedy.REPLICA, name, details, fixes
-        )
+        return _change(state, workload, (Fix(FixKind.REPLICA, target), *(() if is_set else (spread,))))
     if objection:
-        return Proposal(Remedy.REBALANCE, name, {**details, "setting": objection.object}, objection=objection)
-    return Proposal(Remedy.SPREAD, name, details, (spread,))
+        return Proposal(Remedy.REBALANCE, name, {**details, "setting": objection.object}, objections=(objection,))
+    return _change(state, workload, (spread,))
+
+
+def _change(state: ClusterState, workload: Workload, fixes: Fixes) -> Proposal:
+    is_conditional = fixes[0].kind == FixKind.REPLICA and is_assumed_stateless(state.cluster, workload)
+    remedy = Remedy.STATELESS_REPLICA if is_conditional else Remedy.CHANGE
+    return Proposal(remedy, workload.key, fixes=fixes, changes=list_changes(state.cluster, workload, fixes))
 
 
 def _check_replaceable(state: ClusterState, pod: int, workload: Workload | None) -> Objection | None:
@@ -179,11 +208,9 @@ def _find_confinement(state: ClusterState, workload: Workload, *, is_zonal: bool
     return Proposal(Remedy.SECOND_DOMAIN if is_zonal else Remedy.SECOND_NODE, workload.key)
 
 
-def _decision(state: ClusterState, name: str, workload: Workload | None, objection: Objection) -> Proposal:
-    if objection.code is ObjectionCode.BARE_POD:  # whether it may run twice is checked once it has a workload
-        return Proposal(Remedy.CONTROLLER, name, objection=objection)
-    action = describe_decision(state.cluster, workload, objection)
-    return Proposal(Remedy.DECISION, name, {"action": action}, objection=objection)
+def _decision(state: ClusterState, name: str, workload: Workload | None, *objections: Objection) -> Proposal:
+    grounds = find_grounds(state.cluster, workload, objections)
+    return Proposal(Remedy.DECISION, name, {"grounds": str(grounds)}, objections=grounds.objections)
 
 
 # ---- scheduling -------------------------------------------------------------------------------------------------
@@ -227,9 +254,11 @@ def _make_schedulable(cause: Unschedulable, state: ClusterState, model: Model) -
     like = min(large_enough or eligible, key=lambda row: (row in servers, row not in cause.failed, row))
     node = state.nodes[like].name
     fixes = (Fix.for_node(FixKind.ADD_NODE, node),)
+    if not is_bound and (larger_pool := _raise_pool_limit(cause, state, state.nodes[like])):
+        return larger_pool
     if all(row in cause.failed or state.nodes[row].unschedulable or not state.nodes[row].ready for row in eligible):
         if is_bound:
-            return Proposal(Remedy.RESTORE_NODE, name, {"node": node})
+            return Proposal(Remedy.ONLY_NODE, name, {"node": node})
         return Proposal(Remedy.SPARE_NODE, name, {"node": node}, fixes)
     for constraint, remedy in FULL_NODE_REMEDIES.items():
         if constraint in error.constraints:
@@ -244,6 +273,20 @@ def _make_schedulable(cause: Unschedulable, state: ClusterState, model: Model) -
     if error.constraints & VOLUME_PLACE_CONSTRAINTS and not error.constraints & INTER_POD_CONSTRAINTS:
         return Proposal(Remedy.REACH_VOLUME, name)
     return Proposal(Remedy.SCHEDULING_RULES, name)
+
+
+def _raise_pool_limit(cause: Unschedulable, state: ClusterState, like: Node) -> Proposal | None:
+    """Return the limit that allows one more node *like* this one, if only a pool's limit keeps it from being added."""
+    refusal = NewNodePredictor(state).predict_for_template(cause.template).refusal
+    if refusal is None or refusal.cause is not RefusalCause.AT_LIMIT or refusal.limit is None:
+        return None
+    (resource, limit), pool = refusal.limit, refusal.pool.partition("/")[0]
+    step = 1 if resource == NODE_COUNT else like.capacity.get(resource) or like.allocatable.get(resource)
+    if not step:
+        return Proposal(Remedy.POOL_LIMIT, cause.name, {"limit": f" {pool}"})
+    current, new = format_limit(resource, limit), format_limit(resource, limit + step)
+    change = Change(ObjectRef("NodePool", "", pool), "limit", current, new)
+    return Proposal(Remedy.POOL_SIZE, cause.name, {"pool": pool}, changes=(change,))
 
 
 def _admit_to_nodes(name: str, selected: set[int], servers: set[int], constraints: Collection[Constraint]) -> Proposal:
@@ -283,7 +326,7 @@ def _add_cpu(cause: ShortOfCpu, *, can_scale: bool) -> Proposal:
         return Proposal(CLUSTER_CPU_REMEDIES[bottleneck], name, {"limit": f" {cause.limit}".rstrip()})
     edited = (workload, None if bottleneck is Bottleneck.BUSY_NODES else hpa)
     if objection := next(filter(None, (check_edit(obj) for obj in edited if obj)), None):
-        return Proposal(Remedy.THROUGH_OWNER, name, {"owner": objection.object}, objection=objection)
+        return Proposal(Remedy.THROUGH_OWNER, name, {"owner": objection.object}, objections=(objection,))
     if bottleneck is Bottleneck.BUSY_NODES:
         return Proposal(Remedy.CPU_REQUEST, name)
     if not (can_scale and cause.shares_work):
@@ -298,29 +341,40 @@ def _add_cpu(cause: ShortOfCpu, *, can_scale: bool) -> Proposal:
 # ---- rollouts and drains ----------------------------------------------------------------------------------------
 
 
-def _check_another_pod(state: ClusterState, workload: Workload) -> Objection | None:
+def _list_objections(state: ClusterState, workload: Workload) -> list[Objection]:
+    """Return the reasons against one more pod of *workload*."""
     pod = _find_pod(state, workload)
     if pod is None:
-        return Objection(ObjectionCode.NO_PODS)
-    return _check_replaceable(state, pod, workload) or check_scale_up(state, pod)
+        return [Objection(ObjectionCode.NO_PODS)]
+    objection = _check_replaceable(state, pod, workload)
+    return [objection] if objection else list_replica_objections(state, pod)
 
 
 def _shorten_rollout(workload: Workload, state: ClusterState) -> Proposal:
-    """Let old and new pods overlap, unless that is as unsafe as a second replica."""
-    name, objection = workload.key, _check_another_pod(state, workload)
-    may_overlap = objection is None or objection.code is ObjectionCode.SINGLETON
+    """Name the setting that keeps old and new pods from overlapping, or else why they must not."""
+    name, objections = workload.key, _list_objections(state, workload)
+    may_overlap = all(objection.code is ObjectionCode.SINGLETON for objection in objections)
     if workload.update_strategy == "Recreate" and may_overlap:
         return Proposal(Remedy.ROLLING_UPDATE, name)
-    if objection is None or (workload.replicas > 1 and workload.update_strategy != "Recreate"):
+    if not objections or (workload.replicas > 1 and workload.update_strategy != "Recreate"):
         return Proposal(Remedy.FEWER_UNAVAILABLE, name)
-    action = describe_decision(state.cluster, workload, objection) or "keep one of its pods Ready"
-    return Proposal(Remedy.PLAN_DOWNTIME, name, {"action": action}, objection=objection)
+    grounds = find_grounds(state.cluster, workload, objections)
+    return Proposal(Remedy.PLAN_DOWNTIME, name, {"grounds": str(grounds)}, objections=grounds.objections)
 
 
 def _allow_eviction(cause: BlockedEviction, state: ClusterState) -> Proposal:
     workload, pdb = cause
-    objection, details = _check_another_pod(state, workload), {"pdb": pdb.name}
-    if objection is None and isinstance(pdb.min_available, int):  # more replicas do not satisfy a share of 100%
-        return Proposal(Remedy.REPLICA_OR_EVICTION, workload.key, details)
-    remedy = Remedy.ALLOW_EVICTION if workload.replicas > 1 else Remedy.EVICTION_WITH_DOWNTIME
-    return Proposal(remedy, workload.key, details, objection=objection)
+    objections, relaxed = _list_objections(state, workload), allow_one_eviction(pdb)
+    if objections and workload.replicas < 2:
+        grounds = find_grounds(state.cluster, workload, objections)
+        details = {"pdb": pdb.name, "grounds": str(grounds)}
+        return Proposal(Remedy.EVICTION_WITH_DOWNTIME, workload.key, details, objections=grounds.objections)
+    if owner := check_edit(pdb):
+        return _decision(state, f"PDB {pdb.key}", None, owner)
+    if workload.replicas < 2:
+        target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
+        scaled = _change(state, workload, (Fix(FixKind.REPLICA, target),))
+        return scaled if pdb.min_available == 1 else replace(scaled, changes=scaled.changes + relaxed)
+    if not objections and isinstance(pdb.min_available, int) and pdb.min_available >= workload.replicas:
+        return Proposal(Remedy.CHANGE, workload.key, changes=scale_to(state.cluster, workload, pdb.min_available + 1))
+    return Proposal(Remedy.CHANGE if relaxed else Remedy.REPAIR_PODS, workload.key, changes=relaxed)

@@ -19,25 +19,39 @@ from gxsim.analysis.remediation.fixes import (
     ObjectionCode,
     replicated_workloads,
 )
-from gxsim.analysis.remediation.second_replica import check_second_replica
+from gxsim.analysis.remediation.second_replica import is_declared_redundant, list_software_objections
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
-from gxsim.kube.kubelet.node_local_data import NON_PERSISTENT_SOURCES, data_directories, empty_dirs, host_paths
+from gxsim.kube.kubelet.node_local_data import (
+    IN_CONTAINER,
+    NON_PERSISTENT_SOURCES,
+    data_directories,
+    empty_dirs,
+    host_paths,
+)
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState, pod_top_owner, pod_workload_kind
-from gxsim.model.k8s.cluster import PodDisruptionBudget, Workload
+from gxsim.model.k8s.cluster import Claim, PodDisruptionBudget, Workload
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.volume_drivers import requires_attachment
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup, find_deployed_store
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
+from gxsim.util.nested_fields import text_at
 
 if TYPE_CHECKING:  # commands that only propose fixes do not load the simulator
     from gxsim.analysis.outage.outages import RunOutages
 
-NEEDS_REPLICATION = (ObjectionCode.LOCAL_DATA, ObjectionCode.SEPARATE_STATE, ObjectionCode.HAS_IDENTITY)
+NEEDS_REPLICATION = (
+    ObjectionCode.LOCAL_DATA,
+    ObjectionCode.EMPTY_DIR,
+    ObjectionCode.MAY_BE_STORE,
+    ObjectionCode.SEPARATE_STATE,
+    ObjectionCode.HAS_IDENTITY,
+)
 OPENS_NODES = (FixKind.TOLERATE_TAINT, FixKind.ANY_NODE, FixKind.MOVE_VOLUME, FixKind.UNCORDON)
 ADDON_MODE = "addonmanager.kubernetes.io/mode"  # kubernetes/kubernetes: cluster/addons/addon-manager/README.md
 
@@ -68,38 +82,65 @@ def check_scale_up(state: ClusterState, pod: int, *, allow_standby: bool = False
     With *allow_standby*, a StatefulSet may get a pod with data of its own, to which the application has to replicate.
     That is a decision for a person, and never a patch.
     """
-    workload = state.owners[pod_top_owner(state, pod)].workload
-    full_key = workload.full_key
-    hpas = [hpa for hpa in state.cluster.autoscalers if hpa.target == full_key]
-    if hazard := check_edit(workload) or next(filter(None, map(check_edit, hpas)), None):
-        return hazard
+    objections = list_replica_objections(state, pod)
+    if allow_standby and state.owners[pod_top_owner(state, pod)].workload.kind == "StatefulSet":
+        objections = [objection for objection in objections if objection.code not in NEEDS_REPLICATION]
+    return next(iter(objections), None)
+
+
+def list_replica_objections(state: ClusterState, pod: int) -> list[Objection]:
+    """Return every reason against another replica beside *pod*."""
+    cluster, workload = state.cluster, state.owners[pod_top_owner(state, pod)].workload
+    hpas = [hpa for hpa in cluster.autoscalers if hpa.target == workload.full_key]
+    objections = list(filter(None, [check_edit(workload), *map(check_edit, hpas)]))
     is_single = workload.replicas < 2  # more replicas show that the application copes with sharing
-    if is_single and (volumes := shared_volumes(workload) or host_paths(state, pod)):
-        return Objection(ObjectionCode.SHARED_VOLUME, volumes[0])
-    hazard = check_second_replica(state.cluster, workload)
+    is_declared = is_declared_redundant(cluster, workload)
+    volumes = shared_volumes(workload)
+    if is_declared:
+        volumes = [name for name in volumes if not _allows_many_nodes(state, workload, name)]
+    if is_single and (volumes := volumes or host_paths(state, pod)):
+        objections.append(Objection(ObjectionCode.SHARED_VOLUME, volumes[0]))
     if workload.claim_templates:
-        hazard = Objection(ObjectionCode.LOCAL_DATA)
-    elif directories := data_directories(state, pod, empty_dirs(state, pod)):
-        hazard = Objection(ObjectionCode.LOCAL_DATA, "" if hazard else directories[0])  # named if it is the only sign
-    if allow_standby and workload.kind == "StatefulSet" and hazard and hazard.code in NEEDS_REPLICATION:
-        return None
-    if not hazard and is_single and workload.fixing_chart:
-        return Objection(ObjectionCode.FIXED_BY_CHART, workload.fixing_chart)
-    if not hazard and is_single and workload.update_strategy == "Recreate":
-        return Objection(ObjectionCode.SINGLETON)
-    return hazard
+        objections.append(Objection(ObjectionCode.LOCAL_DATA))
+    elif not is_declared and (objection := _check_ephemeral_data(state, pod)):
+        objections.append(objection)
+    objections += list_software_objections(cluster, workload)
+    if any(hpa.max_replicas < 2 for hpa in hpas):
+        objections.append(Objection(ObjectionCode.CAPPED))
+    if is_single and workload.fixing_chart:
+        objections.append(Objection(ObjectionCode.FIXED_BY_CHART, workload.fixing_chart))
+    if is_single and workload.update_strategy == "Recreate" and not is_declared:
+        objections.append(Objection(ObjectionCode.SINGLETON))
+    return objections
 
 
-def check_single_pod(state: ClusterState, model: Model, pod: int, *, is_quorum: bool) -> Objection | None:
-    """Like ``check_scale_up``, for a workload of one pod whose data other workloads may hold too, as Fabric's peers do.
+def list_single_pod_objections(state: ClusterState, model: Model, pod: int, *, is_quorum: bool) -> list[Objection]:
+    """Like ``list_replica_objections``, for a pod whose data other workloads may hold too, as Fabric's peers do.
 
     Those do not help if their quorum is what fails.
     """
     workload = state.owners[pod_top_owner(state, pod)].workload
     store = find_deployed_store(model.stores, workload.namespace, workload.name)
     if store and store.replicas and not is_quorum:
-        return Objection(ObjectionCode.ONE_MEMBER)
-    return check_scale_up(state, pod)
+        return [Objection(ObjectionCode.ONE_MEMBER)]
+    return list_replica_objections(state, pod)
+
+
+def _check_ephemeral_data(state: ClusterState, pod: int) -> Objection | None:
+    for directory in data_directories(state, pod, empty_dirs(state, pod)):
+        return Objection(ObjectionCode.EMPTY_DIR, "the container" if directory == IN_CONTAINER else directory)
+    return None
+
+
+def _check_early_replacement(state: ClusterState, workload: Workload, pod: int) -> Objection | None:
+    """Reject faster eviction if a short node outage would then erase data, or give a volume two writers.
+
+    An unreachable node may still run the old pod. Only a volume that attaches to one node at a time keeps them apart.
+    """
+    for name in shared_volumes(workload) if workload.replicas < 2 else ():
+        if _allows_many_nodes(state, workload, name) or not _is_attached(state, workload, name):
+            return Objection(ObjectionCode.TWO_WRITERS, name)
+    return _check_ephemeral_data(state, pod)
 
 
 def check_growth(state: ClusterState, pod: int) -> Objection | None:
@@ -110,10 +151,11 @@ def check_growth(state: ClusterState, pod: int) -> Objection | None:
     workload = state.owners[pod_top_owner(state, pod)].workload
     if any(hpa.target == workload.full_key and hpa.max_replicas > 1 for hpa in state.cluster.autoscalers):
         return None
-    objection = check_scale_up(state, pod)
-    if objection and objection.code is ObjectionCode.LOCAL_DATA and workload.replicas > 1:
-        return None
-    return objection
+    ignored = (ObjectionCode.LOCAL_DATA, ObjectionCode.EMPTY_DIR) if workload.replicas > 1 else ()
+    for objection in list_replica_objections(state, pod):
+        if objection.code not in (ObjectionCode.SERVES_NO_REQUESTS, *ignored):
+            return objection
+    return None
 
 
 def check_recovery(run: "RunOutages", pods: Mapping[int, int], at_s: float, *, deletes_data: bool) -> Objection | None:
@@ -150,6 +192,25 @@ def shared_volumes(workload: Workload) -> list[str]:
     return [name for name in writable if name not in per_pod]
 
 
+def _find_claim(state: ClusterState, workload: Workload, name: str) -> Claim | None:
+    volume = next(volume for volume in workload.template.volumes if volume["name"] == name)
+    return state.storage.claims.get(f"{workload.namespace}/{text_at(volume, 'persistentVolumeClaim', 'claimName')}")
+
+
+def _allows_many_nodes(state: ClusterState, workload: Workload, name: str) -> bool:
+    claim = _find_claim(state, workload, name)
+    return claim is not None and "ReadWriteMany" in claim.access_modes
+
+
+def _is_attached(state: ClusterState, workload: Workload, name: str) -> bool:
+    claim = _find_claim(state, workload, name)
+    volume = state.storage.volumes.get(claim.volume) if claim else None
+    if volume is None:
+        return False
+    provisioners = {storage_class.name: storage_class.provisioner for storage_class in state.cluster.storage_classes}
+    return requires_attachment(volume, provisioners.get(volume.storage_class, ""), state.cluster.csi_drivers)
+
+
 def _is_writable(template: PodTemplate, volume: Mapping[str, Any]) -> bool:
     """Return True unless the volume, or every mount of it, is read-only."""
     if all(source.get("readOnly") for source in volume.values() if isinstance(source, dict)):
@@ -176,6 +237,8 @@ def _hazards(state: ClusterState, model: Model, fix: Fix, pod: int) -> Iterator[
         yield check_scale_up(state, pod, allow_standby=True)
     if fix.kind in (FixKind.ANY_NODE, FixKind.FAST_EVICTION, *TOPOLOGY_KEYS) and host_paths(state, pod):
         yield Objection(ObjectionCode.LOCAL_DATA)
+    if fix.kind == FixKind.FAST_EVICTION:
+        yield _check_early_replacement(state, workload, pod)
     if setting := _existing_setting(state, workload, fix.kind):
         yield Objection(ObjectionCode.ALREADY_SET, setting)
     if fix.kind == FixKind.MAX_REPLICAS:

@@ -1,7 +1,8 @@
 """Decide from a workload's software, settings and permissions whether it may run twice.
 
 A simulation cannot tell: two controllers that fight, or two unrelated stores, keep their Service up as well as any two
-pods. So controllers and datastores need evidence, while an ordinary application without signs of state passes.
+pods. So controllers and datastores need evidence, and so does whatever serves no requests. An ordinary server without
+signs of state passes.
 """
 
 import re
@@ -11,9 +12,9 @@ from typing import Any
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.kube.datastores.catalog import command_line
 from gxsim.loader.objects.rbac import bootstrap_policy, parse_roles_and_bindings
-from gxsim.model.catalogue.lookup import find_software, guess_datastore
+from gxsim.model.catalogue.lookup import find_declared_software, find_software, guess_datastore, list_software
 from gxsim.model.catalogue.software import Category, SecondReplica, Software
-from gxsim.model.k8s.cluster import Cluster, Workload
+from gxsim.model.k8s.cluster import Cluster, ServicePort, Workload
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import ACCOUNT, ANY, BINDING_KINDS, Binding, RbacRule, Role
 
@@ -25,9 +26,13 @@ OBJECTIONS = {
     SecondReplica.UNSUPPORTED: ObjectionCode.SINGLE_OPERATOR,
 }
 STORES = (Category.DATASTORE, Category.MONITORING, Category.REGISTRY, Category.APPLICATION)
-DATASTORE_NAME = re.compile(r"\S+-(?:db|database)(?!\S)")
+DATASTORE_NAME = re.compile(
+    r"(?<![^\s-])(db|database|cache|redis|postgres(ql)?|pgsql|mysql|mariadb|mongo(db)?|memcached|mqtt|broker)(?!\S)"
+)
 CONTROLLER_NAME = re.compile(r"(?<![a-z])(controller|operator|reconciler|provisioner|autoscaler)(?![a-z])")
 RUNS_ONCE_NAME = re.compile(r"(?<![a-z])(load-?generator|loadgen|scheduler|(?:celery-?)?beat|cron)(?![a-z])")
+WORKER_NAME = re.compile(r"(?<![a-z])(worker|consumer|bot|sidekiq|celery)s?(?![a-z])")
+TELEMETRY_PORT = re.compile(r"metric|prom|monitor|telemetry|exporter|health|probe|debug|pprof|jmx")
 # The switch, in any spelling: --leader-elect, --enable-leader-election, LEADER_ELECTION_DISABLE. Not its namespace.
 ELECTION_SWITCH = re.compile(r"(?:^|_)(no_|disable_)?leader_?elect(?:ion)?(_enabled?|_disabled?)?$")
 BOOLEANS = {"true": True, "1": True, "yes": True, "false": False, "0": False, "no": False}
@@ -35,54 +40,90 @@ WRITE_VERBS = frozenset({"create", "update", "patch", "delete", ANY})
 HARMLESS_WRITES = frozenset({"events", "tokenreviews", "subjectaccessreviews"})
 
 
-def check_second_replica(cluster: Cluster, workload: Workload) -> Objection | None:
-    """Return why *workload* must not get a second replica, apart from its volumes and its owner."""
+def list_software_objections(cluster: Cluster, workload: Workload) -> Iterator[Objection]:
+    """Yield each reason why *workload* must not get a second replica, apart from its volumes and its owner."""
     template = workload.template
     if (profile := template.operator_of) and profile.single_operator:
-        return Objection(ObjectionCode.SINGLE_OPERATOR, profile.title)
+        yield Objection(ObjectionCode.SINGLE_OPERATOR, profile.title)
+        return
     if workload.replicas > 1:
-        return None
+        return
     switches = dict(_election_switches(template))
-    if off := next((name for name, is_on in switches.items() if not is_on), None):
-        return Objection(ObjectionCode.ELECTION_OFF, off)
-    software = find_software(template)
+    yield from (Objection(ObjectionCode.ELECTION_OFF, name) for name, is_on in switches.items() if not is_on)
+    software = find_software(template, cluster.software)
     if software and (second_replica := _catalogued_replica(software, template)):
-        return Objection(OBJECTIONS[second_replica], software.name) if second_replica in OBJECTIONS else None
-    if switches:
-        return None
-    if software and software.category in STORES:
-        return Objection(ObjectionCode.SEPARATE_STATE, software.name)
-    if software and software.category is not Category.SIDECAR:
+        if second_replica in OBJECTIONS:
+            yield Objection(OBJECTIONS[second_replica], software.name)
+    elif switches:
+        return
+    elif software is None or software.category in (Category.SIDECAR, Category.UNKNOWN):
+        yield from _list_signs(cluster, workload)
+    elif software.category in STORES:
+        yield Objection(ObjectionCode.SEPARATE_STATE, software.name)
+    else:
         code = ObjectionCode.RUNS_ONCE if software.category is Category.EXPORTER else ObjectionCode.NO_ELECTION
-        return Objection(code, software.name)
-    return _check_unknown_software(cluster, workload)
+        yield Objection(code, software.name)
 
 
-def is_assumed_stateless(workload: Workload) -> bool:
+def is_assumed_stateless(cluster: Cluster, workload: Workload) -> bool:
     """Return True if only the lack of contrary signs allows a second replica, so ``STATELESS_CONDITION`` applies."""
     template = workload.template
-    software = find_software(template)
+    software = find_software(template, cluster.software)
     is_catalogued = software is not None and _catalogued_replica(software, template) is not None
     return not (is_catalogued or any(_election_switches(template)))
 
 
-def _check_unknown_software(cluster: Cluster, workload: Workload) -> Objection | None:
-    """Look for signs of a datastore, a controller, or work that must happen once, in ports, names and permissions."""
-    if store := guess_datastore(workload.template):
-        return Objection(ObjectionCode.SEPARATE_STATE, store.name)
-    names = " ".join([workload.name, *(container.image_name for container in workload.template.containers[:1])])
-    if match := DATASTORE_NAME.search(names):
-        return Objection(ObjectionCode.SEPARATE_STATE, match[0])
+def is_declared_redundant(cluster: Cluster, workload: Workload) -> bool:
+    """Return True if a Model says that the software of *workload* may run twice."""
+    software = find_declared_software(workload.template, cluster.software)
+    return software is not None and _catalogued_replica(software, workload.template) is SecondReplica.REDUNDANT
+
+
+def _list_signs(cluster: Cluster, workload: Workload) -> Iterator[Objection]:
+    """Yield the signs of a datastore, a controller, or work that must happen once, in ports, names and permissions."""
+    template = workload.template
+    names = " ".join([workload.name, *(container.image_name for container in template.containers[:1])])
+    if store := guess_datastore(template):
+        yield Objection(ObjectionCode.MAY_BE_STORE, f"port {store.client_port}")
+    elif DATASTORE_NAME.search(names):
+        yield Objection(ObjectionCode.MAY_BE_STORE, "by its name")
+    for software in list_software(template):  # beside the main container
+        if software.category is Category.DATASTORE:
+            yield Objection(ObjectionCode.SEPARATE_STATE, software.name)
+    if workload.kind == "StatefulSet":
+        yield Objection(ObjectionCode.HAS_IDENTITY)
     if CONTROLLER_NAME.search(names):
-        return Objection(ObjectionCode.NO_ELECTION, "by its name")
-    if match := RUNS_ONCE_NAME.search(names):
-        return Objection(ObjectionCode.RUNS_ONCE, match[1])
-    rules = list(_granted_rules(cluster, workload.template))
+        yield Objection(ObjectionCode.NO_ELECTION, "by its name")
+    elif match := RUNS_ONCE_NAME.search(names):
+        yield Objection(ObjectionCode.RUNS_ONCE, match[1])
+    elif _can_reconcile(cluster, template):
+        yield Objection(ObjectionCode.NO_ELECTION, "by its RBAC permissions")
+    elif workload.kind != "StatefulSet" and (sign := _find_sign_of_worker(cluster, workload, names)):
+        yield Objection(ObjectionCode.SERVES_NO_REQUESTS, sign)
+
+
+def _can_reconcile(cluster: Cluster, template: PodTemplate) -> bool:
+    rules = list(_granted_rules(cluster, template))
     watches = any({"watch", ANY}.intersection(rule.verbs) for rule in rules)
     writes = any(WRITE_VERBS.intersection(rule.verbs) and set(rule.resources) - HARMLESS_WRITES for rule in rules)
-    if watches and writes:
-        return Objection(ObjectionCode.NO_ELECTION, "by its RBAC permissions")
-    return Objection(ObjectionCode.HAS_IDENTITY) if workload.kind == "StatefulSet" else None
+    return watches and writes
+
+
+def _find_sign_of_worker(cluster: Cluster, workload: Workload, names: str) -> str:
+    """Say what suggests that *workload* finds its own work; empty if nothing does, or if an HPA may copy it anyway."""
+    if any(hpa.target == workload.full_key and hpa.max_replicas > 1 for hpa in cluster.autoscalers):
+        return ""
+    services = [service for service in cluster.services if service.reaches(workload.template)]
+    if not (services or workload.template.host_ports):
+        return "no Service"
+    ports = [(service.name, port) for service in services for port in service.ports]
+    if ports and all(_is_telemetry(service, port) for service, port in ports):
+        return "only monitoring ports"
+    return "by its name" if WORKER_NAME.search(names) else ""
+
+
+def _is_telemetry(service: str, port: ServicePort) -> bool:
+    return service.endswith("-metrics") or bool(TELEMETRY_PORT.search(f"{port.name} {port.target_port}"))
 
 
 def _catalogued_replica(software: Software, template: PodTemplate) -> SecondReplica | None:

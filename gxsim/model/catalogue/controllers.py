@@ -3,7 +3,7 @@
 from functools import partial
 
 from gxsim.model.catalogue.infrastructure import KOPS, KUBESPRAY, RKE2
-from gxsim.model.catalogue.software import Category, Scaling, SecondReplica, Software, redundant
+from gxsim.model.catalogue.software import Category, ChartSetting, Scaling, SecondReplica, Software, redundant
 
 ARGO_CD_HA = "argoproj/argo-helm: charts/argo-cd, README.md 'High Availability' and values.yaml"
 PROMETHEUS_CHARTS = "prometheus-community/helm-charts"
@@ -32,7 +32,7 @@ _CONTROLLERS = (
         images=("dex",),
         source="argoproj/argo-helm: charts/argo-cd",
         scaling=(Scaling(SecondReplica.SEPARATE, "Argo CD manual, 'High Availability': in-memory database", "rundex"),),
-        high_availability="use an external OIDC provider, or a Dex of its own with shared storage",
+        high_availability="run 2 replicas of a standalone Dex with shared storage",
     ),
     _controller(
         name="Flux",
@@ -193,7 +193,8 @@ _MONITORING = (
         name="Alertmanager",
         images=("alertmanager",),
         source=PROMETHEUS_CHARTS,
-        high_availability="set replicaCount: 3 in its chart",
+        high_availability="run an Alertmanager cluster of 3",
+        chart_settings=(ChartSetting("alertmanager", "replicaCount"),),
     ),
     _monitoring(name="Pushgateway", images=("pushgateway",), source=PROMETHEUS_CHARTS),
     _monitoring(name="VictoriaMetrics", images=("victoria-metrics",), source="VictoriaMetrics/helm-charts"),

@@ -1,5 +1,7 @@
 """Custom resources that neither run long-lived pods nor change the pods, nodes or traffic of workloads."""
 
+from typing import NamedTuple
+
 ALL_KINDS = ("*",)
 # By API group. A Secret that one of them creates is judged as a Secret.
 KINDS_WITHOUT_PODS: dict[str, tuple[str, ...]] = {
@@ -51,10 +53,18 @@ def runs_no_pods(group: str, kind: str) -> bool:
     return kinds == ALL_KINDS or kind in kinds
 
 
-# How many pods an operator runs for a resource, by its kind, and a count that survives a node failure.
+class ReplicaSetting(NamedTuple):
+    """The *field* that sets the pod count, the *replicas* that survive a node failure, and their *software*."""
+
+    field: str
+    replicas: int
+    software: str = ""
+
+
+# By kind. Other operators have kinds of the same name, so the software has to match too.
 REPLICA_SETTINGS = {
-    "Cluster": "spec.instances: 3",  # CloudNativePG
-    "Prometheus": "spec.replicas: 2",
-    "Alertmanager": "spec.replicas: 3",
-    "ScaledObject": "spec.minReplicaCount: 2",  # KEDA
+    "Cluster": ReplicaSetting("spec.instances", 3, "PostgreSQL"),  # CloudNativePG
+    "Prometheus": ReplicaSetting("spec.replicas", 2, "Prometheus"),
+    "Alertmanager": ReplicaSetting("spec.replicas", 3, "Alertmanager"),
+    "ScaledObject": ReplicaSetting("spec.minReplicaCount", 2),  # KEDA
 }

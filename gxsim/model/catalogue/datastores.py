@@ -5,7 +5,7 @@ An operator profile refers to a ``Datastore`` by name, or adds its own, and take
 
 from functools import partial
 
-from gxsim.model.catalogue.software import Category, Datastore, Quorum, Software
+from gxsim.model.catalogue.software import Category, ChartSetting, Datastore, Quorum, Software
 
 # For a store whose behavior on a full disk and whose replication are not modelled.
 _other = partial(Software, category=Category.DATASTORE, is_self_contained=True)
@@ -35,7 +35,7 @@ DATASTORES = (
         at_full="ends",
         what="the server PANICs on its next WAL write and cannot restart until space is freed",
         full_disk_source="PostgreSQL manual, 'Disk Full Failure' and 'WAL Internals'; XLogWrite in xlog.c",
-        high_availability="move it to a CloudNativePG Cluster with instances: 3, or to the chart postgresql-ha",
+        high_availability="run PostgreSQL with a standby and failover, as CloudNativePG does",
     ),
     Datastore(
         name="Fabric orderer",
@@ -77,7 +77,11 @@ DATASTORES = (
         at_full="refuses",
         what="writes fail with MISCONF after the first failed snapshot or AOF write; reads continue",
         full_disk_source="redis.conf: stop-writes-on-bgsave-error yes; aof_last_write_status in server.c",
-        high_availability="run it with Sentinel (sentinel.enabled in Bitnami's chart, redis-ha.enabled in Argo CD's)",
+        high_availability="run it with Sentinel",
+        chart_settings=(
+            ChartSetting("redis", "sentinel.enabled", "bitnami"),
+            ChartSetting("argo-cd", "redis-ha.enabled"),
+        ),
     ),
     Datastore(
         name="Prometheus",
@@ -88,7 +92,10 @@ DATASTORES = (
         at_full="drops",
         what="scrapes and compaction fail; queries continue",
         full_disk_source="Prometheus tsdb/head_append.go Commit, scrape/scrape.go: the append's error fails the scrape",
-        high_availability="run 2 as a StatefulSet (server.statefulSet.enabled and server.replicaCount in its chart)",
+        high_availability="run 2 servers, each with its own volume",
+        chart_settings=(
+            ChartSetting("prometheus", "server.statefulSet.enabled and server.replicaCount", "prometheus/"),
+        ),
     ),
     Datastore(
         name="Loki",
@@ -107,7 +114,7 @@ DATASTORES = (
         at_full="refuses",
         what="SQLite rejects writes; dashboards remain readable",
         full_disk_source="SQLite result code SQLITE_FULL",
-        high_availability="point it at an external database, turn persistence off and run 2 replicas",
+        high_availability="run 2 replicas that share an external database",
     ),
     Datastore(
         name="etcd",
@@ -145,7 +152,7 @@ DATASTORES = (
         at_full="refuses",
         what=WRITES_WAIT,
         full_disk_source=FULL_MYSQL,
-        high_availability="move it to a Galera cluster of 3, such as the chart mariadb-galera",
+        high_availability="run a Galera cluster of 3",
     ),
     Datastore(
         name="MongoDB",
@@ -161,7 +168,8 @@ DATASTORES = (
             has_volume=True,  # Routers (mongos) have no volume.
             peer_ports=(27017,),
         ),
-        high_availability="run a replica set of 3 (architecture: replicaset in Bitnami's chart)",
+        high_availability="run a replica set of 3",
+        chart_settings=(ChartSetting("mongodb", "architecture: replicaset", "bitnami"),),
     ),
     Datastore(
         name="RabbitMQ",
@@ -176,7 +184,8 @@ DATASTORES = (
             source="RabbitMQ documentation, 'Quorum Queues': a queue is available while a majority of its members is",
             peer_ports=(25672,),
         ),
-        high_availability="run a cluster of 3 (replicaCount in Bitnami's chart) with quorum queues",
+        high_availability="run a cluster of 3 with quorum queues",
+        chart_settings=(ChartSetting("rabbitmq", "replicaCount", "bitnami"),),
     ),
     Datastore(
         name="Elasticsearch",
@@ -282,7 +291,8 @@ DATASTORES = (
             effect="writes fail",
             source="MinIO documentation, 'Erasure Coding': a write needs more than half of a set's drives",
         ),
-        high_availability="run it distributed (mode: distributed in Bitnami's chart)",
+        high_availability="run MinIO in distributed mode",
+        chart_settings=(ChartSetting("minio", "mode: distributed", "bitnami"),),
     ),
     Datastore(
         name="ClickHouse Keeper",

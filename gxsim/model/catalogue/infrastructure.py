@@ -206,7 +206,7 @@ _REGISTRIES = (
         ),
         source="goharbor/harbor-helm: values.yaml",
         needs_all_images=True,
-        high_availability="use an external database, Redis and storage, then set core.replicas and registry.replicas",
+        high_availability="run Harbor's components twice, on an external database, Redis and storage",
     ),
 )
 

@@ -1,20 +1,23 @@
 """Find the catalogue entry of an image or of a pod template."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import cache, lru_cache
 from typing import NamedTuple
 
+from gxsim.model.base.declared_software import DeclaredSoftware
 from gxsim.model.catalogue.controllers import CONTROLLERS
 from gxsim.model.catalogue.datastores import DATASTORES
 from gxsim.model.catalogue.infrastructure import INFRASTRUCTURE
-from gxsim.model.catalogue.software import Category, Software
+from gxsim.model.catalogue.software import Category, Scaling, SecondReplica, Software
+from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.pod import Container, PodTemplate
 
 CATALOGUE: tuple[Software, ...] = (*DATASTORES, *INFRASTRUCTURE, *CONTROLLERS)
 PROXY_NAME = re.compile("proxy|bouncer|pool|router|exporter")  # these use the port of a datastore without being one
+CHART_VERSION = re.compile(r"-v?\d+\.\d.*")
 
 
 class ImageMatch(NamedTuple):
@@ -24,11 +27,14 @@ class ImageMatch(NamedTuple):
     pattern: str
 
 
-def find_software(template: PodTemplate) -> Software | None:
+def find_software(template: PodTemplate, declared: Sequence[DeclaredSoftware] = ()) -> Software | None:
     """Return what pods of *template* are, judged by their first container that is no sidecar, or None if unknown.
 
-    A Job often borrows an image for its CLI, so check the kind of the workload where that matters.
+    A Job often borrows an image for its CLI, so check the kind of the workload where that matters. The entries that
+    a Model has *declared* come first.
     """
+    if declared and (software := find_declared_software(template, declared)):
+        return software
     sidecars = []
     for container in template.containers:
         software = find_container_software(container)
@@ -38,6 +44,43 @@ def find_software(template: PodTemplate) -> Software | None:
             return software
         sidecars.append(software)
     return min(sidecars, key=lambda software: software.category is Category.SIDECAR, default=None)
+
+
+def find_declared_software(template: PodTemplate, declared: Sequence[DeclaredSoftware]) -> Software | None:
+    """Return the first of a Model's entries that matches the main container of *template*, or None."""
+    containers = (template.manifest.get("spec") or {}).get("containers") or ()
+    for container, fields in zip(template.containers, containers, strict=False):
+        line = " ".join(map(str, [*(fields.get("command") or ()), *(fields.get("args") or ())]))
+        words = {"", *line.split(), *(word.rpartition("/")[2] for word in line.split())}
+        for entry in declared:
+            if entry.component in words and any(_matches(_segments(container.image), image) for image in entry.images):
+                return _as_software(entry, find_container_software(container))
+        known = find_container_software(container)
+        if not (known and known.is_sidecar):
+            break
+    return None
+
+
+def _as_software(entry: DeclaredSoftware, known: Software | None) -> Software:
+    """Return the facts of *entry*, on top of the *known* ones about the same image."""
+    software = known or Software(name="", category=Category.UNKNOWN, images=entry.images, source=entry.source)
+    if entry.second_replica:
+        software = replace(software, scaling=(Scaling(SecondReplica[entry.second_replica.upper()], entry.source),))
+    if entry.high_availability:
+        software = replace(software, high_availability=entry.high_availability.rstrip("."), chart_settings=())
+    return replace(software, name=entry.name, is_background=software.is_background or entry.background)
+
+
+def identify_software(workload: Workload, declared: Sequence[DeclaredSoftware] = ()) -> Software | None:
+    """Return what *workload* runs if its image says so, or if its chart confirms what its port suggests."""
+    guess = guess_datastore(workload.template)
+    is_confirmed = guess is not None and find_chart_name(workload) in guess.images
+    return find_software(workload.template, declared) or (guess if is_confirmed else None)
+
+
+def find_chart_name(workload: Workload) -> str:
+    """Return the name of the Helm chart in the labels of *workload*; empty if there is none."""
+    return CHART_VERSION.sub("", workload.labels.get("helm.sh/chart") or workload.labels.get("chart", ""))
 
 
 def guess_datastore(template: PodTemplate) -> Software | None:
@@ -70,11 +113,15 @@ def find_container_software(container: Container) -> Software | None:
 @lru_cache(maxsize=1 << 12)
 def match_image(image: str) -> ImageMatch | None:
     """Return the entry with the most specific pattern that matches *image*, or None."""
-    segments = image.partition("@")[0].split("/")
-    segments[-1] = segments[-1].partition(":")[0]
+    segments = _segments(image)
     by_name, wildcards = _index()
     candidates = (*by_name.get(segments[-1], ()), *(match for text, match in wildcards if text in image))
     return next((match for match in candidates if _matches(segments, match.pattern)), None)
+
+
+def _segments(image: str) -> list[str]:
+    *folders, name = image.partition("@")[0].split("/")
+    return [*folders, name.partition(":")[0]]
 
 
 def _matches(segments: list[str], pattern: str) -> bool:

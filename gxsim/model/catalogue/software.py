@@ -29,6 +29,7 @@ class Category(Enum):
     DATASTORE = "datastore"
     SIDECAR = "sidecar"
     APPLICATION = "application"
+    UNKNOWN = "unknown"  # declared in a Model
 
 
 class SecondReplica(Enum):
@@ -47,6 +48,15 @@ class Scaling:
     second_replica: SecondReplica
     source: str
     component: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class ChartSetting:
+    """The *values* that make a program redundant in the *chart* of that name, whose images contain *vendor*."""
+
+    chart: str
+    values: str
+    vendor: str = ""
 
 
 def redundant(source: str) -> tuple[Scaling, ...]:
@@ -88,8 +98,8 @@ class Software:
         For a datastore, its default port, by which an image of another name is suspected to contain it.
     scaling
         What a second replica does; the first match applies. Without one, only leader election allows it.
-    high_availability
-        How to make it redundant where a second replica does not, as an imperative clause.
+    high_availability, chart_settings
+        How to make it redundant where a second replica does not, as an imperative clause, and how its charts do that.
     """
 
     name: str
@@ -108,6 +118,7 @@ class Software:
     client_port: int | None = None
     scaling: tuple[Scaling, ...] = ()
     high_availability: str = ""
+    chart_settings: tuple[ChartSetting, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from gxsim.model.base.declared_software import DeclaredSoftware
 from gxsim.model.base.notes import NOT_MODELLED, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.control_plane import Flag
@@ -589,6 +590,7 @@ class Cluster:
     access_objects: tuple[RawObject, ...] = field(default=(), compare=False)
     accounts: frozenset[tuple[str, str]] = frozenset()
     whole_lists: frozenset[tuple[str, str]] = frozenset()
+    software: tuple[DeclaredSoftware, ...] = ()  # the catalogue entries of the Model
     with_standby: frozenset[str] = frozenset()
     pods_of_absent_nodes: tuple[Pod, ...] = ()  # as read, unless node shapes replace their nodes
     has_placeholder_nodes: bool = False  # only node names are known, from the pods of a snapshot without Nodes

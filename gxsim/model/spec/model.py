@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cached_property
 
+from gxsim.model.base.declared_software import DeclaredSoftware
 from gxsim.model.base.fields import INFORMATIONAL, spec
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.k8s.metrics import HostUsage, Usage
@@ -273,6 +274,7 @@ class Model:
         (), doc="Dependencies of workloads. A Model that contains only these extends another Model"
     )
     impact_classes: tuple[ClassOverride, ...] = spec((), doc="Impact classes that replace the detected ones")
+    software: tuple[DeclaredSoftware, ...] = spec((), doc="Catalogue entries for your own software")
     planned_services: PlannedServices | None = spec(None, doc="Services that have no workload on purpose")
     dns: Dns | None = spec(None, doc="Public DNS name")
     edges: tuple[Edge, ...] = spec((), doc="Reverse proxies outside Kubernetes")

@@ -7,6 +7,7 @@ from dataclasses import replace
 from gxsim.model.spec.suite import Accepted
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
+from gxsim.report.markdown import fix_markdown
 from gxsim.report.text.grid import Grid
 from gxsim.report.text.markdown import SIGNS, escape_markdown, grid_markdown, table_markdown
 
@@ -28,7 +29,7 @@ def format_comment(answer: Answer, namespace: str = "", acceptance: str = "") ->
     title = f"### gxsim: {sign}{answer.status_word}: {escape_markdown(answer.headline)}"
     closing = [
         *map(escape_markdown, answer.facts),
-        *(f"**Fix:** {escape_markdown(fix.text)}" for fix in answer.fixes),
+        *map(fix_markdown, answer.fixes),
         *(f"> {escape_markdown(caveat)}" for caveat in ranked_caveats(answer, namespace)[:MAX_CAVEATS]),
         *([acceptance] if acceptance else []),
     ]

@@ -143,7 +143,7 @@ def _fix(gain: Row, input_options: Sequence[str]) -> Fix:
     elif gain["workload"]:
         step = f"for {name_in(gain['workload'])}, {step}"
     clauses = [step, *gain["caveat"].items]
-    if gain["goal"] == OUTAGE and gain["change"].action:  # the action says how to replicate
+    if gain["goal"] == OUTAGE and gain["change"].grounds:
         clauses = [clause for clause in clauses if clause != STANDBY_CONDITION]
     if gain["goal"] != PRICE and gain["saved_per_month"]:
         clauses.append(f"it costs {_monthly(-gain['saved_per_month'], gain)}")

@@ -3,6 +3,7 @@
 import math
 import shlex
 import textwrap
+from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from enum import IntEnum, auto
@@ -12,10 +13,10 @@ from typing import Any
 
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import QUORUM
-from gxsim.analysis.remediation import fixes
 from gxsim.analysis.remediation.advice_tables import ADVICE
-from gxsim.analysis.remediation.fixes import TOLERATION_S, FixKind, ObjectionCode
-from gxsim.analysis.remediation.plan import NOT_SIMULATED, FixCell
+from gxsim.analysis.remediation.changes import format_changes
+from gxsim.analysis.remediation.fixes import NOT_SIMULATED, FixKind
+from gxsim.analysis.remediation.plan import FixCell
 from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT, Risks
 from gxsim.analysis.remediation.scopes import LONG_OUTAGE_S
 from gxsim.analysis.remediation.second_replica import STANDBY_CONDITION, STATELESS_CONDITION
@@ -36,18 +37,6 @@ INPUT_OPTIONS = (
     *("-f", "--context", "--kubeconfig", "-n", "--seed"),
     *("--node-shape", "--scheduler-config", "--set-var", "--with"),
 )
-# The first form names the workloads. The second follows a step that has named them.
-INSTRUCTIONS = {
-    FixKind.REPLICA: ("scale {names} to 2 replicas", "add a replica"),
-    FixKind.SPREAD: ("spread {names} across nodes", "spread across nodes"),
-    FixKind.ZONE_SPREAD: ("spread {names} across zones", "spread across zones"),
-    FixKind.MAX_REPLICAS: ("raise maxReplicas of {names} to {size}", "raise maxReplicas to {size}"),
-    FixKind.STANDBY: ("add a standby for {names}", "add a standby"),
-    FixKind.ANY_NODE: ("let {names} run on other nodes", "allow other nodes"),
-    FixKind.TOLERATE_TAINT: ("let {names} tolerate {argument}", "tolerate {argument}"),
-    FixKind.PDB: ("add a PDB for {names}", "add a PDB"),
-    FixKind.FAST_EVICTION: ("set tolerationSeconds: {seconds} on {names}", "set tolerationSeconds: {seconds}"),
-}
 CLUSTER_INSTRUCTIONS = {
     FixKind.UNCORDON: "uncordon {name}",
     FixKind.ADD_NODE: "add a node like {name}",
@@ -94,11 +83,15 @@ def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = (), endle
             conditional.append(fix)
     actions = (action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["is_best"])
     short_name = next((advice["change"].short_name for advice in tables[ADVICE.name].typed_rows()), name_in)
+    unprevented = {advice["object"] for advice in tables[ADVICE.name].typed_rows() if _stays_long(advice)}
     safest_first = sorted(actions, key=lambda action: list(RISKS).index(action["action"]))
     for group in _group(safest_first, lambda action: (action["is_under_way"], action["action"])):
         rank = min(map(_recovery_rank, group))  # prevention comes first, unless the outage is under way
         impact_class = ImpactClass.CRITICAL if rank is _Rank.ENDS_ONGOING else ImpactClass.ORDINARY
-        ranked.append(((-impact_class, rank), _recovery_fix(group, endless, short_name)))
+        fix = _recovery_fix(group, endless, short_name)
+        if any(action["action"] == TAINT and action["object"] in unprevented for action in group):
+            fix = replace(fix, is_contingency=False)
+        ranked.append(((-impact_class, rank), fix))
     in_order = [fix for _, fix in sorted(ranked, key=lambda item: item[0])]
     first = next((fix for fix in in_order if fix in conditional), None)
     return [
@@ -117,15 +110,13 @@ def advice_caveats(tables: Mapping[str, Table]) -> list[str]:
 
 
 def no_fix_facts(tables: Mapping[str, Table]) -> list[str]:
-    """Say that the search found no fix, and whether it ruled out a forced deletion. Bare pods have a known fix."""
+    """Say that the search found no fix, and whether it ruled out a forced deletion."""
     if ADVICE.name not in tables or advice_caveats(tables):
         return []
     if any(not fix.is_contingency for fix in advice_fixes(tables)):
         return []
-    rows = (
-        advice for advice in tables[ADVICE.name].typed_rows() if advice["impact_class"] is not ImpactClass.BACKGROUND
-    )
-    unfixed = [advice for advice in rows if str(advice["caveat"]) != ObjectionCode.BARE_POD.value]
+    rows = tables[ADVICE.name].typed_rows()
+    unfixed = [advice for advice in rows if advice["impact_class"] is not ImpactClass.BACKGROUND]
     if not unfixed:
         return []
     forced = [action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["action"] == FORCE]
@@ -139,7 +130,8 @@ def long_outage_facts(tables: Mapping[str, Table]) -> list[str]:
     """Name the workloads with a long outage and no fix, so that the other fixes do not seem to cover them."""
     rows = tables[ADVICE.name].typed_rows() if ADVICE.name in tables else ()
     long = (advice for advice in rows if _seconds(advice["none_s"]) > LONG_OUTAGE_S)
-    unfixed = [advice for advice in long if advice["workload"] and not _has_fix(advice)]
+    felt = (advice for advice in long if advice["impact_class"] is not ImpactClass.BACKGROUND)
+    unfixed = [advice for advice in felt if advice["workload"] and not _has_fix(advice)]
     if tried := [advice for advice in unfixed if advice["is_tried"] or advice["caveat"]]:
         return [_fit(lambda names: f"No fix found for {names} (-v).", _shortest_names(tried))]
     if unfixed:
@@ -192,39 +184,43 @@ def as_sentence(clause: str) -> str:
 
 def instruction(change: FixCell, names: str) -> str:
     """Word *change* as an imperative clause about the workloads *names*."""
-    if change.action:
-        return f"for {names}, {change.action}"
-    steps, is_named = [], False
-    for fix, label in zip(change.fixes, change.labels, strict=True):
-        if fix.kind in INSTRUCTIONS:
-            template, is_named = INSTRUCTIONS[fix.kind][is_named], True
-        else:
-            template = CLUSTER_INSTRUCTIONS[fix.kind]
-        steps.append(_fill(template, fix, label, names))
+    if change.grounds:
+        return f"decide on {names}: {change.grounds}"
+    steps = _cluster_steps(change)
+    if change.changes:
+        steps.append(f"change {names}: {format_changes(change.changes)}")
     return listed(steps, len(steps))
 
 
 def short_instruction(change: FixCell) -> str:
     """Word *change* for a table row that already names the workload."""
-    if change.action:
-        return change.action
-    steps = []
-    for fix, label in zip(change.fixes, change.labels, strict=True):
-        template = INSTRUCTIONS[fix.kind][1] if fix.kind in INSTRUCTIONS else CLUSTER_INSTRUCTIONS[fix.kind]
-        steps.append("add a node" if fix.kind == FixKind.ADD_NODE else _fill(template, fix, label))
-    return ", ".join(steps)
+    if change.grounds:
+        return "decide on a standby"
+    return ", ".join([*_cluster_steps(change, {FixKind.ADD_NODE: "add a node"}), *map(str, change.changes)])
 
 
-def _fill(template: str, fix: fixes.Fix, label: str, names: str = "") -> str:
-    """Fill in the placeholders of an instruction *template* for *fix*."""
-    return template.format(
-        names=names, name=fix.target.name, argument=fix.argument, label=label, size=fix.size, seconds=TOLERATION_S
+def _cluster_steps(change: FixCell, shorter: Mapping[FixKind, str] = {}) -> list[str]:
+    """Word the fixes of *change* that edit no workload. Those that repeat are counted."""
+    templates = {**CLUSTER_INSTRUCTIONS, **shorter}
+    steps = Counter(
+        templates[fix.kind].format(name=fix.target.name, argument=fix.argument, label=label)
+        for fix, label in zip(change.fixes, change.labels, strict=True)
+        if fix.kind in templates
     )
+    return [f"{step} ({count} times)" if count > 1 else step for step, count in steps.items()]
 
 
 def _has_fix(advice: Row) -> bool:
     """Return True if the search found a change, or a step that it leaves to the operator."""
-    return bool(advice["change"] or advice["change"].action or (advice["is_tried"] and advice["caveat"]))
+    return bool(advice["change"] or advice["change"].grounds or (advice["is_tried"] and advice["caveat"]))
+
+
+def _stays_long(advice: Row) -> bool:
+    """Return True if no change keeps the outage short, so that only a recovery action does."""
+    is_changed = advice["change"] and not advice["change"].grounds
+    return (
+        not _is_proposed(advice) and _seconds(advice["none_with_change_s" if is_changed else "none_s"]) > LONG_OUTAGE_S
+    )
 
 
 def _is_proposed(advice: Row) -> bool:
@@ -241,14 +237,16 @@ def _group(rows: Iterable[Row], key: Callable[[Row], Hashable]) -> list[list[Row
 def _change_key(advice: Row) -> Hashable:
     """Identify the changes that read the same apart from their workload."""
     outcome = advice["none_with_change_s"] == 0, _is_proposed(advice), advice["impact_class"] is ImpactClass.BACKGROUND
-    return advice["change"].labels, advice["change"].action, _own_caveats(advice), advice["lost_before"], outcome
+    change = advice["change"]
+    wording = change.labels, format_changes(change.changes), change.grounds, _own_caveats(advice)
+    return wording, advice["lost_before"], outcome
 
 
 def _own_caveats(advice: Row) -> tuple[str, ...]:
-    """Return the caveats of a fix, except those that its action implies or that an answer states only once."""
+    """Return the caveats of a fix, except those that its decision implies or that an answer states only once."""
     if not (advice["is_tried"] or advice["change"]):
         return ()
-    general = (STATELESS_CONDITION, NOT_SIMULATED, *([STANDBY_CONDITION] if advice["change"].action else ()))
+    general = (STATELESS_CONDITION, NOT_SIMULATED, *([STANDBY_CONDITION] if advice["change"].grounds else ()))
     return tuple(text for text in advice["caveat"].items if text not in general)
 
 
@@ -267,10 +265,11 @@ def _recovery_rank(action: Row) -> _Rank:
 
 
 def _manual_fix(group: Sequence[Row]) -> Fix:
-    """Word what the search leaves to the operator, such as setting up a database failover."""
-    first, *others = _own_caveats(group[0]) or [group[0]["change"].action]
-    text = _fit(lambda names: f"For {names}, {first}.", _shortest_names(group))
-    return Fix(" ".join([text, *map(as_sentence, others)]))
+    """Word what the search leaves to the operator: a repair that has to come first, or a decision."""
+    names = _shortest_names(group)
+    if caveats := _own_caveats(group[0]):
+        return Fix(" ".join([_fit(lambda text: f"For {text}, {caveats[0]}.", names), *map(as_sentence, caveats[1:])]))
+    return Fix(_fit(lambda text: as_sentence(instruction(group[0]["change"], text)), names), is_decision=True)
 
 
 def _shortest_names(group: Sequence[Row]) -> list[str]:
@@ -288,23 +287,24 @@ def _change_fix(group: Sequence[Row], command: Sequence[str], endless: str) -> F
     workloads = list(dict.fromkeys(change.short_name(advice["workload"] or advice["object"]) for advice in group))
     downtimes_s = [(_seconds(advice["none_s"]), _seconds(advice["none_with_change_s"])) for advice in group]
     effect = _effect(downtimes_s, endless)
-    names_workloads = any(fix.kind in INSTRUCTIONS for fix in change.fixes)
+    names_workloads = bool(change.changes or change.grounds)
 
     def describe(names: str) -> str:
         if _is_proposed(group[0]):
             return as_sentence(f"{instruction(change, names)} ({NOT_SIMULATED})")
         subject = "downtime" if names_workloads or not group[0]["workload"] else f"{names}:"
-        if change.action:
-            subject = "with failover:"
+        if change.grounds:
+            return as_sentence(f"{instruction(change, names)}. With a standby and failover: {effect}")
         return as_sentence(f"{instruction(change, names)} ({subject} {effect})")
 
     summary = _fit(describe, workloads if names_workloads else _shortest_names(group))
     text = " ".join([summary, *map(as_sentence, _own_caveats(group[0]))])
     if not command:
-        return Fix(text)
+        return Fix(text, is_decision=bool(change.grounds))
     if failed_nodes := group[0]["lost_before"]:
         command = _lose_command(failed_nodes.items, command)
-    return Fix(text, list(dict.fromkeys(f"{shlex.join(command)} {advice['options']}" for advice in group)))
+    commands = dict.fromkeys(f"{shlex.join(command)} {advice['options']}" for advice in group)
+    return Fix(text, list(commands), is_decision=bool(change.grounds))
 
 
 def _lose_command(nodes: Sequence[str], command: Sequence[str]) -> list[str]:

@@ -37,6 +37,7 @@ class Fix:
 
     Commands appear with ``-v``, in Markdown and on pages. A ``safeguard`` always precedes them. A
     contingency is an emergency action for an outage that has not happened, which the terminal shows only with ``-v``.
+    A decision gives the cause where no change is safe, and is not labelled as a fix.
     """
 
     text: str
@@ -44,6 +45,7 @@ class Fix:
     safeguard: Sequence[str] = ()
     is_destructive: bool = False
     is_contingency: bool = False
+    is_decision: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,12 +7,12 @@ from pathlib import Path
 
 from gxsim.analysis.core.failures import FailureKind
 from gxsim.analysis.placement.cost import summarise_cost
+from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.fixes import FixKind
-from gxsim.analysis.remediation.plan import Decision, FixCell, Plan, Standing, Step
+from gxsim.analysis.remediation.plan import Decision, Plan, Standing, Step
 from gxsim.analysis.remediation.second_replica import STATELESS_CONDITION
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.node_pool import find_pool
-from gxsim.report.common.advice import as_sentence, short_instruction
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.patch_files import PATCHES
 from gxsim.report.terminal import MAX_FIXES
@@ -67,7 +67,7 @@ def change_grid(plan: Plan) -> Grid:
 
 def describe_step(step: Step) -> str:
     """Word the fixes of *step*, without the name of its workload."""
-    return short_instruction(FixCell(step.fixes, ("",) * len(step.fixes)))
+    return format_changes(step.changes)
 
 
 def plan_facts(plan: Plan) -> Iterator[str]:
@@ -105,23 +105,18 @@ def plan_caveats(plan: Plan) -> Iterator[str]:
 
 
 def decision_fixes(plan: Plan) -> list[Fix]:
-    """Word the decisions of *plan*, those with the same step together."""
+    """Word the decisions of *plan*, those with the same grounds together."""
     groups: dict[tuple[bool, str], list[str]] = {}
     for decision in plan.decisions:
-        groups.setdefault((_is_zonal(decision), _action(decision)), []).append(_short_name(plan, decision.name))
+        groups.setdefault((_is_zonal(decision), str(decision.grounds)), []).append(_short_name(plan, decision.name))
     return [
-        Fix(as_sentence(f"for {listed(names, 3)}{' in a zone failure' if is_zonal else ''}, {action}"))
-        for (is_zonal, action), names in sorted(groups.items(), key=lambda group: group[0][0])
+        Fix(f"Decide on {listed(names, 3)}{' (zone failure)' if is_zonal else ''}: {grounds}.", is_decision=True)
+        for (is_zonal, grounds), names in sorted(groups.items(), key=lambda group: group[0][0])
     ]
 
 
 def _is_zonal(decision: Decision) -> bool:
     return all(advice.failure.kind == FailureKind.ZONE for advice in decision.outages)
-
-
-def _action(decision: Decision) -> str:
-    reason = f" ({decision.reason})" if decision.reason else ""
-    return decision.action or f"no safe fix was found{reason}"
 
 
 def _describe_rest(plan: Plan) -> str:
@@ -171,8 +166,7 @@ def _step_grid(plan: Plan) -> Grid:
 
 def _decision_grid(plan: Plan) -> Grid:
     rows = tuple(
-        row(decision.name, decision.outages[0].failure.label, str(decision.reason or "no known fix applies"))
-        for decision in plan.decisions
+        row(decision.name, decision.outages[0].failure.label, decision.grounds.cause) for decision in plan.decisions
     )
     columns = tuple(Heading(title, keep_if_constant=True) for title in ("Workload", "Failure", "Why it has no patch"))
     return Grid(name="plan", title="Decisions", columns=columns, rows=rows)

@@ -58,9 +58,7 @@ OUT_OF_SERVICE = "add the node.kubernetes.io/out-of-service taint"
 UNDO_ROLLOUT = "run kubectl rollout undo (Kubernetes does not roll back after the progress deadline)"
 RELAX_RULE = "relax the affinity or spread constraint, or add a node that satisfies it"
 REMEDIES: dict[str, str] = {
-    Cause.VOLUME: "restore the node that holds the data",
-    Cause.VOLUME_ZONE: "restore the node, or add one in its zone and, once the failed node is powered off, "
-    f"{OUT_OF_SERVICE}",
+    Cause.VOLUME_ZONE: f"add a node in its zone and, once the failed node is powered off, {OUT_OF_SERVICE}",
     Cause.DATA_LOST: "delete the PVC and the pod to start with an empty volume",
     Cause.HOST_PATH: "create the path on the node, or use a hostPath type that creates it",
     Cause.ATTACH: "wait for the volume to detach, or force-detach it once the old node is powered off",
@@ -77,9 +75,8 @@ REMEDIES: dict[str, str] = {
     Cause.CONTROL_PLANE: "restore the API server, controller manager and scheduler",
     Cause.NOT_DETECTED: "wait for the node to be marked NotReady",
     Cause.TOLERATION: "wait for the toleration to expire, or delete the pod",
-    Cause.NOT_EVICTED: f"restore the nodes, or {OUT_OF_SERVICE} once they are powered off",
-    Cause.TERMINATION: f"restore the node, or {OUT_OF_SERVICE} once it is powered off",
-    Cause.DAEMON_SET: "restore the node",
+    Cause.NOT_EVICTED: f"{OUT_OF_SERVICE} once the nodes are powered off",
+    Cause.TERMINATION: f"{OUT_OF_SERVICE} once the node is powered off",
     Cause.NODE_NAME: "remove nodeName from the pod template",
     Cause.BARE_POD: "recreate the pod manually",
     Cause.UNSIMULATED_OWNER: "check whether its owner recreates the pod",
@@ -109,7 +106,7 @@ MANAGED_REMEDIES: dict[str, str] = {
     Cause.MISSING_PVC: THROUGH_OWNER,
     Cause.ADMISSION: f"change the policy that rejects the pod, or {THROUGH_OWNER}",
     Cause.PDB: THROUGH_OWNER,
-    Cause.NODE_NAME: "restore the node",
+    Cause.NODE_NAME: THROUGH_OWNER,
     Cause.IMAGE_NEVER_PULLED: "load the image onto the node",
     Cause.LOCAL_IMAGE: "push the image to a registry",
     Cause.CONFIGURATION: "create the missing ConfigMap, Secret or key",
@@ -117,7 +114,7 @@ MANAGED_REMEDIES: dict[str, str] = {
     Cause.GATED: "check the controller responsible for its scheduling gates",
 }
 ADD_MATCHING_NODE = "add a node that satisfies the affinity or spread constraint"
-STILL_WRITES = "restore the node: the pod is still running there and can write to its volume"
+STILL_WRITES = "do not replace the pod: it is still running and can write to its volume"
 
 
 def format_cause(cause: str) -> str:

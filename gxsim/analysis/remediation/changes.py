@@ -1,0 +1,121 @@
+"""State fixes as changes: the object, the field, and its current and new value."""
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Fix, FixKind
+from gxsim.analysis.remediation.patches import has_unsafe_surge, pdb_patch
+from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.k8s.cluster import Cluster, PodDisruptionBudget, Workload
+from gxsim.model.k8s.node import PLATFORM_LABELS
+from gxsim.model.k8s.pod import DEFAULT_TOLERATION_S, PodTemplate
+
+HPA, PDB = "HorizontalPodAutoscaler", "PodDisruptionBudget"
+PREFIXES = {HPA: "HPA ", PDB: "PDB "}
+UNSET = "none"
+SPREAD_FIELD = "topologySpreadConstraints"
+TEMPLATE_FIXES = frozenset({FixKind.FAST_EVICTION, FixKind.ANY_NODE, FixKind.TOLERATE_TAINT, *TOPOLOGY_KEYS})
+
+
+class Change(NamedTuple):
+    """A *field* of an *object*, with its *current* and *new* value. Lists and mappings are abbreviated."""
+
+    object: ObjectRef
+    field: str
+    current: str
+    new: str
+
+    def __str__(self) -> str:
+        return f"{PREFIXES.get(self.object.kind, '')}{self.field} {self.current} → {self.new}"
+
+
+def format_changes(changes: Iterable[Change]) -> str:
+    """Join the *changes* to one workload, its HPA and its PDB."""
+    return ", ".join(map(str, changes))
+
+
+def list_changes(cluster: Cluster, workload: Workload, fixes: Iterable[Fix]) -> tuple[Change, ...]:
+    """Return what the patches for *fixes* change in *workload*, its HPA and its PDB."""
+    fixes = list(fixes)
+    changes = [change for fix in fixes for change in _changes_of(cluster, workload, fix)]
+    if has_unsafe_surge(workload) and any(fix.kind in TEMPLATE_FIXES for fix in fixes):
+        changes.append(Change(ObjectRef(*workload.full_key), "strategy", workload.update_strategy, "Recreate"))
+    return tuple(change for change in changes if change.current != change.new)
+
+
+def scale_to(cluster: Cluster, workload: Workload, replicas: int) -> tuple[Change, ...]:
+    """Return the changes that give *workload* at least so many *replicas*, through its HPA if it has one."""
+    ref, counts = ObjectRef(*workload.full_key), {"replicas": workload.replicas}
+    for hpa in cluster.autoscalers:
+        if hpa.target == workload.full_key:
+            ref = ObjectRef(HPA, hpa.namespace, hpa.name)
+            counts = {"minReplicas": hpa.min_replicas, "maxReplicas": hpa.max_replicas}
+    return tuple(Change(ref, field, str(count), str(replicas)) for field, count in counts.items() if count < replicas)
+
+
+def allow_one_eviction(pdb: PodDisruptionBudget) -> tuple[Change, ...]:
+    """Return the changes that give *pdb* ``maxUnavailable: 1``."""
+    ref = ObjectRef(PDB, pdb.namespace, pdb.name)
+    limits = {"minAvailable": (pdb.min_available, None), "maxUnavailable": (pdb.max_unavailable, 1)}
+    return tuple(Change(ref, field, _text(old), _text(new)) for field, (old, new) in limits.items() if old != new)
+
+
+def _text(value: object) -> str:
+    return UNSET if value is None else str(value)
+
+
+def _changes_of(cluster: Cluster, workload: Workload, fix: Fix) -> Iterator[Change]:
+    ref, template = ObjectRef(*workload.full_key), workload.template
+    hpa = next((hpa for hpa in cluster.autoscalers if hpa.target == workload.full_key), None)
+    match fix.kind:
+        case FixKind.REPLICA:
+            yield from scale_to(cluster, workload, 2)
+        case FixKind.MAX_REPLICAS if hpa:
+            yield Change(ObjectRef(HPA, hpa.namespace, hpa.name), "maxReplicas", str(hpa.max_replicas), str(fix.size))
+        case FixKind.SPREAD | FixKind.ZONE_SPREAD:
+            yield Change(ref, SPREAD_FIELD, *_spread_values(template, TOPOLOGY_KEYS[fix.kind]))
+        case FixKind.FAST_EVICTION:
+            yield Change(ref, "tolerationSeconds", _toleration_seconds(template), str(TOLERATION_S))
+        case FixKind.TOLERATE_TAINT:
+            yield Change(ref, f"tolerations[{fix.argument}]", UNSET, "Exists")
+        case FixKind.ANY_NODE:
+            yield from (Change(ref, field, value, UNSET) for field, value in _node_constraints(template))
+        case FixKind.PDB:
+            patch = pdb_patch(cluster, workload)
+            if patch.is_new:
+                yield Change(ObjectRef(PDB, patch.namespace, patch.name), "maxUnavailable", UNSET, "1")
+            for pdb in cluster.disruption_budgets:
+                if (pdb.namespace, pdb.name) == (patch.namespace, patch.name):
+                    yield from allow_one_eviction(pdb)
+
+
+def _spread_values(template: PodTemplate, key: str) -> tuple[str, str]:
+    """Abbreviate the spread constraints of *template* before and after it gets a strict one on *key*."""
+    domain, rules = key.rpartition("/")[2], template.topology_spread_constraints
+    rule = next((rule for rule in rules if rule.topology_key == key), None)
+    if rule is None:
+        others = [rule.topology_key.rpartition("/")[2] for rule in rules]
+        return "+".join(others) or UNSET, "+".join([*others, domain])
+    if not (rule.selector and rule.selector.matches(template.labels)):
+        return f"{domain} (selects other pods)", f"{domain} (its own pods)"
+    if rule.when_unsatisfiable != "DoNotSchedule":
+        return f"{domain} ({rule.when_unsatisfiable})", f"{domain} (DoNotSchedule)"
+    return f"{domain} (maxSkew {rule.max_skew})", f"{domain} (maxSkew 1)"
+
+
+def _toleration_seconds(template: PodTemplate) -> str:
+    for toleration in template.tolerations:
+        if toleration.key in ("", UNREACHABLE_KEY) and toleration.effect in ("", "NoExecute"):
+            return "unlimited" if toleration.toleration_s is None else f"{toleration.toleration_s:g}"
+    return f"{DEFAULT_TOLERATION_S:g}"
+
+
+def _node_constraints(template: PodTemplate) -> Iterator[tuple[str, str]]:
+    if template.node_name:
+        yield "nodeName", template.node_name
+    for key, value in template.node_selector.items():
+        if key not in PLATFORM_LABELS:
+            yield f"nodeSelector[{key}]", value
+    if template.node_affinity:
+        yield "nodeAffinity", "required"
