@@ -4,6 +4,7 @@ Start with ``write_at_source``.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -19,6 +20,7 @@ from gxsim.loader.write_back.changes import (
     PDB,
     REPLICAS,
     SPREAD,
+    TOLERATIONS,
     CannotWrite,
     FieldChange,
     ObjectChange,
@@ -145,6 +147,7 @@ class _SourceWriter:
         """Edit the source of each patched workload. An edit that the rendering does not confirm is taken back."""
         groups, failed = self._group(patches), dict[ObjectRef, Omission]()
         while True:
+            self._editor.planned = [*self._list_changes({ref: groups[ref] for ref in groups if ref not in failed})]
             editor, edits, parts = self._editor, list[WorkloadEdit](), dict[ObjectRef, list[_Part]]()
             for workload, group in groups.items():
                 edit = WorkloadEdit(workload, self.origins.find_release(workload))
@@ -155,8 +158,12 @@ class _SourceWriter:
                 edits.append(edit)
                 if written:
                     parts[workload] = written
+            unwritten = (edit for edit in edits if edit.omissions and not edit.places and edit.workload not in failed)
+            if omitted := {edit.workload: edit.omissions[0] for edit in unwritten}:
+                failed |= omitted  # they must not get half of their change through a shared value
+                continue
             try:
-                rendered = render_edits(editor)
+                rendered = self._render(editor)
             except ScenarioError as error:
                 failed |= dict.fromkeys(self._find_culprits(parts, groups), Omission(Obstacle.NOT_RENDERED, str(error)))
                 continue
@@ -171,6 +178,22 @@ class _SourceWriter:
                     rendered=rendered,
                 )
             failed |= dict.fromkeys(unconfirmed, Omission(Obstacle.NOT_RENDERED))
+
+    def _list_changes(self, groups: Mapping[ObjectRef, Sequence[Patch]]) -> Iterator[ObjectChange]:
+        for workload, patches in groups.items():
+            with suppress(CannotWrite):
+                yield from (part.change for part in self._split(workload, patches))
+
+    def _render(self, editor: SourceEditor) -> RenderedEdits:
+        """Render the edits. Raise ScenarioError if they reach a bystander, as a value that others default to does."""
+        rendered = render_edits(editor)
+        planned = {change.document.identity for change in editor.planned}
+        for identity in sorted(rendered.before.keys() & rendered.after.keys() - planned):
+            before, after = rendered.before[identity], rendered.after[identity]
+            is_changed = any(field_at(before, *path) != field_at(after, *path) for path in (REPLICAS, TOLERATIONS))
+            if is_changed and not self.origins.is_autoscaled(ref := ObjectRef(*identity[1:])):
+                raise ScenarioError("", f"it also changes {ref}")
+        return rendered
 
     def _is_referenced(self, file: Path) -> bool:
         return not any(file.is_relative_to(Path(path).resolve()) for path in self.case.paths)
@@ -190,7 +213,7 @@ class _SourceWriter:
         culprits = []
         for workload in written:
             try:
-                render_edits(self._write(self._editor, workload, groups[workload])[0])
+                self._render(self._write(self._editor, workload, groups[workload])[0])
             except ScenarioError:
                 culprits.append(workload)
         return culprits or [*written]

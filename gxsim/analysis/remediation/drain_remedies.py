@@ -1,6 +1,5 @@
 """Remedies for what holds up a drain: a PDB that blocks an eviction, or a spread that keeps a pod Pending."""
 
-import shlex
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -12,8 +11,9 @@ from gxsim.analysis.core.reschedule import Disruption, simulate_rescheduling
 from gxsim.analysis.outage.roles import role_candidates, role_keys
 from gxsim.analysis.placement.increments import ReplicaIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
+from gxsim.analysis.remediation.changes import allow_one_eviction, format_changes, scale_to
 from gxsim.analysis.remediation.patches import ONE_AT_A_TIME, honor_taints_patch, hpa_patches
-from gxsim.analysis.remediation.safety import check_edit, check_scale_up
+from gxsim.analysis.remediation.safety import check_edit, list_replica_objections
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_labels, pdbs_for_pod
 from gxsim.kube.controllers.operators.pdb_release import find_last_copies
@@ -77,15 +77,17 @@ def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], prof
     owner = state.owners[row]
     if is_always_blocking(pdb):
         text = f"{edit}: it allows no eviction, however many replicas there are"
-        return DrainRemedy(text) if operator or owner.replicas < 2 else _patch_pdb(pdb, ONE_AT_A_TIME, text)
+        if operator or owner.replicas < 2:
+            return DrainRemedy(text)
+        return _patch_pdb(pdb, ONE_AT_A_TIME, f"change {pdb.name}: {format_changes(allow_one_eviction(pdb))}")
     if remedy := _repair_remedy(state, pod, pdb) or _switchover_remedy(state, pod, pdb, drained_nodes):
         return remedy
     selects_role = pdb.selector and role_keys(state, pdb.selector, [pod])
     controller = top_controller(owner)
     if controller.kind not in KINDS and not selects_role:
         return DrainRemedy(f"follow the node maintenance guide of the operator that owns it ({controller.kind})")
-    if not selects_role and (hazard := check_scale_up(state, pod)):
-        return DrainRemedy(f"{edit} during the drain: scaling is unsafe, because {hazard}")
+    if not selects_role and (hazards := list_replica_objections(state, pod)):
+        return DrainRemedy(f"{edit} during the drain: scaling is unsafe, because {'; '.join(map(str, hazards))}")
     extra, problem = _count_extra_replicas(state, pod, row, drained_nodes, profile)
     if problem:
         return DrainRemedy(f"{edit} during the drain: {problem}")
@@ -216,11 +218,8 @@ def _replace_labels(labels: Mapping[str, str], others: Mapping[str, str], keys: 
 def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> DrainRemedy:
     """Scale the object that decides the replica count: an HPA or the workload itself."""
     controller, patches = top_controller(owner), list(hpa_patches(state.cluster, owner.workload, replicas))
-    if patches:
-        how = f"set minReplicas of HPA {patches[0].name} to {replicas}"
-    else:
-        name = f"{controller.kind.lower()}/{controller.name}"
-        how = shlex.join(["kubectl", "scale", "--namespace", owner.namespace, name, f"--replicas={replicas}"])
+    how = f"change {controller.name}: {format_changes(scale_to(state.cluster, owner.workload, replicas))}"
+    if not patches:
         patches = [Patch(controller.kind, owner.namespace, controller.name, {"replicas": replicas})]
     notes = ("Fix: more replicas, so that the PDB allows an eviction. Undo it after the drain.",)
     temporary = tuple(replace(patch, purpose="drain", notes=notes) for patch in patches)

@@ -464,7 +464,7 @@ class Planner:
                 advice.obstacle = None
                 if not (advice.fixes or advice.rejected or advice.subject == API):
                     advice.obstacle = problem.find_obstacle()
-                    advice.is_tried &= advice.obstacle is None or advice.obstacle.code is ObjectionCode.ONE_PRIMARY
+                    advice.is_tried &= advice.obstacle is None
                 self.describer.describe(problem, trial, self.scope)
 
     def _verifier(self, trial: Trial, tasks: Sequence[_Task]) -> Callable[[Case], Verification]:

@@ -503,6 +503,11 @@ class Finding:
         return namespace_in(self.object) if self.target_namespace is None else self.target_namespace
 
     @property
+    def needs_decision(self) -> bool:
+        """True if ``remediation`` only gives the cause."""
+        return isinstance(self.fix, Proposal) and self.fix.is_decision
+
+    @property
     def remediation(self) -> str:
         """Return the fix for this finding, or else the default fix of its rule."""
         return str(self.fix) or CATALOGUE[self.rule].fix.format(name=self.object)

@@ -11,6 +11,7 @@ from gxsim.util.nested_fields import field_at, mapping_at
 PDB = "PodDisruptionBudget"
 REPLICAS: FieldPath = ("spec", "replicas")
 POD_SPEC: FieldPath = ("spec", "template", "spec")
+TOLERATIONS: FieldPath = (*POD_SPEC, "tolerations")
 SPREAD: FieldPath = (*POD_SPEC, "topologySpreadConstraints")
 
 
@@ -18,7 +19,8 @@ class Obstacle(Enum):
     """Why a change is not written at the source."""
 
     NO_SOURCE = auto()  # the input has only the live object
-    NO_VALUE = auto()  # no value was found that sets the field of this object alone
+    NO_VALUE = auto()  # no value was found that sets the field
+    SHARED_VALUE = auto()  # its value also sets the field of an object that is not to get the same change
     NOT_EDITABLE = auto()  # the source is generated, packed, or shares the field through a YAML anchor
     NOT_RENDERED = auto()  # the edited source does not render the change
     HARMFUL = auto()  # what it renders makes another failure worse

@@ -5,7 +5,7 @@ Each plausibly named value gets a number of its own. One rendering then shows wh
 
 import re
 import tarfile
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -31,6 +31,7 @@ from gxsim.loader.write_back.changes import (
     POD_SPEC,
     REPLICAS,
     SPREAD,
+    TOLERATIONS,
     CannotWrite,
     FieldChange,
     Obstacle,
@@ -78,7 +79,7 @@ _SETTINGS: Mapping[FieldPath, Setting] = {
         lambda number: {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": number}},
     ),
     SPREAD: Setting("topologySpreadConstraints", _spread_mark),
-    (*POD_SPEC, "tolerations"): Setting("tolerations", lambda number: [{"key": f"mark{number}", "operator": "Exists"}]),
+    TOLERATIONS: Setting("tolerations", lambda number: [{"key": f"mark{number}", "operator": "Exists"}]),
     (*POD_SPEC, "nodeSelector"): Setting("nodeSelector", lambda number: {f"mark{number}": "mark"}),
     (*POD_SPEC, "affinity"): Setting("affinity", _affinity_mark),
 }
@@ -111,17 +112,23 @@ class ValueSearch:
         inline_values = [*chart.inline_values, values]
         return replace(chart, inline_values=inline_values, notes=[], missing_values=[*chart.missing_values]).render()
 
-    def find_field(self, obj: Values, path: FieldPath, wanted: Any) -> FieldChange:
-        """Return the value that gives the field *path* of *obj* the content *wanted*. Raises CannotWrite."""
+    def find_field(self, obj: Values, path: FieldPath, wanted: Any, alike: Sequence[Values] = ()) -> FieldChange:
+        """Return the value that gives the field *path* of *obj* the content *wanted*. Raises CannotWrite.
+
+        The value may also reach the objects in *alike*, which are to get the same content, but no others.
+        """
         setting = _RESOURCES if path[-1] == "resources" else _SETTINGS.get(path)
+        allowed, obstacle = set(map(_identify, (obj, *alike))), Obstacle.NO_VALUE
         for probe in self._probe(setting) if setting else ():
             for key, number in probe.marks.items():
                 assert setting
-                mark = setting.mark(number)
-                reached = [other for other in probe.objects if contains(field_at(other.value, *path), mark)]
-                if len(reached) == 1 and _is_same(reached[0].value, obj):
-                    return self._assignment(key, wanted)
-        raise CannotWrite(Obstacle.NO_VALUE, str(path[-1]))
+                mark, objects = setting.mark(number), (rendered.value for rendered in probe.objects)
+                reached = {_identify(other) for other in objects if contains(field_at(other, *path), mark)}
+                if _identify(obj) in reached:
+                    if reached <= allowed:
+                        return self._assignment(key, wanted)
+                    obstacle = Obstacle.SHARED_VALUE
+        raise CannotWrite(obstacle, str(path[-1]))
 
     def find_pdb(self, is_wanted: Callable[[Values], bool], max_unavailable: Any) -> FieldChange:
         """Return the value that makes the one PDB that *is_wanted* allow *max_unavailable*. Raises CannotWrite."""
@@ -208,8 +215,8 @@ class ValueSearch:
         return value | {"minAvailable": None} if current.get("minAvailable") not in (None, "") else value
 
 
-def _is_same(obj: Values, other: Values) -> bool:
-    return all(text_at(obj, *path) == text_at(other, *path) for path in (("kind",), ("metadata", "name")))
+def _identify(obj: Values) -> tuple[str, str]:
+    return text_at(obj, "kind"), text_at(obj, "metadata", "name")
 
 
 def _walk_keys(values: Values, parent: ValueKey) -> Iterator[ValueKey]:

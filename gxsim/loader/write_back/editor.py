@@ -59,11 +59,13 @@ class Place(NamedTuple):
 class SourceEditor:
     """Collects edits of the files that *case* was read from.
 
-    ``texts`` has the new text of each edited file, and ``chart_values`` the values for each bare chart.
+    ``texts`` has the new text of each edited file, and ``chart_values`` the values for each bare chart. ``planned``
+    are all the changes that are to be written, so that equal ones can share a Helm value.
     """
 
     def __init__(self, case: Case):
         self.case = case
+        self.planned: Sequence[ObjectChange] = ()
         self.texts = dict[Path, str]()
         self.chart_values = dict[BareChart, Mapping[str, Any]]()
         self.searches = dict[BareChart, ValueSearch]()
@@ -188,8 +190,11 @@ class SourceEditor:
             name, limit = text_at(obj, "metadata", "name"), field_at(wanted, "spec", "maxUnavailable")
             yield search.find_pdb(lambda pdb: text_at(pdb, "metadata", "name") == name, limit)
             return
+        siblings = [other.wanted for other in self.planned if find_chart(other.document) is chart]
         for path in dict.fromkeys(settable_field(field.path) for field in change.fields):
-            yield search.find_field(obj, path, field_at(wanted, *path))
+            content = field_at(wanted, *path)
+            alike = [sibling for sibling in siblings if field_at(sibling, *path) == content]
+            yield search.find_field(obj, path, content, alike)
 
     def _set_values(self, producer: Producer, assignments: Sequence[FieldChange]) -> Place:
         """Write values where they override all others of the release, preferring a place that it uses already."""

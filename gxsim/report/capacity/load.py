@@ -18,6 +18,7 @@ from gxsim.analysis.headroom.load_limits import (
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.common.answer import Fix
+from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import human_cpu
@@ -113,7 +114,7 @@ def load_fixes(load: LoadLimits) -> Iterator[Fix]:
     sustained = [limit.sustained for limit in load.limits.values() if limit.sustained.factor < 1]
     lowest = sustained[0] if sustained else min(load.limits.values(), key=lambda limit: limit.factor)
     for entry in lowest.overloaded[:1]:
-        yield Fix(f"{propose_for_overload(entry.cause)}.")
+        yield proposal_fix(propose_for_overload(entry.cause))
 
 
 def load_caveats(load: LoadLimits) -> Iterator[str]:
@@ -158,4 +159,4 @@ def shortfall_facts(overload: LoadOverload | None) -> Iterator[str]:
 def overload_fixes(overload: LoadOverload | None) -> Iterator[Fix]:
     """Yield the remedy for the worst workload of *overload*, if there is one."""
     for entry in overload.workloads[:1] if overload else ():
-        yield Fix(f"{propose_for_overload(entry.cause)}.")
+        yield proposal_fix(propose_for_overload(entry.cause))

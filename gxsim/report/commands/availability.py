@@ -27,6 +27,7 @@ from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
+from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import approximate_duration, approximate_range, percent, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import fit_names, shorten
@@ -260,7 +261,7 @@ def _saving_fixes(result: Availability) -> Iterator[Fix]:
     fix = next(result.fix_first.rows(), None)
     if fix is None or fix["gain_minutes"] < MIN_SAVING_MINUTES:
         return
-    yield from (Fix(f"{proposal}.") for proposal in result.proposals)
+    yield from map(proposal_fix, result.proposals)
     if fix["faster_gain_minutes"] >= MIN_SAVING_MINUTES:
         shares = {part["part"]: part["fussell_vesely"] for part in _overall_rows(result.importance.rows())}
         tied = [_short_component(part) for part, share in shares.items() if share >= (1 - TIE) * shares[fix["part"]]]

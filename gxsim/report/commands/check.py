@@ -131,10 +131,10 @@ def _group_fix(checked: CheckResult, group: Group) -> Fix:
         return Fix(as_sentence(f"{cut.advice} (closes {counted(cut.workloads, 'path')})"))
     names = _names_to_repeat(group)
     if not names:
-        return Fix(f"{first.remediation}.")
+        return Fix(f"{first.remediation}.", is_decision=first.needs_decision)
     subjects = (listed(names, 2), f"{len(names)} more")
     texts = (f"{first.remediation}. Repeat for {subject}." for subject in subjects)
-    return Fix(first_that_fits(*texts, max_length=MAX_FIX_LENGTH))
+    return Fix(first_that_fits(*texts, max_length=MAX_FIX_LENGTH), is_decision=first.needs_decision)
 
 
 def _names_to_repeat(group: Group) -> list[str]:

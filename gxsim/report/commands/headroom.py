@@ -45,6 +45,7 @@ from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import ADD_USAGE
+from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.common.scheduler_reasons import resource_label, short_limits
 from gxsim.report.text.formatting import counted, plural
 from gxsim.report.text.grid import Grid
@@ -65,7 +66,7 @@ def headroom_answer(result: Headroom, *, by_domain: bool = False, buys: bool = F
     facts = list(_facts(result, fits))
     fixes = list(_node_fixes(result)) if buys or not by_requests.has_spare_capacity else []
     if result.pending_fix and not buys:  # the best node for more copies may not take the Pending pods
-        fixes = [Fix(f"{result.pending_fix}."), *(fixes if result.is_of_tenant else ())]
+        fixes = [proposal_fix(result.pending_fix), *(fixes if result.is_of_tenant else ())]
     elif fits.fatal_failure and fits.n_minus_1 and not buys:  # capacity is not what is missing
         fixes = []
     may_grow = result.may_grow

@@ -95,7 +95,6 @@ def loss_fixes(result: LossAnswer, command: Sequence[str] = ()) -> list[Fix]:
         *pool_fixes(result.pool_refusals),
         *advice_fixes(result.advice, command),
         *overload_fixes(result.impacts),
-        *_bare_pod_fixes(result),
         *_pod_fixes(result),
         *race_fixes(result.races),
     ]
@@ -387,12 +386,6 @@ def _caveats(result: LossAnswer) -> Iterator[str]:
         yield f"Already down at {result.at}: {listed(down, 2)}."
     if (nodes := _not_ready_nodes(result)) and not _is_already_down(result):
         yield f"Already NotReady: {listed(nodes, 2)}."
-
-
-def _bare_pod_fixes(result: LossAnswer) -> Iterator[Fix]:
-    bare = (pods for pods in result.missing_pods.rows() if pods["is_outage"] and pods["cause"] == Cause.BARE_POD)
-    if names := [name_in(pods["workload"]) for pods in bare]:
-        yield Fix(f"Run {listed(names, 2)} from a Deployment, so that a lost pod is recreated.")
 
 
 def _pod_fixes(result: LossAnswer) -> Iterator[Fix]:

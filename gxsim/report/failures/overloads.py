@@ -7,6 +7,7 @@ from gxsim.analysis.outage.impact import Effect, Impact, is_route
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.model.k8s.metrics import LoadFactors
 from gxsim.report.common.answer import Fix
+from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.failures.impacts import describe_entry_points, list_entry_points
 from gxsim.report.text.formatting import approximate_duration, counted, listed
 from gxsim.simulation.reasons import Cause, ReasonCode, brief_text
@@ -90,12 +91,10 @@ def overload_facts(impacts: Sequence[Impact]) -> Iterator[str]:
 
 def overload_fixes(impacts: Sequence[Impact]) -> list[Fix]:
     """Return the remedies for the worst overloads."""
-    remedies = [
-        str(propose_for_overload(impact.details["overload"].cause))
-        for impact in _leading_overloads(impacts)
-        if impact.verdict is Verdict.DEGRADED
-    ]
-    return [Fix(f"{remedy}.") for remedy in list(dict.fromkeys(remedies))[:MAX_FIXES]]
+    degraded = (impact for impact in _leading_overloads(impacts) if impact.verdict is Verdict.DEGRADED)
+    overloads = (impact.details["overload"] for impact in degraded)
+    fixes = (proposal_fix(propose_for_overload(overload.cause, overload.peak_saturation)) for overload in overloads)
+    return list(dict.fromkeys(fixes))[:MAX_FIXES]
 
 
 def with_load(headline: str, load: LoadFactors) -> str:

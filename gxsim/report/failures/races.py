@@ -7,6 +7,7 @@ from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Fix
+from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
 
@@ -36,7 +37,7 @@ def race_facts(races: Table) -> Iterator[str]:
 def race_fixes(races: Table) -> Iterator[Fix]:
     """Yield a fix for the Services that go down in some runs, but not in the one that the answer describes."""
     if services := race_objects(races.where(lambda race: not race["value"]), Outcome.GOES_DOWN):
-        yield Fix(f"{Proposal(Remedy.PRIORITY, f'the pods behind {join_names(services, 32)}')}.")
+        yield proposal_fix(Proposal(Remedy.PRIORITY, join_names(services, 32)))
 
 
 def race_caveats(races: Table) -> Iterator[str]:

@@ -32,6 +32,7 @@ from gxsim.util.units import counted, listed, plural
 OBSTACLES = {
     Obstacle.NO_SOURCE: "the source is not in the input",
     Obstacle.NO_VALUE: "no chart value was confirmed to set {}",
+    Obstacle.SHARED_VALUE: "the chart value for {} would also change other workloads",
     Obstacle.NOT_EDITABLE: "{} cannot be edited without guessing",
     Obstacle.NOT_RENDERED: "the edited source does not render the change",
     Obstacle.HARMFUL: "in a simulation of the edited source, {}",

@@ -182,7 +182,9 @@ def _pods(impact: Impact, reason: str) -> Wording | None:
             return Wording(effect, "out of memory", f"{NAMES} runs out of memory")
         case Effect.OVERLOADED:
             overload, until = details["overload"], "until the end"
-            fix = f"{propose_for_overload(overload.cause)}." if impact.verdict.is_error else ""
+            fix = (
+                f"{propose_for_overload(overload.cause, overload.peak_saturation)}." if impact.verdict.is_error else ""
+            )
             clause = f"the load exceeds the CPU of {NAMES} {overload_length([impact], until)}"
             return Wording(overload_label(impact, until), overload_cause(impact), clause, fix)
         case Effect.RESTARTS:

@@ -70,7 +70,7 @@ def simulate_first_fix(text):
     [
         (CART, "node-1", "spread=shop/cart"),
         (NODES + deployment("cart", [1, 2]), "zone/b", "zone-spread=shop/cart"),
-        (NODES + deployment("cart", [1]), "node-1", "replica=shop/cart"),
+        (NODES + deployment("cart", [1]), "node-1", "replica=shop/cart spread=shop/cart"),
         (NODES + STORE, "node-1", "replica=shop/db"),
         (barred("taints: [{key: gpu, effect: NoSchedule}]"), "node-1", "node=node-1 spread=shop/cart"),
         (barred("unschedulable: true"), "node-1", "node=node-0 spread=shop/cart"),
@@ -117,14 +117,14 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
     cluster = node(0, "a", cpu="100m") + node(1, "a", cpu="200m") + deployment("web", [1])
     cluster += deployment("cart", [1], spec=", tolerations: [{operator: Exists}]")
     cart = next(row for row in rows(lose(cluster, "node-1", "-o", "rows")) if row["object"] == "shop/cart")
-    assert "a second replica (not all its pods get ready)" in cart["tried"]
-    assert cart["change"] == "one more node like node-0 and a second replica"
+    assert "a second replica and spread over nodes (not all its pods get ready)" in cart["tried"]
+    assert cart["change"] == "one more node like node-0 and a second replica and spread over nodes"
 
 
 @pytest.mark.slow
 def test_a_spent_budget_still_gives_the_first_fix_and_quiet_tries_nothing(lose, monkeypatch):
     monkeypatch.setattr(WorkBudget, "remaining", 0)
-    assert "Fix: Spread cart" in lose(CART, "node-1")
+    assert "Fix: Change cart: topologySpreadConstraints none → hostname" in lose(CART, "node-1")
     assert "Next: gxsim lose node-1 --advise" in lose(NO_ROOM + deployment("cart", [1]), "node-1")
     monkeypatch.setattr("gxsim.analysis.remediation.advice_tables.Planner", None)
     assert "advise" not in lose(CART, "node-1", "--no-advise")
@@ -146,7 +146,9 @@ def test_with_manifests_alone_the_other_pods_stay_where_they_are(lose):
         if "\nkind: Deployment" in part or "\nkind: Service" in part
     )
     found = rows(lose(NODES + manifests, "node-0", "-o", "rows"))
-    assert [(row["change"], row["none_with_change_s"]) for row in found] == [("a second replica", 0)] * 2
+    assert [(row["change"], row["none_with_change_s"]) for row in found] == [
+        ("a second replica and spread over nodes", 0)
+    ] * 2
 
 
 def scenario(action, *, kind="NodeChaos", selector="nodes: [node-1]"):
@@ -171,10 +173,10 @@ def run(lose):
     return ask
 
 
-def test_a_workload_without_a_service_gets_advice(lose):
+def test_a_workload_without_a_service_is_replaced_sooner_but_not_scaled(lose):
     cluster = NODES + deployment("mailer", [1], service=False)
     (row,) = rows(lose(cluster, "node-1", "-o", "rows"))
-    assert (row["object"], row["kind"], row["change"]) == ("shop/mailer", "workload", "a second replica")
+    assert (row["object"], row["kind"], row["change"]) == ("shop/mailer", "workload", "a toleration of 30s")
 
 
 @pytest.mark.slow
@@ -281,7 +283,7 @@ def test_a_service_of_one_pod_among_several_needs_a_failover(lose):
         "spec: {selector: {app: db}, ports", "spec: {selector: {app: db, role: main}, ports"
     )
     cluster = cluster.replace("p-db-0\n  labels: {app: db}", "p-db-0\n  labels: {app: db, role: main}")
-    assert "set up failover" in rows(lose(NODES + cluster, "node-1", "-o", "rows"))[0]["caveat"]
+    assert rows(lose(NODES + cluster, "node-1", "-o", "rows"))[0]["caveat"] == ObjectionCode.ONE_PRIMARY.value
 
 
 @pytest.mark.slow
@@ -304,8 +306,8 @@ def test_a_replica_that_takes_the_room_for_the_loss_of_another_node_comes_with_a
         "".join(node(number, "a", cpu="150m") for number in range(3)) + deployment("a", [0]) + deployment("b", [1])
     )
     (row,) = rows(lose(cluster, "node-0", "-o", "rows"))
-    assert row["options"] == "--with node=node-1 --with replica=shop/a"
-    assert "a second replica (it uses the capacity needed if node-1 fails)" in row["tried"]
+    assert row["options"] == "--with node=node-1 --with replica=shop/a --with spread=shop/a"
+    assert "a second replica and spread over nodes (it uses the capacity needed if node-1 fails)" in row["tried"]
 
 
 @pytest.mark.parametrize("target", ["node-0", "node-1", "node-2"])
@@ -364,7 +366,9 @@ def test_a_snapshot_without_pods_gets_advice_with_the_others_in_place(lose):
     parts = (f"---\n{text}" for name in "abcdef" for text in deployment(name, [0]).split("---\n"))
     workloads = "".join(part for part in parts if "\nkind: Deployment" in part or "\nkind: Service" in part)
     found = rows(lose(NODES + workloads, "node-0", "-o", "rows"))
-    assert [(row["change"], row["none_with_change_s"]) for row in found] == [("a second replica", 0)] * 2
+    assert [(row["change"], row["none_with_change_s"]) for row in found] == [
+        ("a second replica and spread over nodes", 0)
+    ] * 2
 
 
 def test_a_service_that_is_down_before_a_later_loss_is_named_first(lose):
@@ -526,10 +530,10 @@ spec:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["ReplicaSet", "ReplicationController"])
-@pytest.mark.parametrize(("count", "change"), [(1, "replica=shop/db"), (2, "spread=shop/db")])
+@pytest.mark.parametrize(("count", "change"), [(1, "replica=shop/app spread=shop/app"), (2, "spread=shop/app")])
 def test_a_set_without_a_deployment_gets_advice(lose, kind, count, change):
-    text = lose(owned_by(kind, count), "node-1", "-v")
-    assert (fix_options(text), "Delete its pods" in " ".join(text.split())) == ([change], count == 2)
+    text = lose(owned_by(kind, count).replace("db", "app"), "node-1", "-v")
+    assert (fix_options(text), "Delete its pods" in " ".join(text.split())) == (change.split(), True)
     assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
 
 

@@ -13,7 +13,9 @@ from tests.support.cases.remediation import printed, prose
 
 NODES = [k8s.node(name) for name in "abc"]
 ZONES = [k8s.node("a", zone="x"), k8s.node("b", zone="y", labels={"pool": "new"})]
-SCALES = re.compile(r"(?i)scale \S+ to \d|--replicas|(add a|more) replica|add a standby|remove the dependency")
+SCALES = re.compile(
+    r"(?i)replicas \d+ → \d|no HPA adds more|--replicas|(add a|more) replica|add a standby|remove the dependency"
+)
 OPERATED = {"ownerReferences": [k8s.owner_reference("CephCluster", "ceph", "uid")]}
 ON_A = {"nodeSelector": {k8s.HOSTNAME: "a"}}
 
@@ -83,14 +85,14 @@ def advice_of(command, options):
 def test_no_command_scales_past_a_hazard(hazard, command):
     output = advice_of(command, HAZARDS[hazard])
     assert "web" in output
-    assert not SCALES.search(output.partition("Fix:")[2]), output
+    assert not SCALES.search("".join(re.split("Fix:|Decide on", output)[1:])), output
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", [command for command in COMMANDS if command != "headroom"])
 def test_every_command_scales_an_ordinary_application(command):
     output = advice_of(command, {})
-    assert SCALES.search(output.partition("Fix:")[2]), output
+    assert SCALES.search("".join(re.split("Fix:|Decide on", output)[1:])), output
 
 
 def proposal_of(result, *rules):
@@ -101,7 +103,7 @@ def proposal_of(result, *rules):
     ("on", "options", "remedy", "kinds", "code"),
     [
         ("a", {}, Remedy.STATELESS_REPLICA, [FixKind.REPLICA, FixKind.SPREAD], None),
-        ("aa", {}, Remedy.SPREAD, [FixKind.SPREAD], None),
+        ("aa", {}, Remedy.CHANGE, [FixKind.SPREAD], None),
         ("a", HAZARDS["nfs"], Remedy.DECISION, [], ObjectionCode.SHARED_VOLUME),
         ("aa", {"metadata": OPERATED}, Remedy.DECISION, [], ObjectionCode.OPERATOR_OWNED),
         ("aa", {"pod_spec": ON_A}, Remedy.DECISION, [], ObjectionCode.PINNED),

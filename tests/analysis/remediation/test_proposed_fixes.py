@@ -7,8 +7,7 @@ from benchmarks.production import write_cluster
 from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.remediation import planner
 from gxsim.analysis.remediation.advice_tables import advised_patches
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
-from gxsim.analysis.remediation.plan import NOT_SIMULATED
+from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Objection, ObjectionCode
 from gxsim.analysis.remediation.scopes import OneRun
 from gxsim.report.commands.lose import lose_answer
 from gxsim.report.common.advice import advice_caveats, advice_fixes

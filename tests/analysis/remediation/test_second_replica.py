@@ -3,12 +3,16 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.remediation.decisions import describe_decision
+from gxsim.analysis.remediation.decisions import find_grounds
 from gxsim.analysis.remediation.fixes import ObjectionCode
-from gxsim.analysis.remediation.second_replica import check_second_replica, is_assumed_stateless
+from gxsim.analysis.remediation.second_replica import is_assumed_stateless, list_software_objections
 from tests.support import builders as k8s
 
 ARGO_CD = "quay.io/argoproj/argocd:v2.13.2"
+
+
+def check_second_replica(cluster, workload):
+    return next(list_software_objections(cluster, workload), None)
 
 
 def variable(name, value):
@@ -31,8 +35,10 @@ def grant(verbs, resources):
 
 @pytest.fixture
 def load(tmp_path):
-    def load(image, fields=None, *others, kind="Deployment"):
-        workload = k8s.workload(kind, "app", containers=[k8s.container(image=image) | (fields or {})])
+    def load(image, fields=None, *others, kind="Deployment", port_name="http", **options):
+        workload = k8s.workload(kind, "app", containers=[k8s.container(image=image) | (fields or {})], **options)
+        if port_name:
+            others += (k8s.service("app", ports=[{"name": port_name, "port": 80}]),)
         cluster = gxsim.load(k8s.write_yaml(tmp_path / "app.yaml", [workload, *others])).cluster
         return cluster, cluster.workloads[0]
 
@@ -61,8 +67,9 @@ def load(tmp_path):
         ("shop/web:1", {"args": ["--leader-elect=false"]}, ObjectionCode.ELECTION_OFF),
         ("shop/web:1", variable("LEADER_ELECTION_DISABLE", "true"), ObjectionCode.ELECTION_OFF),
         ("shop/loadgenerator:1", {}, ObjectionCode.RUNS_ONCE),
-        ("shop/users:1", port(27017), ObjectionCode.SEPARATE_STATE),
-        ("shop/user-db:1", {}, ObjectionCode.SEPARATE_STATE),
+        ("shop/users:1", port(27017), ObjectionCode.MAY_BE_STORE),
+        ("shop/user-db:1", {}, ObjectionCode.MAY_BE_STORE),
+        ("shop/discord-bot:1", {}, ObjectionCode.SERVES_NO_REQUESTS),
         ("shop/user-db-api:1", port(8080), None),
         ("shop/pgbouncer:1", port(5432), None),
         ("longhornio/longhorn-ui:v1", {}, None),
@@ -82,16 +89,58 @@ def test_watching_and_writing_marks_a_controller(load, verbs, resources, is_cont
 
 
 @pytest.mark.parametrize(
-    ("image", "fields", "step"),
+    ("image", "fields", "chart", "remedy"),
     [
-        ("shop/users:1", port(27017), "replica set"),
-        ("shop/search:1", port(9200), "3 members"),
-        ("openpolicyagent/gatekeeper:v3", {}, "--operation=audit"),
+        ("shop/users:1", port(27017), "shop-1.0.0", ""),
+        ("shop/redis-db:1", {}, "shop-1.0.0", ""),
+        ("shop/users:1", port(27017), "mongodb-1.0.0", "run a replica set of 3"),
+        ("redis:7", {}, "redis-1.0.0", "run it with Sentinel"),
+        ("bitnami/redis:7", {}, "redis-1.0.0", "run it with Sentinel (sentinel.enabled in its chart)"),
+        ("elasticsearch:8", {}, "shop-1.0.0", "run Elasticsearch as one cluster of 3 members"),
     ],
 )
-def test_the_decision_is_that_of_the_software(load, image, fields, step):
-    cluster, workload = load(image, fields)
-    assert step in describe_decision(cluster, workload, check_second_replica(cluster, workload))
+def test_only_an_image_or_chart_earns_a_remedy(load, image, fields, chart, remedy):
+    cluster, workload = load(image, fields, metadata={"labels": {"helm.sh/chart": chart}})
+    grounds = find_grounds(cluster, workload, list_software_objections(cluster, workload))
+    assert grounds.objections
+    assert grounds.remedy == remedy
+
+
+@pytest.mark.parametrize("port_name", ["", "http-metrics"])
+def test_what_serves_no_requests_is_not_scaled(load, port_name):
+    assert check_second_replica(*load("shop/mailer:1", port_name=port_name)).code is ObjectionCode.SERVES_NO_REQUESTS
+
+
+def model(**entry):
+    software = [{"name": "Mailer", "images": ["shop/mailer"], **entry}]
+    return {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "m"}, "spec": {"software": software}}
+
+
+@pytest.mark.parametrize(
+    ("entry", "code"),
+    [
+        ({"secondReplica": "redundant"}, None),
+        ({"secondReplica": "redundant", "component": "send"}, None),
+        ({"secondReplica": "redundant", "component": "poll"}, ObjectionCode.SERVES_NO_REQUESTS),
+        ({"secondReplica": "unsupported"}, ObjectionCode.SINGLE_OPERATOR),
+        ({}, ObjectionCode.SERVES_NO_REQUESTS),
+    ],
+)
+def test_a_model_describes_own_software(load, entry, code):
+    objection = check_second_replica(
+        *load("example.com/shop/mailer:1", {"args": ["send"]}, model(**entry), port_name="")
+    )
+    assert (objection and objection.code) == code
+
+
+def test_a_model_gives_the_remedy(load):
+    cluster, workload = load("shop/mailer:1", None, model(secondReplica="separate", highAvailability="set PEERS"))
+    assert find_grounds(cluster, workload, list_software_objections(cluster, workload)).remedy == "set PEERS"
+
+
+def test_an_image_with_a_tag_is_rejected(load):
+    with pytest.raises(gxsim.ScenarioError, match="remove the tag"):
+        load("shop/mailer:1", None, model(images=["shop/mailer:1"]))
 
 
 def test_a_stateful_set_is_a_sign_of_state(load):
@@ -100,4 +149,4 @@ def test_a_stateful_set_is_a_sign_of_state(load):
 
 @pytest.mark.parametrize(("image", "is_assumed"), [("shop/web:1", True), ("coredns/coredns:1", False)])
 def test_only_unknown_applications_carry_the_condition(load, image, is_assumed):
-    assert is_assumed_stateless(load(image)[1]) == is_assumed
+    assert is_assumed_stateless(*load(image)) == is_assumed
