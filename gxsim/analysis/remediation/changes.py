@@ -49,7 +49,7 @@ def scale_to(cluster: Cluster, workload: Workload, replicas: int) -> tuple[Chang
     ref, counts = ObjectRef(*workload.full_key), {"replicas": workload.replicas}
     for hpa in cluster.autoscalers:
         if hpa.target == workload.full_key:
-            ref = ObjectRef(HPA, hpa.namespace, hpa.name)
+            ref = ObjectRef(HPA, workload.namespace, hpa.name)
             counts = {"minReplicas": hpa.min_replicas, "maxReplicas": hpa.max_replicas}
     return tuple(Change(ref, field, str(count), str(replicas)) for field, count in counts.items() if count < replicas)
 
@@ -72,7 +72,9 @@ def _changes_of(cluster: Cluster, workload: Workload, fix: Fix) -> Iterator[Chan
         case FixKind.REPLICA:
             yield from scale_to(cluster, workload, 2)
         case FixKind.MAX_REPLICAS if hpa:
-            yield Change(ObjectRef(HPA, hpa.namespace, hpa.name), "maxReplicas", str(hpa.max_replicas), str(fix.size))
+            yield Change(
+                ObjectRef(HPA, workload.namespace, hpa.name), "maxReplicas", str(hpa.max_replicas), str(fix.size)
+            )
         case FixKind.SPREAD | FixKind.ZONE_SPREAD:
             yield Change(ref, SPREAD_FIELD, *_spread_values(template, TOPOLOGY_KEYS[fix.kind]))
         case FixKind.FAST_EVICTION:

@@ -315,6 +315,10 @@ class Planner:
     def _add_node(self, setback: _Setback, tasks: Sequence[_Task], check: Check) -> bool:
         """Give the tasks behind *setback* a new node if *check*, which found it, then finds less."""
         needy = list(setback.objections) or [task for task in tasks if _takes_capacity(task)] or tasks
+        if len(needy) == 1 and {FixKind.ADD_NODE, FixKind.REPLICA, FixKind.SPREAD} <= {
+            fix.kind for fix in needy[0].fixes
+        }:
+            return False  # only the rollout of the spread constraint needs a second node, so try the replica alone
         for model in setback.node_models if self._can_retry else ():
             node = another_node(model, self._try(tasks).fixes)
             rest = check(self._try(tasks, (node,)), tasks)

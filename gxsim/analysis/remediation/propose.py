@@ -126,7 +126,10 @@ def propose_for_overload(cause: ShortOfCpu, saturation: float | None = None) -> 
     max_replicas = cause.hpa.max_replicas if cause.hpa else cause.workload.replicas
     proposal = _add_cpu(cause, can_scale=max_replicas > 1)
     if proposal.remedy is Remedy.MAX_REPLICAS and cause.hpa and saturation and isfinite(saturation):
-        hpa, maximum = ObjectRef(HPA, cause.hpa.namespace, cause.hpa.name), list_maximums(max_replicas, saturation)[0]
+        hpa, maximum = (
+            ObjectRef(HPA, cause.workload.namespace, cause.hpa.name),
+            list_maximums(max_replicas, saturation)[0],
+        )
         change = Change(hpa, "maxReplicas", str(max_replicas), str(maximum))
         return Proposal(Remedy.CHANGE, proposal.name, changes=(change,))
     return proposal

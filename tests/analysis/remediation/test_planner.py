@@ -118,7 +118,7 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
     cluster += deployment("cart", [1], spec=", tolerations: [{operator: Exists}]")
     cart = next(row for row in rows(lose(cluster, "node-1", "-o", "rows")) if row["object"] == "shop/cart")
     assert "a second replica and spread over nodes (not all its pods get ready)" in cart["tried"]
-    assert cart["change"] == "one more node like node-0 and a second replica and spread over nodes"
+    assert cart["change"] == "one more node like node-0 and a second replica"
 
 
 @pytest.mark.slow

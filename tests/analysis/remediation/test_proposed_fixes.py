@@ -56,7 +56,7 @@ def test_an_unsafe_fix_is_not_proposed(tmp_path):
     result = gxsim.lose(write_list(tmp_path / "cluster.json", objects), "node/a")
     [row] = result.advice["advice"].typed_rows()
     assert row["options"] == ""
-    assert "RollingUpdate" in row["change"].action
+    assert [objection.code for objection in row["change"].grounds.objections] == [ObjectionCode.SINGLETON]
 
 
 def test_advise_simulates_whatever_the_budget(tmp_path, monkeypatch):

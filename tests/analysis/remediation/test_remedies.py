@@ -26,7 +26,9 @@ def unrecovered_remedies(tmp_path, action, workload, *others):
 @pytest.mark.parametrize(("metadata", "remedies"), [({}, REMEDIES), (OPERATED, MANAGED_REMEDIES)])
 def test_template_of_an_operator_is_not_edited(tmp_path, metadata, remedies):
     workload = k8s.deployment("app", pod_spec={"nodeName": "a"}, metadata=metadata)
-    assert unrecovered_remedies(tmp_path, "node-stop", workload) == [remedies[Cause.NODE_NAME]]
+    assert unrecovered_remedies(tmp_path, "node-stop", workload) == [
+        remedies[Cause.NODE_NAME].format(owner="CephCluster ceph")
+    ]
 
 
 @pytest.mark.parametrize(
