@@ -10,6 +10,7 @@ from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
 from gxsim.loader.nodes.assumed_nodes import is_assumed
 from gxsim.model.base.notes import HIDDEN_ACTIONS, Action, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.k8s.cluster import Workload
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
@@ -78,7 +79,7 @@ def touches_of_run(health: Health, namespace: str = "") -> Iterator[Touch]:
     stopped = workload_refs(state, pods[steps < 0].tolist())
     started = workload_refs(state, pods[(steps > 0) & (times_s > 0)].tolist())
     yield from _capacity_touches(state)
-    yield Touch(Action.STOP, stopped, namespace)
+    yield Touch(Action.STOP | Action.MEASURE, stopped, namespace)
     yield Touch(Action.SCHEDULE, _movable(stopped | started), namespace)
     down = health.timeline.changes("node_down")
     yield Touch(Action.POWER_OFF, node_refs(state, down.rows[down.values > 0].tolist()))
@@ -100,7 +101,7 @@ def touches_of_node_failures(state: ClusterState, namespace: str = "") -> Iterat
         if 2 * np.bincount(nodes).max() >= len(nodes):
             concentrated.add(ref)
     yield from _capacity_touches(state)
-    yield Touch(Action.STOP, stopped, namespace)
+    yield Touch(Action.STOP | Action.MEASURE, stopped, namespace)
     yield Touch(Action.SCHEDULE, _movable(stopped), namespace)
     yield Touch(Action.STOP_MAJORITY, frozenset(concentrated), namespace)
     yield Touch(Action.POWER_OFF)
@@ -121,6 +122,10 @@ def touches_of_change(before: ClusterState, after: ClusterState) -> Iterator[Tou
         and (was.replicas, was.template.manifest) != (new.replicas, new.template.manifest)
     )
     yield Touch(Action.CHANGE, frozenset(edited))
+    shrunk = (new for new in after.cluster.workloads if (was := old.get(new.full_key)) and _has_less(was, new))
+    yield Touch(Action.MEASURE, frozenset(ObjectRef(*workload.full_key) for workload in shrunk))
+    if before.cluster.load != after.cluster.load:
+        yield Touch(Action.MEASURE)
     removed = [row for name, row in before.node_index.items() if name not in after.node_index]
     drained = np.flatnonzero(before.pod_active & np.isin(before.pod_node, removed)).tolist()
     yield Touch(Action.POWER_OFF, node_refs(before, removed))
@@ -130,6 +135,12 @@ def touches_of_change(before: ClusterState, after: ClusterState) -> Iterator[Tou
     )
     if removed or any(amount > old_total.get(resource, 0) for resource, amount in new_total.items()):
         yield from _capacity_touches(after)
+
+
+def _has_less(old: Workload, new: Workload) -> bool:
+    """Return True if a workload loses replicas or gets a lower limit, so that its usage decides whether it copes."""
+    limits = new.template.limits.items()
+    return new.replicas < old.replicas or any(limit < old.template.limits.get(name, np.inf) for name, limit in limits)
 
 
 def _bare_pods(state: ClusterState) -> frozenset[ObjectRef]:

@@ -212,7 +212,7 @@ def forecast(
         beginning = beginning.with_notes(notes_on_growth([growth], today.growth_basis)).touching(Action.COUNT)
     load_growth = forecast_load(today.placed, load_rate, whole_days) if load_rate else None
     if load_growth:
-        beginning = beginning.with_notes(load_growth.notes).touching(Action.COUNT)
+        beginning = beginning.with_notes(load_growth.notes).touching(Action.COUNT | Action.MEASURE)
     if (pod_growth or load_growth) and not (model.growth or model.host_growth):
         return replace(_without_storage(beginning, whole_days), pod_growth=pod_growth, load_growth=load_growth)
     levels = storage.forecast_storage(

@@ -222,6 +222,8 @@ def headroom(
     initial = initial.with_notes((*notes, *new_volumes, *notes_on_images(with_copy), *find_scheduling_notes(with_copy)))
     new_pods = range(len(placed.state.pod_names), len(with_copy.pod_names))
     initial = initial.touching(Action.SCHEDULE, workload_refs(with_copy, new_pods))
+    if usage or (scope and (answer.load is None or answer.is_about_load)):
+        initial = initial.touching(Action.MEASURE, namespace=namespace)
     return replace(answer, beginning=initial.touching(Action.COUNT), namespace=namespace)
 
 

@@ -22,7 +22,7 @@ from gxsim.analysis.headroom.peak import ReplicaFactory, find_autoscaled_workloa
 from gxsim.kube.controllers.admission.admission import AdmissionError
 from gxsim.kube.controllers.hpa.steady_state import SteadyState, find_steady_states
 from gxsim.kube.demand.supply import NO_ROW, CpuModel, CpuSupply
-from gxsim.kube.demand.workloads import get_demand
+from gxsim.kube.demand.workloads import Demand, get_demand
 from gxsim.kube.node_pools.scale_up import PlannedNode, can_trigger_scale_up, plan_scale_up
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import PENDING, READY, ClusterState, pod_top_owners
@@ -81,9 +81,10 @@ class LoadPlacer:
         self.demand = get_demand(state, model.usage)
         self.follows = np.ones(len(self.demand), bool)
         if scope is not None:
-            self.follows = self.demand.with_load(scope.times(2.0)).factors > self.demand.factors
+            self.follows = self.demand.with_load(scope.times(2.0)).load_factors > self.demand.load_factors
         self._owners = {state.owners[row].key: row for row, _ in find_autoscaled_workloads(state)}
         self._pod_counts = Counter(pod_top_owners(state)[state.pod_active].tolist())
+        self._loaded = cache(self._under_load)
         self.steady_states = cache(self._find_steady_states)
         self._count_new_pods = cache(self._find_new_pods)
         self.reschedule = lru_cache(1)(self._reschedule)
@@ -91,11 +92,15 @@ class LoadPlacer:
 
     def factors(self, factor: float) -> NDArray[np.float64]:
         """Return the factor on each workload's demand if the load in the scope is multiplied by *factor*."""
-        return np.where(self.follows, factor, 1.0)
+        if self.demand.following is None:
+            return np.where(self.follows, factor, 1.0)
+        return self._loaded(factor).factors / self.demand.factors
+
+    def _under_load(self, factor: float) -> Demand:
+        return self.demand.with_load(self._scope.times(factor))
 
     def _find_steady_states(self, factor: float) -> dict[str, SteadyState]:
-        demand = self.demand.with_load(self._scope.times(factor))
-        return find_steady_states(self.state.cluster, demand, self._model.control_plane)
+        return find_steady_states(self.state.cluster, self._loaded(factor), self._model.control_plane)
 
     def place(self, factor: float) -> LoadPlacement:
         """Return the placement with all nodes up."""

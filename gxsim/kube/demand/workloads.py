@@ -1,7 +1,7 @@
 """The CPU demand of each workload: what all its pods together would use if nothing held them back.
 
 The first known source counts: the Model, a time series, single samples, then the status of the workload's HPA. Demand
-belongs to the workload, so it stays the same when pods fail or the workload is scaled. Memory is not modelled this way.
+belongs to the workload, so it stays the same when pods fail or the workload is scaled. Memory per pod is constant.
 """
 
 from collections import defaultdict
@@ -13,18 +13,30 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.demand.containers import long_running_containers
+from gxsim.kube.demand.containers import assume_cpu_shares, long_running_containers, usable_cpu_milli
+from gxsim.kube.demand.load_share import Candidate, find_following_cpu
 from gxsim.kube.state import ClusterState
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.catalogue.software import Category, Software
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
-from gxsim.model.k8s.metrics import MEASURED, ContainerUsage, CpuSeries, LoadFactors, Usage, WorkloadUsage
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
+from gxsim.model.k8s.metrics import (
+    BUSY_WINDOW_S,
+    MEASURED,
+    WHOLE_POD,
+    ContainerUsage,
+    CpuSeries,
+    LoadFactors,
+    Usage,
+    WorkloadUsage,
+)
 from gxsim.model.k8s.pod import Container, Pod
 from gxsim.model.spec.model import find_usage
 
 STANDBY_RATIO = 4.0  # assumed: a pod that uses this many times the CPU of each other replica is the only active one
 UNSHARED = (Category.DATASTORE, Category.MONITORING)  # Each replica holds data of its own, or does all of the work.
 ON_REQUEST_PATH = (Category.INGRESS, Category.DNS, Category.DATASTORE, Category.SIDECAR)
+THROTTLED_SHARE = 0.9  # assumed: of its CPU limit, above which a pod may want more than it uses
 HPA_STATUS = "the status of its HPA"
 _UNMEASURED = WorkloadUsage(pod=ContainerUsage())
 
@@ -42,8 +54,10 @@ class WorkloadDemand(NamedTuple):
         True if the serving pods split the demand. DaemonSet pods, standbys and shards each keep their own usage.
     follows_load
         True if a load factor for the whole cluster or a namespace applies to it.
-    container_shares
-        Each container's fraction of the usage; empty if unknown.
+    container_shares, is_split_assumed
+        Each container's fraction of the usage. If only whole pods were measured, it is a cautious assumption.
+    recorded_pods
+        The replicas that were measured at ``busy_unix_s``, or 0 if they are only those of the input.
     injected
         The containers of its running pods that its template lacks.
     is_current
@@ -62,6 +76,8 @@ class WorkloadDemand(NamedTuple):
     busy_unix_s: float | None = None
     pod_scale: float = 1.0
     is_current: bool = False
+    is_split_assumed: bool = False
+    recorded_pods: int = 0
 
     @property
     def is_measured(self) -> bool:
@@ -69,16 +85,59 @@ class WorkloadDemand(NamedTuple):
         return self.source == HPA_STATUS or self.source.startswith(MEASURED)
 
 
+class WatchedMemory(NamedTuple):
+    """The mean bytes ``used`` by the WHOLE_POD and by known containers, and the ``injected`` containers."""
+
+    used: Mapping[str, float]
+    injected: tuple[Container, ...] = ()
+
+
+class _FollowingCpu:
+    """The CPU that follows the load, for the rows of *entries* where that is not all. It is fitted on first use."""
+
+    def __init__(self, cluster: Cluster, entries: Sequence[WorkloadDemand]):
+        self._services, self._autoscalers, self._entries = cluster.services, cluster.autoscalers, entries
+
+    @cached_property
+    def milli(self) -> Mapping[int, NDArray[np.float64]]:
+        """The millicores at each sample of the series."""
+        autoscaled, candidates = {hpa.target for hpa in self._autoscalers}, {}
+        for row, entry in enumerate(self._entries):
+            if entry.series and entry.follows_load:
+                workload = entry.workload
+                usable_milli = entry.pods * usable_cpu_milli(workload.template, entry.container_shares)
+                candidates[row] = Candidate(
+                    namespace=workload.namespace,
+                    series=entry.series,
+                    has_service=not self._services or any(s.selects(workload.template) for s in self._services),
+                    has_hpa=workload.full_key in autoscaled,
+                    is_throttled=bool(np.median(entry.series.total_milli) >= THROTTLED_SHARE * usable_milli),
+                )
+        return find_following_cpu(candidates)
+
+    @cached_property
+    def windows(self) -> Mapping[int, tuple[NDArray[np.float64], NDArray[np.float64]]]:
+        """The means of all CPU, and of that which follows the load, over each window that may be the busy time."""
+        return {
+            row: (series.window_means(series.total_milli), series.window_means(milli))
+            for row, milli in self.milli.items()
+            if (series := self._entries[row].series)
+        }
+
+
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Demand:
     """The CPU demand of the workloads with known usage, under the factors ``load``.
 
-    Arrays have shape (workloads,), in the order of ``entries``. ``configured`` is the usage in the Model.
+    Arrays have shape (workloads,), in the order of ``entries``. ``configured`` is the usage in the Model. ``memory``
+    covers the workloads whose HPA watches it.
     """
 
     entries: tuple[WorkloadDemand, ...] = ()
     load: LoadFactors = field(default_factory=LoadFactors)
     configured: Sequence[Usage] = ()
+    memory: Mapping[str, WatchedMemory] = field(default_factory=dict)
+    following: _FollowingCpu | None = None
 
     def __len__(self) -> int:
         return len(self.entries)
@@ -89,9 +148,34 @@ class Demand:
         return {entry.workload.key: row for row, entry in enumerate(self.entries)}
 
     @cached_property
-    def factors(self) -> NDArray[np.float64]:
-        """The load factor of each workload."""
+    def load_factors(self) -> NDArray[np.float64]:
+        """The factor on the load of each workload."""
         return np.array([self.load.factor(e.workload.key, follows_load=e.follows_load) for e in self.entries], float)
+
+    @cached_property
+    def factors(self) -> NDArray[np.float64]:
+        """The factor on the CPU of each workload at its busy time. It is lower where not all CPU follows the load."""
+        factors = self.load_factors.copy()
+        if self.following and (factors > 1).any():
+            for row, (total, following) in self.following.windows.items():
+                factors[row] = self._under_load(row, total, following).max() / (total.max() or 1.0)
+        return factors
+
+    def loaded_series(self, row: int) -> CpuSeries:
+        """Return the series of the workload in *row*, which must have one, under its load factor."""
+        series = self.entries[row].series
+        assert series is not None
+        following = self.following.milli if self.following and self.load_factors[row] > 1 else {}
+        total_milli = self._under_load(row, series.total_milli, following.get(row, series.total_milli))
+        return replace(series, total_milli=total_milli)
+
+    def _under_load(self, row: int, total: NDArray[np.float64], following: NDArray[np.float64]) -> NDArray[np.float64]:
+        """A factor that names the workload multiplies all of its CPU. So does one below 1, which measures overload."""
+        factor = float(self.load_factors[row])
+        named = self.load.workloads.get(self.entries[row].workload.key, 1.0)
+        if factor <= named or following is total:
+            return total * factor
+        return total * named + following * (factor - named)
 
     @cached_property
     def cpu_milli(self) -> NDArray[np.float64]:
@@ -155,7 +239,43 @@ def build_demand(cluster: Cluster, configured: Sequence[Usage]) -> Demand:
     """Collect the demand of the long-running workloads of *cluster*, under the load factors ``cluster.load``."""
     has_usage = configured or cluster.measured.table or cluster.measured.hpa_cpu_milli
     entries = {entry.workload.key: entry for entry in _build_entries(cluster, configured)} if has_usage else {}
-    return Demand(entries=tuple(entries.values()), load=cluster.load, configured=configured)
+    rows = tuple(entries.values())
+    return Demand(
+        entries=rows,
+        load=cluster.load,
+        configured=configured,
+        memory=dict(_find_watched_memory(cluster, configured)),
+        following=_FollowingCpu(cluster, rows) if cluster.measured.cpu_series else None,
+    )
+
+
+def count_expected_pods(cluster: Cluster, workload: Workload, hpa: HorizontalPodAutoscaler | None) -> int:
+    """Return the fewest pods that *workload* can have had while it was measured."""
+    in_snapshot = cluster.measured.table.get(workload.key, _UNMEASURED).coverage.expected_pods
+    if in_snapshot is not None or workload.kind == "DaemonSet":
+        return in_snapshot or 0
+    replicas = cluster.measured.replicas.get(workload.key, workload.replicas)
+    return min(replicas, hpa.min_replicas) if hpa else replicas
+
+
+def _find_watched_memory(cluster: Cluster, configured: Sequence[Usage]) -> Iterator[tuple[str, WatchedMemory]]:
+    """Yield the known memory per pod of each workload whose HPA has a memory metric."""
+    targets = {hpa.target for hpa in cluster.autoscalers if any(metric.is_memory for metric in hpa.metrics)}
+    if not targets:
+        return
+    measured, running = cluster.measured, running_pods_by_workload(cluster)
+    for workload in (workload for workload in cluster.workloads if workload.full_key in targets):
+        usage = measured.table.get(workload.key, _UNMEASURED)
+        used = {name: part.memory_bytes for name, part in usage.containers.items() if part.memory_bytes}
+        if in_model := find_usage(configured, workload.namespace, workload.name):
+            used = {WHOLE_POD: in_model.memory_bytes}
+        elif pod_bytes := usage.pod.memory_bytes or measured.hpa_memory_bytes.get(workload.key):
+            used[WHOLE_POD] = pod_bytes
+        if used:
+            yield (
+                workload.key,
+                WatchedMemory(used, _find_injected_containers(workload, running.get(workload.full_key, ()))),
+            )
 
 
 def running_pods_by_workload(cluster: Cluster) -> Mapping[tuple[str, str, str], list[Pod]]:
@@ -171,7 +291,7 @@ def running_pods_by_workload(cluster: Cluster) -> Mapping[tuple[str, str, str], 
 
 def _build_entries(cluster: Cluster, configured: Sequence[Usage]) -> Iterator[WorkloadDemand]:
     measured, running = cluster.measured, running_pods_by_workload(cluster)
-    keys, autoscaled = {w.full_key for w in cluster.workloads}, {hpa.target for hpa in cluster.autoscalers}
+    keys, autoscaled = {w.full_key for w in cluster.workloads}, {hpa.target: hpa for hpa in cluster.autoscalers}
     for workload in cluster.workloads:
         if workload.kind not in POD_REPLACING_KINDS or workload.owner_key in keys:
             continue
@@ -203,21 +323,49 @@ def _build_entries(cluster: Cluster, configured: Sequence[Usage]) -> Iterator[Wo
             container_shares=usage.cpu_shares,
             is_current=source == HPA_STATUS or bool(by_pod and not has_more_pods and not usage.pod.cpu),
             injected=_find_injected_containers(workload, pods),
+            recorded_pods=replicas if has_more_pods else 0,
         )
         if not in_model and (series := usage.pod.cpu):
+            expected = count_expected_pods(cluster, workload, autoscaled.get(workload.full_key))
+            if usage.coverage.expected_pods is None and (usage.coverage.pods or 0) < expected:
+                series = series.with_at_least(expected)
             series = series.for_replicas(replicas)
             if (start_unix_s := measured.replay_start_unix_s) is None:
                 entry = _at_time(entry, series, *series.find_busy_time())
             else:
                 entry = _at_time(entry, series, start_unix_s, series.at(start_unix_s))
-        yield entry
+        yield entry if entry.container_shares else _with_assumed_split(entry, pods)
+
+
+def _with_assumed_split(entry: WorkloadDemand, pods: Sequence[Pod]) -> WorkloadDemand:
+    template = pods[0].template if pods else (entry.workload.live or entry.workload).template
+    pod_milli = entry.total_milli / max(entry.pods, 1)
+    if entry.series and entry.series.pods is not None:
+        pod_milli = max(
+            pod_milli, entry.series.window_means(entry.series.total_milli / entry.series.pods.clip(1)).max()
+        )
+    shares = assume_cpu_shares(template, pod_milli)
+    return entry._replace(container_shares=shares, is_split_assumed=bool(shares))
 
 
 def _at_time(entry: WorkloadDemand, series: CpuSeries, unix_s: float, total_milli: float) -> WorkloadDemand:
     mean_milli = float(series.total_milli.mean())
     pod_scale = total_milli / mean_milli if mean_milli else 1.0
     pods = entry.pods if series.pods is None else round(np.interp(unix_s, series.times_s, series.pods))
-    return entry._replace(series=series, busy_unix_s=unix_s, total_milli=total_milli, pods=pods, pod_scale=pod_scale)
+    return entry._replace(
+        series=series,
+        busy_unix_s=unix_s,
+        total_milli=total_milli,
+        pods=pods,
+        pod_scale=pod_scale,
+        recorded_pods=_count_recorded_pods(series, unix_s),
+    )
+
+
+def _count_recorded_pods(series: CpuSeries, unix_s: float) -> int:
+    """Return the usual replicas in the window from *unix_s*. Old and new pods overlap in the samples of a rollout."""
+    first, last = series.last_samples(np.array([unix_s, unix_s + BUSY_WINDOW_S - 1]))
+    return 0 if series.pods is None else int(np.median(series.pods[first : last + 1]))
 
 
 def _has_equal_replicas(workload: Workload, software: Software | None, usage_milli: Sequence[float]) -> bool:

@@ -16,6 +16,7 @@ from typing import Any
 from msgspec import Struct
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor
+from gxsim.kube.kubelet.slow_starts import find_response_time_s, find_start_deadline
 from gxsim.kube.state import NO_OWNER, ClusterState, owner_name, pod_top_owner
 from gxsim.kube.state.columns import EXIT_KILLED, EXIT_TERMINATED
 from gxsim.model.k8s.control_plane import Duration, PodTiming
@@ -60,6 +61,11 @@ class ObservedStartup:
     init_s: float | None = 0.0  # To run the init containers.
     ready_s: float | None = 0.0  # From Running to Ready, if probes alone do not explain it.
     shown_s: float | None = None  # From Running to Ready, including short times that mostly reflect probes.
+    template: PodTemplate | None = field(default=None, compare=False)  # Of the pod that showed ``ready_s``.
+
+    def response_s(self, template: PodTemplate) -> float | None:
+        """Return how long the startup or liveness probe of *template* is known to fail, or None."""
+        return find_response_time_s(self.template, self.ready_s, template) if self.template and self.ready_s else None
 
 
 class ObservedStartups(Struct):
@@ -281,7 +287,7 @@ def _build_timing(
     return PodLifecycle(
         pull_s=_mean_s(pod_timing.pull_s, parameters.image_pull_s or observed.pull_s or 0.0),
         start_s=_mean_s(pod_timing.start_s, parameters.start_s) + (observed.init_s or 0.0),
-        ready_s=_mean_s(pod_timing.ready_s, parameters.ready_s),
+        ready_s=_mean_s(pod_timing.ready_s, parameters.ready_s or _fatal_response_s(template, observed)),
         min_ready_s=shown_s if probes("readiness_probe") else max(shown_s, pod_timing.unprobed_ready_s),
         never_restarts=template.restart_policy == "Never",
         run_s=math.inf if template.restart_policy == "Always" else run_s,
@@ -295,6 +301,14 @@ def _build_timing(
         ranges_s=pod_timing.ranges_s,
         configured=pod_timing,
     )
+
+
+def _fatal_response_s(template: PodTemplate, observed: ObservedStartup) -> float:
+    """Return the *observed* time until the application responds if a probe is sure to kill it before, or else 0."""
+    response_s = observed.response_s(template)
+    if response_s and (deadline := find_start_deadline(template)) and deadline.latest_s < response_s:
+        return response_s
+    return 0.0
 
 
 def _mean_s(configured: Duration | None, otherwise_s: float) -> float:

@@ -96,6 +96,8 @@ def with_replicas_for_demand(cluster: Cluster, model: Model) -> tuple[Cluster, l
             reason = (
                 f"at its measured usage, HPA {state.hpa.name} runs {state.replicas} replicas, not {workload.replicas}"
             )
+            if state.is_held_by_memory:
+                reason += ", because of memory"
             notes.append(Note(category=ASSUMED, subject=f"{workload.kind} {workload.key}", reason=reason))
             workload = _with_replicas(workload, state.replicas)
         workloads.append(workload)

@@ -1,11 +1,11 @@
 """Record the baseline of usage: how many pods it describes, and the usage in the status of HPAs."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import object_namespace
-from gxsim.kube.demand.containers import cpu_request_milli
+from gxsim.kube.demand.containers import total_request
 from gxsim.kube.demand.workloads import running_pods_by_workload
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.hpa import KIND
@@ -15,38 +15,42 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.units import parse_quantity
 
 
-def with_usage_baseline(cluster: Cluster, documents: Iterable[Document]) -> Cluster:
-    """Record how many pods each workload has before any change, and the CPU usage that HPAs in *documents* report."""
+def with_usage_baseline(cluster: Cluster, documents: Sequence[Document]) -> Cluster:
+    """Record how many pods each workload has before any change, and the usage that HPAs in *documents* report."""
     running, replicas, templates = running_pods_by_workload(cluster), dict[str, int](), dict[str, PodTemplate]()
     for workload in cluster.workloads:
         if workload.kind not in ("Job", "CronJob"):
             live, pods = workload.live or workload, running.get(workload.full_key, ())
             replicas[workload.key] = len(pods) or live.replicas
             templates[workload.key] = pods[0].template if pods else live.template
-    reported = dict(_read_hpa_usage(documents, templates))
-    return replace(cluster, measured=replace(cluster.measured, replicas=replicas, hpa_cpu_milli=reported))
+    cpu, memory = (dict(_read_hpa_usage(documents, templates, resource)) for resource in ("cpu", "memory"))
+    measured = replace(cluster.measured, replicas=replicas, hpa_cpu_milli=cpu, hpa_memory_bytes=memory)
+    return replace(cluster, measured=measured)
 
 
-def _read_hpa_usage(documents: Iterable[Document], templates: Mapping[str, PodTemplate]) -> Iterator[tuple[str, float]]:
-    """Yield each workload in *templates* with the CPU usage per pod in the status of its HPA, if that has any."""
+def _read_hpa_usage(
+    documents: Iterable[Document], templates: Mapping[str, PodTemplate], resource: str
+) -> Iterator[tuple[str, float]]:
+    """Yield each workload in *templates* with the usage per pod in the status of its HPA, if that has any."""
     for document in documents:
         if document.kind != KIND or not isinstance(status := document.value.get("status"), dict):
             continue
         key = f"{object_namespace(document.value)}/{value_at(document.value, ('spec', 'scaleTargetRef', 'name'))}"
-        if key in templates and 0 < (used_milli := _parse_cpu_status(status, templates[key])) < MAX_USAGE:
-            yield key, used_milli
+        if key in templates and 0 < (used := _parse_status(status, templates[key], resource)) < MAX_USAGE:
+            yield key, used
 
 
-def _parse_cpu_status(status: Mapping[str, Any], template: PodTemplate) -> float:
-    """Return the millicores per pod in the *status* of an HPA, or 0 if they are missing or unreadable."""
+def _parse_status(status: Mapping[str, Any], template: PodTemplate, resource: str) -> float:
+    """Return the millicores or bytes per pod in the *status* of an HPA, or 0 if they are missing or unreadable."""
     metrics = status.get("currentMetrics")
     metrics = metrics if isinstance(metrics, list) else []
-    cpu = next((metric for metric in metrics if value_at(metric, ("resource", "name")) == "cpu"), None)
-    percent = value_at(cpu, ("resource", "current", "averageUtilization"))
-    percent = percent or value_at(status, ("currentCPUUtilizationPercentage",))  # autoscaling/v1
+    entry = next((metric for metric in metrics if value_at(metric, ("resource", "name")) == resource), None)
+    percent = value_at(entry, ("resource", "current", "averageUtilization"))
+    if resource == "cpu":
+        percent = percent or value_at(status, ("currentCPUUtilizationPercentage",))  # autoscaling/v1
     try:
-        if average := value_at(cpu, ("resource", "current", "averageValue")):
-            return float(1000 * parse_quantity(average))
-        return float(parse_quantity(percent or 0) * cpu_request_milli(template, "") / 100)
+        if average := value_at(entry, ("resource", "current", "averageValue")):
+            return float((1000 if resource == "cpu" else 1) * parse_quantity(average))
+        return float(parse_quantity(percent or 0) * total_request(template, resource, "") / 100)
     except (ValueError, OverflowError):
         return 0.0

@@ -78,6 +78,8 @@ class GapReason(Enum):
     DEVICE_CLAIMS = "device-claims"
     GANG_SCHEDULING = "gang-scheduling"
     NO_USAGE = "no-usage"  # for a question about load
+    PARTIAL_USAGE = "partial-usage"  # usage was supplied, but does not describe it
+    SHORT_USAGE = "short-usage"  # its series covers too little of the period
     HPA_METRIC = "hpa-metric"  # it cannot be derived from the load
     UNREADY_PODS = "unready-pods"  # its status reports no ready pod, and its pods are not in the input
     UNKNOWN_CONTROL_PLANE = "unknown-control-plane"  # a node may run it
@@ -100,6 +102,8 @@ HIDDEN_ACTIONS = {
     GapReason.DEVICE_CLAIMS: Action.SCHEDULE,
     GapReason.GANG_SCHEDULING: Action.SCHEDULE,
     GapReason.NO_USAGE: Action.COUNT,
+    GapReason.PARTIAL_USAGE: Action.MEASURE,
+    GapReason.SHORT_USAGE: Action.MEASURE,
     GapReason.HPA_METRIC: Action.COUNT,
     GapReason.UNREADY_PODS: Action.STOP | Action.CALL,
     GapReason.UNKNOWN_CONTROL_PLANE: Action.POWER_OFF,

@@ -31,6 +31,10 @@ class HpaMetric:
         return self.source in RESOURCE_SOURCES and self.name == "cpu"
 
     @property
+    def is_memory(self) -> bool:
+        return self.source in RESOURCE_SOURCES and self.name == "memory"
+
+    @property
     def is_per_pod(self) -> bool:
         """True if each pod has its own value."""
         return self.source in (*RESOURCE_SOURCES, "Pods")

@@ -56,6 +56,14 @@ TEXTS = {
         "Gang scheduling of {objects} is not simulated.", "Check that all its pods fit at once with headroom --mix."
     ),
     GapReason.NO_USAGE: GapText("No CPU usage is known for {names}.", ADD_USAGE),
+    GapReason.PARTIAL_USAGE: GapText(
+        "The usage of {names} is incomplete: {cause}.",
+        "Supply CPU usage for all pods of this one cluster; check the names and any --prometheus-selector.",
+    ),
+    GapReason.SHORT_USAGE: GapText(
+        "The usage of {names} may miss the peak: {cause}.",
+        "Supply at least a day of usage, or accept a shorter period with --since.",
+    ),
     GapReason.HPA_METRIC: GapText(
         "The HPA of {names} follows {cause}, which cannot be derived from CPU load.",
         "Set the replicas that you expect with --scale, or use --grow instead.",

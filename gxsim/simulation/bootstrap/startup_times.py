@@ -77,6 +77,7 @@ def _estimate_startup(pods: Sequence[Pod]) -> ObservedStartup:
         if readies and readies[0][0] > _probe_delay_s(fastest) + MIN_SIGNIFICANT_S
         else 0.0,
         shown_s=_shortest_plausible_s(readies) if readies else None,
+        template=fastest.template,
     )
 
 

@@ -196,7 +196,8 @@ class _OverloadFinder:
         if self.replay_start_unix_s is not None:
             for row, entry in enumerate(self.cpu.demand.entries):
                 if entry.series and entry.total_milli:
-                    factors[:, row] = entry.series.held_at(self.replay_start_unix_s + times_s) / entry.total_milli
+                    milli = self.cpu.demand.loaded_series(row).held_at(self.replay_start_unix_s + times_s)
+                    factors[:, row] = milli / self.cpu.demand.cpu_milli[row]
         return factors
 
     def _replay(self, name: str, times_s: NDArray[np.float64]) -> Iterator[NDArray]:

@@ -143,7 +143,7 @@ def test_small_steps_stop_within_the_tolerance(tmp_path: Path, policy: str, repl
 
 
 def test_an_hpa_cannot_be_derived_without_usage(tmp_path: Path) -> None:
-    assert steady_state(load_cluster(tmp_path, *web(None), cpu_hpa(30)), 2)[1:] == (6, 6, ("cpu",))
+    assert steady_state(load_cluster(tmp_path, *web(None), cpu_hpa(30)), 2)[1:] == (6, 6, ("cpu",), None)
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,16 @@ from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_max
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.analysis.review.base.edits import at_path, pod_spec_path
 from gxsim.analysis.review.base.inspection import Inspection
+from gxsim.analysis.review.base.measurements import (
+    HPA_AT_MAX,
+    MEMORY_LIMIT,
+    NEAR_LIMIT,
+    find_slow_starters,
+    memory_hpa_findings,
+    slow_start_finding,
+)
 from gxsim.analysis.review.findings import WARNING, Finding, Key, qualified_name
+from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.state import ClusterState
 from gxsim.loader.objects.hpa import KIND as HPA_KIND
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
@@ -16,27 +25,29 @@ from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping, to_simulation_time_s
 from gxsim.util.units import counted, human_bytes, human_duration
 
-OOM_KILLED, MEMORY_LIMIT, FLAPPING, HPA_AT_MAX = NAMES = "oom-killed", "memory-limit", "flapping", "hpa-at-max"
+OOM_KILLED, FLAPPING = "oom-killed", "flapping"
+NAMES = OOM_KILLED, MEMORY_LIMIT, FLAPPING, HPA_AT_MAX
 
 RECENT_S = 24 * 3600.0
-NEAR_LIMIT = 0.9
 MIN_RESTARTS = 5
 START_UP_S = 15 * 60.0  # new pods often restart until their dependencies are up
 SETTLED_INTERVALS = 3  # a pod has settled once it has run for this many of its mean intervals between restarts
 
 
 def warning_sign_findings(inspection: Inspection) -> Iterator[Finding]:
-    """Report the warning signs of each workload whose pods the snapshot shows."""
+    """Report the warning signs of each workload that the snapshot or the usage shows."""
     state, reported = inspection.state, {pod.key: pod for pod in inspection.cluster.pods if not pod.placed}
+    on_memory, slow_starters = memory_hpa_findings(inspection.side), dict(find_slow_starters(inspection.side))
     for workload, rows in inspection.side.pods.items():
         pods = [reported[key] for key in map(state.pod_key, rows) if key in reported]
-        if not pods:
-            continue
+        template = inspection.side.workloads[workload].workload.template
+        observed = slow_starters.get(workload)
         findings = (
             _oom_kills(state, workload, pods),
-            _memory_near_limit(inspection.cluster.measured, workload, pods[-1].template),
+            _memory_near_limit(inspection.cluster.measured, workload, pods[-1].template if pods else template),
             _frequent_restarts(state, workload, pods),
-            _hpa_at_maximum(inspection, workload),
+            on_memory.get(workload) or (_hpa_at_maximum(inspection, workload) if pods else None),
+            slow_start_finding(workload, template, observed) if observed and observed.response_s(template) else None,
         )
         yield from map(inspection.with_cause_location, filter(None, findings))
 
@@ -71,29 +82,21 @@ def _oom_kills(state: ClusterState, workload: Key, pods: Sequence[Pod]) -> Findi
 
 
 def _memory_near_limit(measured: MeasuredUsage, workload: Key, template: PodTemplate) -> Finding | None:
-    used_and_limits = _memory_and_limits(measured, qualified_name(workload), template)
-    share, limit_bytes = max(((used / limit, limit) for used, limit in used_and_limits if limit), default=(0.0, 0))
-    if share < NEAR_LIMIT:
+    usage = measured.table.get(qualified_name(workload))
+    peaks = find_memory_peaks(usage, template).values() if usage else ()
+    peak = max(peaks, key=lambda peak: peak.peak_bytes / peak.limit_bytes, default=None)
+    if peak is None or (share := peak.peak_bytes / peak.limit_bytes) < NEAR_LIMIT:
         return None
     return Finding.on(
         workload,
         MEMORY_LIMIT,
         WARNING,
-        f"uses {math.floor(100 * min(share, 1))}% of its {human_bytes(limit_bytes)} memory limit",
+        f"uses {math.floor(100 * min(share, 1))}% of its {human_bytes(peak.limit_bytes)} memory limit",
+        why=f"usage is per pod, and assumed to be that of container {peak.container}" if peak.is_assumed else "",
         path=(*pod_spec_path(workload[0]), "containers"),
         workloads=(workload,),
         weight=share,
     )
-
-
-def _memory_and_limits(measured: MeasuredUsage, name: str, template: PodTemplate) -> Iterator[tuple[int, int]]:
-    """Yield the highest measured bytes and the limit (0 for none) of each container, then of the whole pod."""
-    containers = measured.table[name].containers if name in measured.table else {}
-    by_container = {container: usage.peak_memory_bytes or 0 for container, usage in containers.items()}
-    for container in (*template.containers, *template.init_containers):
-        yield by_container.get(container.name, 0), container.limits.get("memory", 0)
-    if all("memory" in container.limits for container in template.containers):
-        yield measured.max_memory_bytes.get(name, 0), template.limits.get("memory", 0)
 
 
 def _frequent_restarts(state: ClusterState, workload: Key, pods: Sequence[Pod]) -> Finding | None:

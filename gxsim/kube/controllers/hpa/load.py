@@ -7,9 +7,9 @@ import numpy as np
 from msgspec import Struct, structs
 from numpy.typing import NDArray
 
-from gxsim.kube.controllers.hpa.steady_state import container_share
+from gxsim.kube.controllers.hpa.steady_state import container_share, watched_bytes
 from gxsim.kube.demand.containers import cpu_request_milli, long_running_containers
-from gxsim.kube.demand.workloads import WorkloadDemand, get_demand
+from gxsim.kube.demand.workloads import WatchedMemory, WorkloadDemand, get_demand
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.kube.state.ownership import active_pods_of, live_owners
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Service
@@ -73,7 +73,7 @@ class WorkloadLoad(Struct, frozen=True, kw_only=True):
     ``steps`` lists the Services that route to its pods. ``known`` pairs each metric that can be derived from the
     request rate with its visits per user request. ``unknown`` explains why each other metric cannot. ``cpu_source``
     describes how the CPU usage was obtained. If no request path reaches the workload, its ``demand`` is constant and
-    amounts to ``constant_milli``, unless it is ``replayed``.
+    amounts to ``constant_milli``, unless it is ``replayed``. The ``memory`` of each pod is constant.
     """
 
     owner: int = NO_OWNER
@@ -84,6 +84,7 @@ class WorkloadLoad(Struct, frozen=True, kw_only=True):
     demand: WorkloadDemand | None = None
     constant_milli: float | None = None
     replayed: ReplayedDemand | None = None
+    memory: WatchedMemory | None = None
 
 
 class ConfiguredLoad:
@@ -128,15 +129,27 @@ class ConfiguredLoad:
             return WorkloadLoad(unknown=(problem,))
         pods = active_pods_of(state, owner)
         template = state.templates[state.pod_template[pods[-1]]] if len(pods) else state.owners[owner].template
+        memory = get_demand(state, self.model.usage).memory.get(state.owners[owner].key)
+        on_memory = [(metric, 0.0) for metric in hpa.metrics if watched_bytes(memory, template, metric)]
+        others = tuple(metric for metric in hpa.metrics if not watched_bytes(memory, template, metric))
+        # As the only metric, memory also counts as unknown: it then scales up, but never down.
+        load = self._varying_load(state, replace(hpa, metrics=others or hpa.metrics), owner, template)
+        return structs.replace(load, known=(*load.known, *on_memory), memory=memory)
+
+    def _varying_load(
+        self, state: ClusterState, hpa: HorizontalPodAutoscaler, owner: int, template: PodTemplate
+    ) -> WorkloadLoad:
+        """Return the load for the metrics of *hpa* that follow requests or CPU demand."""
         demand, key = get_demand(state, self.model.usage), state.owners[owner].key
         entry, factor = demand.entries[demand.rows[key]] if key in demand.rows else None, demand.load.factor(key)
         if entry and entry.series and (start_unix_s := state.cluster.measured.replay_start_unix_s) is not None:
-            replayed = ReplayedDemand(entry.series.times_s - start_unix_s, entry.series.total_milli * factor)
+            series = demand.loaded_series(demand.rows[key])
+            replayed = ReplayedDemand(series.times_s - start_unix_s, series.total_milli)
             load = _constant_load(hpa, owner, entry, template, factor)
             return structs.replace(load, constant_milli=None, replayed=replayed, cpu_source="its usage is replayed")
         steps = self._steps(state, template)
         if entry and not steps:
-            return _constant_load(hpa, owner, entry, template, factor)
+            return _constant_load(hpa, owner, entry, template, float(demand.factors[demand.rows[key]]))
         steps, cpu_source = self._with_cpu_times(steps, entry)
         known, unknown = [], []
         for metric in hpa.metrics:

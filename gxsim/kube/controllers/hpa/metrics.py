@@ -13,15 +13,15 @@ from gxsim.kube.controllers.hpa.replica_calculator import (
     recommend_by_pods,
     recommend_by_total,
 )
-from gxsim.kube.controllers.hpa.steady_state import container_share
-from gxsim.kube.demand.containers import cpu_limit_milli, cpu_request_milli, usable_cpu_milli
+from gxsim.kube.controllers.hpa.steady_state import container_share, metric_request_milli, watched_bytes
+from gxsim.kube.demand.containers import cpu_limit_milli, usable_cpu_milli
 from gxsim.kube.state import PHASE_PENDING, ClusterState
 from gxsim.kube.state.autoscaling import HPAStatus
 from gxsim.kube.state.ownership import active_pods_of
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.k8s.cluster import Service
-from gxsim.model.k8s.hpa import UTILIZATION, HpaMetric
+from gxsim.model.k8s.hpa import HpaMetric
 from gxsim.model.k8s.pod import PodTemplate
 
 # Its Service, from manifests/base in kubernetes-sigs/metrics-server.
@@ -48,7 +48,7 @@ def can_serve_cpu_metrics(state: ClusterState, server: Service | None) -> bool:
 class PodMetrics:
     """The pods of an HPA's target at one instant. Each Service's traffic is split evenly among its Ready pods.
 
-    ``changes_s`` is the next time at which a pod leaves the CPU initialization period *initialization_s*. CPU
+    ``changes_s`` is the next time at which a pod leaves the CPU initialization period *initialization_s*. Resource
     metrics exist only with *has_cpu*.
     """
 
@@ -102,14 +102,18 @@ class PodMetrics:
             return recommend_by_total(
                 metric, self.replicas, tolerances, total_milli=total, pods=self.pods, ready=self.ready
             )
-        if metric.is_cpu and not self.has_cpu:
+        if (metric.is_cpu or metric.is_memory) and not self.has_cpu:
             return None
         measured = missing = unready = PodGroup()
         for (template, group), count in self.groups.items():
-            request = cpu_request_milli(template, metric.container) if metric.target_type == UTILIZATION else 1
+            request = metric_request_milli(template, metric)
             if not request:
                 return None
-            value_milli = self._value_milli(metric, template, rate) if group == READY else 0
+            value_milli = 0
+            if metric.is_memory and group not in (PENDING, MISSING):
+                value_milli = 1000 * watched_bytes(self.load.memory, template, metric)
+            elif group == READY:
+                value_milli = self._value_milli(metric, template, rate)
             pods = PodGroup(count, count * request, count * value_milli)
             if group == MISSING:
                 missing = missing.plus(pods)
