@@ -17,6 +17,8 @@ from gxsim.analysis.core.reschedule import (
 from gxsim.analysis.core.runner import CompletedRun, SimulationStart, simulate_failures
 from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, find_evicted_pods, index_pod_outcomes
 from gxsim.analysis.outage.failed_jobs import is_recreated_with_node
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.out_of_memory import find_memory_kills
 from gxsim.analysis.outage.quorum_loss import lost_quorums_table
 from gxsim.analysis.placement.new_node import is_fargate_pod
 from gxsim.analysis.placement.unschedulable import (
@@ -46,7 +48,6 @@ from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES
 from gxsim.simulation.reasons.causes import REMEDIES as CAUSES
-from gxsim.simulation.results.events import memory_events
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import pod_key_in_row
 from gxsim.util.kernels.intervals import at
@@ -307,14 +308,19 @@ def find_out_of_memory_pods(start: SimulationStart, first_node: str, run: Comple
 
     All are attributed to *first_node*, the name of the first drained node.
     """
-    events = memory_events(run.timeline, BEGIN_S)
-    baseline = (
-        memory_events(next(simulate_failures(start, [], [run.spec], ("pods",))).timeline, BEGIN_S) if events else {}
-    )
-    for (node, workload), workload_events in events.items():
-        if (node, workload) not in baseline:
-            why = Reason(ReasonCode.NODE_OUT_OF_MEMORY, node, {"workload": workload})
-            yield Obstacle(first_node, workload_events[0].name, OUT_OF_MEMORY, why, REMEDIES[OUT_OF_MEMORY])
+    for (node, workload), events in find_memory_kills(observe_drain_run(start, run)).items():
+        why = Reason(ReasonCode.NODE_OUT_OF_MEMORY, node, {"workload": workload})
+        yield Obstacle(first_node, events[0].name, OUT_OF_MEMORY, why, REMEDIES[OUT_OF_MEMORY])
+
+
+def observe_drain_run(start: SimulationStart, run: CompletedRun, health: Health | None = None) -> ObservedRun:
+    """Pair the *run* of a drain or an upgrade with its baseline. Pass its *health* if that is at hand."""
+
+    def simulate_baseline() -> ObservedRun:
+        undisturbed = next(simulate_failures(start, (), [run.spec]))  # the drains are not part of the spec
+        return ObservedRun(start, Health(undisturbed.timeline, start.case.model), BEGIN_S)
+
+    return ObservedRun(start, health or Health(run.timeline, start.case.model), BEGIN_S, simulate_baseline)
 
 
 def find_job_failures(pods: Table) -> list[Obstacle]:

@@ -29,6 +29,7 @@ from gxsim.analysis.drain.blockers import (
     find_terminating_pods,
     find_unrecovered_pods,
     find_webhook_outages,
+    observe_drain_run,
     predict_obstacles,
 )
 from gxsim.analysis.drain.drain_plan import (
@@ -41,7 +42,7 @@ from gxsim.analysis.drain.drain_plan import (
 from gxsim.analysis.drain.drain_run import rerun_drains, simulate_drains, simulate_fixed_duration_s, simulate_uncordon
 from gxsim.analysis.drain.evictions import NOT_ON_UNCORDON, build_eviction_table, find_evicted_pods
 from gxsim.analysis.drain.jobs import add_long_running_jobs
-from gxsim.analysis.drain.outages import find_affected_pods, find_drain_outages
+from gxsim.analysis.drain.outages import find_affected_pods
 from gxsim.analysis.drain.pod_timings import find_extreme_timings
 from gxsim.analysis.drain.ranges import build_ranges_table, collect_run_metrics
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
@@ -187,8 +188,8 @@ def _simulate_plan(
         drains = simulate_drains(start, order, timeout_s)
     pods, unrecovered = build_eviction_table(drains.run, BEGIN_S), list[Obstacle]()
     health, uncordoned = Health(drains.run.timeline, case.model), None
-    outages = find_drain_outages(start, health)
-    failing = FAILING.table(build_failing_rows(health, outages))
+    observed = observe_drain_run(start, drains.run, health)
+    failing = FAILING.table(build_failing_rows(health, observed.new_outages))
     denied = find_permanent_policy_outages(health, failing)
     if NOT_ON_UNCORDON in pods.columns["until"] or has_pending_voter(health) or denied:
         uncordoned = simulate_uncordon(start, order, drains, timeout_s)
@@ -224,7 +225,7 @@ def _simulate_plan(
     plan = build_drain_plan(
         state, order, drains, pods, obstacles, simulate_fixed_duration_s(start, order, timeout_s, blocking)
     )
-    plan = with_outages(plan, start, drains.run, health, outages, obstacles)
+    plan = with_outages(plan, observed, obstacles)
     pending = pending_at_end_table(drains.run.timeline)
     plan = replace(plan, failing=failing, pending=pending, still_refused=frozenset(denied), model=case.model)
     replay = partial(rerun_drains, order, timeout_s)
@@ -278,5 +279,4 @@ def _simulate_with_timings(
     drains = simulate_drains(start, order, timeout_s)
     helped_s = simulate_fixed_duration_s(start, order, timeout_s, remedies)
     plan = build_drain_plan(start.state, order, drains, build_eviction_table(drains.run, BEGIN_S), (), helped_s)
-    health = Health(drains.run.timeline, start.case.model)
-    return with_outages(plan, start, drains.run, health, find_drain_outages(start, health), ())
+    return with_outages(plan, observe_drain_run(start, drains.run), ())

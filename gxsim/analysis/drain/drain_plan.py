@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.races import PENDING_AT_END
-from gxsim.analysis.core.runner import CompletedRun, SimulationStart
+from gxsim.analysis.core.runner import CompletedRun
 from gxsim.analysis.drain.blockers import BEGIN_S, OBSTACLES, WITHOUT_CONTROLLER, Obstacle
 from gxsim.analysis.drain.drain_run import DrainSequence
 from gxsim.analysis.drain.evictions import EVICTIONS, NEW_NODE, UNCORDON, find_service_recovery
@@ -24,6 +24,7 @@ from gxsim.analysis.drain.outages import (
 )
 from gxsim.analysis.drain.ranges import as_range, max_duration_s, min_duration_s, pair_rows, widen_range
 from gxsim.analysis.drain.runs import MaintenancePlan, widen_shared_fields
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.roles import failover_remarks
 from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
 from gxsim.kube.kubelet.node_local_data import empty_dirs
@@ -168,29 +169,23 @@ class DrainPlan(MaintenancePlan):
         return float(max(ends)) if self.done and len(ends) else None
 
 
-def with_outages(
-    plan: DrainPlan,
-    start: SimulationStart,
-    run: CompletedRun,
-    health: Health,
-    outages: Sequence[Outage],
-    obstacles: Sequence[Obstacle],
-) -> DrainPlan:
+def with_outages(plan: DrainPlan, run: ObservedRun, obstacles: Sequence[Obstacle]) -> DrainPlan:
     """Return *plan* with the outages and failed Jobs of *run*.
 
     Its fastest and slowest times are this run's.
     """
+    start, health, outages = run.start, run.health, run.new_outages
     down = {outage.name for outage in outages if outage.kind is OutageKind.SERVICE}
     roles = control_plane_roles(start.state, health.model)
     api_nodes = [start.state.nodes[node].name for node in roles.api_servers or roles.nodes]
     drains_only_api_node = len(api_nodes) == 1 and api_nodes[0] in plan.nodes.columns["node"]
     return replace(
         plan,
-        observed=observe_drains(start, health, outages, obstacles, plan.pods),
+        observed=observe_drains(run, obstacles, plan.pods),
         services=plan.services.where(lambda row: row["service"] in down),
         away=SERVICES_AWAY.table(build_service_rows(health, outages, ())),
         quorums=QUORUMS.table(build_quorum_rows(health, ())),
-        jobs=find_failed_jobs(start, run),
+        jobs=find_failed_jobs(run),
         only_control_plane_node=api_nodes[0] if drains_only_api_node else "",
         seed=start.seed,
         done_runs=int(plan.done),

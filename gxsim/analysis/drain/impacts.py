@@ -5,17 +5,17 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain import blockers
 from gxsim.analysis.drain.blockers import Obstacle
 from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON
 from gxsim.analysis.drain.outages import API_SERVER, has_any_outage, is_data_lost
 from gxsim.analysis.drain.upgrade_run import FORCED, LOST_VOLUME
+from gxsim.analysis.outage.detectors import RUN_DETECTORS, detect_lost_files
 from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts, race_impacts
 from gxsim.analysis.outage.impact import CLUSTER, Effect, Impact, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.overloads import overload_impacts
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.object_ref import ObjectRef
@@ -75,15 +75,10 @@ def _widen_downtime(impact: Impact, other: Impact | None) -> Impact:
 
 
 def observe_drains(
-    start: SimulationStart,
-    health: Health,
-    outages: Sequence[Outage],
-    obstacles: Sequence[Obstacle],
-    evictions: Table,
-    *,
-    is_upgrade: bool = False,
+    run: ObservedRun, obstacles: Sequence[Obstacle], evictions: Table, *, is_upgrade: bool = False
 ) -> Observations:
-    """Collect the impacts of one simulated drain or upgrade of the cluster *start*."""
+    """Collect the impacts of one simulated drain or upgrade."""
+    start, health, outages = run.start, run.health, run.new_outages
     kinds = (SERVICE,) if is_upgrade else (SERVICE, *TRAFFIC_KINDS)
     judged = (outage for outage in outages if outage.vertex.kind in kinds)
     end = health.timeline.state
@@ -106,7 +101,9 @@ def observe_drains(
         if is_missing and eviction["cause"] not in (NEW_NODE, Cause.DAEMON_SET) and eviction["pod"] not in explained:
             obstacle = Obstacle(eviction["node"], eviction["pod"], eviction["cause"], why="", remedy="")
             pods.append(pod_impact(obstacle, Effect.PODS_MISSING))
-    pods += overload_impacts(start.case, health.timeline)
+    # The obstacles show these effects pod by pod, and lost files even if a blocked drain never evicts the pod.
+    detected = (impact for detect in RUN_DETECTORS if detect is not detect_lost_files for impact in detect(run))
+    pods += (impact for impact in detected if impact.effect not in (*SIDE_EFFECTS.values(), Effect.DATA_LOST))
     deleted = {impact.name for impact in pods if impact.effect is Effect.POD_DELETED}
     unselected = _workload_outages(start.state, health, [outage for outage in outages if outage.name not in deleted])
     return Observations((*outage_impacts(judged, health), *unselected), tuple(pods))

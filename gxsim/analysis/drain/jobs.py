@@ -5,15 +5,18 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from gxsim.analysis.core.runner import CompletedRun, SimulationStart, simulate_failures
+from gxsim.analysis.core.runner import CompletedRun, SimulationStart
 from gxsim.analysis.core.work_budget import DEFAULT_WORK, WORK_PER_JOB
+from gxsim.analysis.drain.blockers import observe_drain_run
 from gxsim.analysis.drain.ranges import pair_rows
+from gxsim.analysis.outage.failed_jobs import failed_jobs_table
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.kube.apiserver.cron import starts_per_day
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.simulation.results.job_pods import JobPods
-from gxsim.simulation.results.jobs import ASSUMED_RUN, assumed_run_s, has_failed, job_rows
+from gxsim.simulation.results.jobs import ASSUMED_RUN, assumed_run_s, job_rows
 
 DRAIN_JOBS = TableSchema(
     "drain_jobs",
@@ -41,13 +44,12 @@ def affordable_jobs_s(cluster: Cluster) -> float:
     return HOUR_S * math.ceil(24 * JOB_WORK / daily_work) if daily_work else math.inf
 
 
-def find_failed_jobs(start: SimulationStart, run: CompletedRun) -> Table:
-    """Build the ``drain_jobs`` table: the Jobs that fail in *run* but not in a baseline run from *start*."""
-    failed = _index_failed_jobs(start, run)
-    baseline = _index_failed_jobs(start, next(simulate_failures(start, [], [run.spec]))) if failed else {}
+def find_failed_jobs(run: ObservedRun) -> Table:
+    """Build the ``drain_jobs`` table: the Jobs that fail in *run* but not in its baseline."""
+    failed = set(run.derive(failed_jobs_table).columns["job"])
     jobs_by_owner = defaultdict[tuple[str, str], list[dict[str, Any]]](list)
-    for name, job in failed.items():
-        if name not in baseline:
+    for job in job_rows(JobPods(run.timeline), run.case.model).values() if failed else ():
+        if (name := job["job"]) in failed:
             jobs_by_owner[("CronJob", job["cron_job"]) if job["cron_job"] else ("Job", name)].append(job)
     return DRAIN_JOBS.table(
         {"object": name, "kind": kind, "runs_failed": 1, "assumed_run_s": jobs[0]["assumed_run_s"]}
@@ -73,19 +75,13 @@ def add_long_running_jobs(
     if not assumed:
         return jobs
     endless = start.with_endless_jobs()
-    rows = (row for row in find_failed_jobs(endless, simulate(endless)).rows() if row["kind"] == "Job")
+    rows = (
+        row for row in find_failed_jobs(observe_drain_run(endless, simulate(endless))).rows() if row["kind"] == "Job"
+    )
     at_risk: Iterable[dict[str, Any]] = (
         row | NO_FAILURES | {"most_failed": 1} for row in rows if row["object"] in assumed
     )
     return DRAIN_JOBS.table([*jobs.rows(), *(row | {"assumed_run_s": run_s[row["object"]]} for row in at_risk)])
-
-
-def _index_failed_jobs(start: SimulationStart, run: CompletedRun) -> dict[str, dict[str, Any]]:
-    """Return the failed Jobs of *run* as rows of its ``jobs`` table, by name."""
-    if not any(owner.kind == "Job" for owner in run.state.owners):
-        return {}
-    jobs = job_rows(JobPods(run.timeline), start.case.model)
-    return {job["job"]: job for job in jobs.values() if has_failed(job)}
 
 
 def widen_jobs(jobs: Table, others: Table, *, is_run: bool) -> Table:

@@ -1,6 +1,5 @@
 """Report the outages and affected pods of a drain or an upgrade, as result tables."""
 
-import math
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -10,7 +9,6 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.core.reschedule import pods_on_nodes
-from gxsim.analysis.core.runner import SimulationStart, create_simulation
 from gxsim.analysis.drain.blockers import (
     BEGIN_S,
     Obstacle,
@@ -31,7 +29,6 @@ from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, memb
 from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.health import FAILING, outage_table
 from gxsim.simulation.upgrade import NodeUpgrade, blocked_s
-from gxsim.util.rng import Streams
 
 GIVEN_BY = ("gxsim drain", "gxsim drain --all")
 API_SERVER = "API server"
@@ -73,18 +70,6 @@ QUORUMS = TableSchema(
     ),
     given_by=GIVEN_BY,
 )
-
-
-def find_drain_outages(start: SimulationStart, health: Health, routine_jobs_until_s: float = math.inf) -> list[Outage]:
-    """Return the certain and possible outages that the drains in *health* add to an undisturbed run from *start*."""
-
-    def simulate_baseline() -> Health:
-        run = create_simulation(
-            start, start.settled.copy(), Streams(start.seed), (), routine_jobs_until_s=routine_jobs_until_s
-        )
-        return Health(run.run(health.timeline.horizon_s), health.model)
-
-    return find_outages(health, simulate_baseline, from_s=BEGIN_S, include_at_risk=True)
 
 
 def is_data_lost(state: ClusterState, obstacle: Obstacle) -> bool:

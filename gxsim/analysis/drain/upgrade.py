@@ -15,7 +15,7 @@ from gxsim.analysis.core.races import find_races
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.seeds import check_runs, start_extra_runs
 from gxsim.analysis.core.work_budget import DEFAULT_WORK, SWEEP_WORK, WorkBudget, count_work
-from gxsim.analysis.drain.blockers import OBSTACLES
+from gxsim.analysis.drain.blockers import OBSTACLES, observe_drain_run
 from gxsim.analysis.drain.evictions import find_evicted_pods
 from gxsim.analysis.drain.impacts import observe_drains
 from gxsim.analysis.drain.jobs import add_long_running_jobs, affordable_jobs_s, find_failed_jobs
@@ -25,7 +25,6 @@ from gxsim.analysis.drain.outages import (
     build_quorum_rows,
     build_service_rows,
     find_affected_pods,
-    find_drain_outages,
     find_missing_safeguards,
 )
 from gxsim.analysis.drain.pod_timings import find_extreme_timings
@@ -241,22 +240,22 @@ def _simulate_plan(
     obstacles = collect_obstacles(order, simulated, pods)
 
     def build_plan(start: SimulationStart, simulated: UpgradeRun) -> UpgradePlan:
-        outages = find_drain_outages(start, simulated.health, routine_jobs_until_s)
+        run = observe_drain_run(start, simulated.run, simulated.health)
         plan = UpgradePlan(
             nodes=UPGRADES.table(build_node_rows(order, simulated, pods, obstacles)),
-            services=SERVICES_AWAY.table(build_service_rows(simulated.health, outages, simulated.turns)),
+            services=SERVICES_AWAY.table(build_service_rows(simulated.health, run.new_outages, simulated.turns)),
             quorums=QUORUMS.table(build_quorum_rows(simulated.health, simulated.turns)),
             obstacles=OBSTACLES.table(obstacle.cells for obstacle in obstacles),
             remedy_patches=tuple(patch for obstacle in obstacles for patch in obstacle.patches),
             pods=pods,
-            jobs=find_failed_jobs(start, simulated.run),
+            jobs=find_failed_jobs(run),
             surge=surge,
             away_s=away_s,
             is_away_assumed=is_away_assumed,
             seed=start.seed,
             beginning=initial,
         )
-        observed = observe_drains(start, simulated.health, outages, obstacles, pods, is_upgrade=True)
+        observed = observe_drains(run, obstacles, pods, is_upgrade=True)
         return replace(plan, observed=observed, done_runs=int(plan.done), **as_range(duration_s=plan.duration_s))
 
     drained = workloads_on_nodes(start.state, (turn.node for turn in simulated.turns))

@@ -28,7 +28,7 @@ from gxsim.analysis.outage.failed_jobs import (
 from gxsim.analysis.outage.find_impacts import outage_impacts
 from gxsim.analysis.outage.impact import Effect, Impact
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.lost_data import LostData
+from gxsim.analysis.outage.lost_data import LostData, find_cleared_empty_dirs, host_paths_table
 from gxsim.analysis.outage.missing_pods import missing_pods_table
 from gxsim.analysis.outage.out_of_memory import out_of_memory_table
 from gxsim.analysis.outage.outage_reasons import OutageReasons, find_endpoint_losses, find_uncertain_recoveries
@@ -215,13 +215,13 @@ class ResultBuilder:
             node_losses=node_failure_table(self.timeline),
             pods=self.failure.pods.where(lambda row: self._is_in_scope(row["workload"])),
             volumes=self.data_loss.local_volumes_table(),
-            host_paths=self.data_loss.host_paths_table(),
+            host_paths=host_paths_table(self.failure),
             required_paths=self.data_loss.required_paths_by_workload(),
             unknown_copies=self.data_loss.systems_with_unknown_replicas(),
             cluster_state_lost=self.data_loss.is_cluster_state_lost(),
             unknown_volumes=len(self.data_loss.pvcs_without_pv),
             empty_dirs=self.failure.derive(find_emptied_directories),
-            emptied=len(self.data_loss.cleared_empty_dirs),
+            emptied=len(self.failure.derive(find_cleared_empty_dirs)),
             control_plane_down=self._is_control_plane_down(),
             failing={
                 series.name: _count_dead_endpoints(series)

@@ -1,6 +1,7 @@
 """The detectors, which turn a run and its baseline into impacts.
 
-Every simulated failure passes all of ``DETECTORS``. To report a new kind of harm in every command, add a function here.
+Every simulated failure passes all of ``DETECTORS``. A drain or a Scenario passes ``RUN_DETECTORS``, and explains the
+same outages and missing pods in its own terms. To report a new kind of harm in every command, add to ``RUN_DETECTORS``.
 """
 
 from collections import Counter
@@ -13,7 +14,7 @@ from gxsim.analysis.outage.failed_jobs import (
 )
 from gxsim.analysis.outage.find_impacts import outage_impacts
 from gxsim.analysis.outage.impact import Effect, Impact, object_ref
-from gxsim.analysis.outage.lost_data import LostData
+from gxsim.analysis.outage.lost_data import empty_dirs_table, host_paths_table
 from gxsim.analysis.outage.missing_pods import detect_missing_pods, missing_pods_table
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.out_of_memory import detect_out_of_memory
@@ -38,7 +39,7 @@ from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 def detect_outages(failure: SimulatedFailure) -> Iterator[Impact]:
     """Yield what the failure takes down or puts at risk, in all namespaces, and why it stays down."""
     losses, uncertain = failure.derive(find_endpoint_losses), find_uncertain_recoveries(failure)
-    for impact in outage_impacts((outage for outage in failure.outages if not outage.is_preexisting), failure.health):
+    for impact in outage_impacts(failure.new_outages, failure.health):
         if impact.is_down and impact.vertex in losses and not impact.dependency:
             impact = replace(impact, reason=losses[impact.vertex].why)
         yield replace(impact, downtime_s=None) if impact.is_down and impact.vertex in uncertain else impact
@@ -51,27 +52,29 @@ def detect_overloads(run: ObservedRun) -> Iterator[Impact]:
     )
 
 
-def detect_lost_files(failure: SimulatedFailure) -> Iterator[Impact]:
+def detect_lost_files(run: ObservedRun) -> Iterator[Impact]:
     """Yield the workloads whose pods restart without the data in their emptyDir or hostPath."""
-    for workload in failure.derive(find_emptied_directories).columns["workload"]:
+    for workload in run.derive(find_emptied_directories).columns["workload"]:
         yield Impact(object_ref(workload), Effect.STARTS_EMPTY)
-    for workload in LostData(failure).host_paths_table().columns["workload"]:
+    for workload in host_paths_table(run).columns["workload"]:
         yield Impact(object_ref(workload), Effect.LEAVES_FILES)
 
 
-def find_emptied_directories(failure: SimulatedFailure) -> Table:
-    """Build the table ``empty_dirs``, leaving out workloads whose affected pods are never replaced."""
-    restarting = Counter(pod_workload_key(failure.state, pod) for pod in failure.pods_on_failed_nodes)
-    for row in failure.derive(missing_pods_table).rows():
+def find_emptied_directories(run: ObservedRun) -> Table:
+    """Build the table ``empty_dirs``, leaving out workloads whose pods are never replaced after a failure."""
+    if not isinstance(run, SimulatedFailure):
+        return empty_dirs_table(run)
+    restarting = Counter(pod_workload_key(run.state, pod) for pod in run.stopped_pods)
+    for row in run.derive(missing_pods_table).rows():
         if row["for_good"]:
             restarting[row["workload"]] -= row["pods"]
-    return LostData(failure).empty_dirs_table().where(lambda row: restarting[row["workload"]] > 0)
+    return empty_dirs_table(run).where(lambda row: restarting[row["workload"]] > 0)
 
 
 def detect_lost_dependencies(run: ObservedRun) -> Iterator[Impact]:
     """Yield the Services that stay up but lose an optional dependency."""
     health, causes = run.health, RootCauseFinder(run.health)
-    down = {outage.vertex for outage in run.outages if not outage.is_preexisting}
+    down = {outage.vertex for outage in run.new_outages}
     for service in health.graph.vertices_by_kind(SERVICE):
         if service in down or health.is_unaffected(service):
             continue
@@ -110,9 +113,7 @@ def _find_denials(run: ObservedRun) -> Table:
     return denied_connections_table(run.case, run.health)[0]
 
 
-DETECTORS: tuple[Callable[[SimulatedFailure], Iterator[Impact]], ...] = (
-    detect_outages,
-    detect_missing_pods,
+RUN_DETECTORS: tuple[Callable[[ObservedRun], Iterator[Impact]], ...] = (
     detect_overloads,
     detect_out_of_memory,
     detect_failed_jobs,
@@ -121,6 +122,12 @@ DETECTORS: tuple[Callable[[SimulatedFailure], Iterator[Impact]], ...] = (
     detect_lost_dependencies,
     detect_denied_connections,
 )
+DETECTORS = (detect_outages, detect_missing_pods, *RUN_DETECTORS)
+
+
+def detect_run(run: ObservedRun) -> list[Impact]:
+    """Return the impacts of any run, apart from its outages and missing pods."""
+    return [impact for detect in RUN_DETECTORS for impact in detect(run)]
 
 
 def detect_impacts(failure: SimulatedFailure) -> list[Impact]:

@@ -17,6 +17,7 @@ from gxsim.kube.state.ownership import describe_unsimulated_owner, unsimulated_o
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.notes import ABOUT_RUN_TIMES, UNKNOWN
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.job import FAILURE_TARGET
 from gxsim.model.k8s.names import is_in_namespace
@@ -69,9 +70,17 @@ def job_failure_events(events: Iterable[Event]) -> Iterator[Event]:
 def detect_failed_jobs(run: ObservedRun) -> Iterator[Impact]:
     """Yield the Jobs that fail permanently, and the run-to-completion pods without a Job that fail."""
     for job in run.derive(failed_jobs_table).rows():
-        yield Impact(object_ref(job["job"], "Job"), Effect.JOB_FAILS, job["decided_by"], job)
+        subject = run.derive(_index_cron_jobs).get(job["job"], object_ref(job["job"], "Job"))
+        yield Impact(subject, Effect.JOB_FAILS, job["decided_by"], job)
     for pod in failed_pods_table(run.timeline, float(np.nextafter(run.from_s, 0.0)), run.namespace).rows():
         yield Impact(object_ref(pod["pod"], "Pod"), Effect.POD_DELETED, details=pod)
+
+
+def _index_cron_jobs(run: ObservedRun) -> dict[str, ObjectRef]:
+    """Map the key of each Job that a CronJob started to that CronJob, whose name is the same in every run."""
+    owners = run.state.owners
+    started = (owner for owner in owners if owner.kind == "Job" and owner.parent != NO_OWNER)
+    return {job.key: ObjectRef(*owners[job.parent].full_key) for job in started}
 
 
 def failed_jobs_table(run: ObservedRun) -> Table:

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.outage.volume_replicas import find_sole_replica_nodes
 from gxsim.kube.datastores.catalog import has_disposable_files
@@ -136,16 +137,6 @@ class LostData:
         failed_nodes = {self.state.nodes[node].name for node in self.failure.nodes}
         return bool(members) and members <= failed_nodes and not self.failure.start.external_etcd_members
 
-    def host_paths_table(self) -> Table:
-        """Tabulate the hostPath directories that rescheduled pods leave behind on the failed nodes."""
-        rows = dict.fromkeys(
-            (fate["workload"], fate["node"], path)
-            for pod, fate in self.failure.rescheduled.items()
-            if self.failure.is_in_scope(pod) and not has_disposable_files(template_of(self.state, pod))
-            for path in host_paths(self.state, pod)
-        )
-        return HOST_PATHS.table({"workload": workload, "node": node, "path": path} for workload, node, path in rows)
-
     @cached_property
     def pvcs_with_assumed_topology(self) -> set[str]:
         """The ``pvcs_without_pv`` whose StorageClass is not in the input either."""
@@ -163,26 +154,38 @@ class LostData:
         pods = np.flatnonzero(state.pod_active & np.isin(state.pod_node, self.failure.nodes)).tolist()
         return find_pvcs_without_pv(state, cluster, pods)
 
-    def empty_dirs_table(self) -> Table:
-        """Tabulate the data directories that stateful pods lose because they are not on a persistent volume."""
-        state = self.state
-        return EMPTY_DIRS.table(
-            {"workload": pod_workload_key(state, pod), "node": state.nodes[state.pod_node[pod]].name, "path": path}
-            for pod in self.failure.pods_on_failed_nodes
-            if self.failure.is_in_scope(pod)
-            for path in data_directories(state, pod, self.cleared_empty_dirs.get(pod, []))
-        )
 
-    @cached_property
-    def cleared_empty_dirs(self) -> dict[int, list[str]]:
-        """The emptyDir volumes that lose their data, by the row of each pod on the failed nodes.
+def host_paths_table(run: ObservedRun) -> Table:
+    """Tabulate the hostPath directories that rescheduled pods leave behind on their old nodes."""
+    rows = dict.fromkeys(
+        (fate["workload"], fate["node"], path)
+        for pod, fate in run.rescheduled.items()
+        if run.is_in_scope(pod) and not has_disposable_files(template_of(run.state, pod))
+        for path in host_paths(run.state, pod)
+    )
+    return HOST_PATHS.table({"workload": workload, "node": node, "path": path} for workload, node, path in rows)
 
-        A deleted pod loses all of them. A node restart empties only those with ``medium: Memory``.
-        """
-        is_kept = np.isnan(self.state.pod_deleted_s)
-        in_scope = filter(self.failure.is_in_scope, self.failure.pods_on_failed_nodes)
-        by_pod = {pod: empty_dirs(self.state, pod, in_memory=bool(is_kept[pod])) for pod in in_scope}
-        return {pod: volumes for pod, volumes in by_pod.items() if volumes}
+
+def empty_dirs_table(run: ObservedRun) -> Table:
+    """Tabulate the data directories that stateful pods lose because they are not on a persistent volume."""
+    state = run.state
+    return EMPTY_DIRS.table(
+        {"workload": pod_workload_key(state, pod), "node": state.nodes[state.pod_node[pod]].name, "path": path}
+        for pod in run.stopped_pods
+        if run.is_in_scope(pod)
+        for path in data_directories(state, pod, run.derive(find_cleared_empty_dirs).get(pod, []))
+    )
+
+
+def find_cleared_empty_dirs(run: ObservedRun) -> dict[int, list[str]]:
+    """Return the emptyDir volumes that lose their data, by the row of each stopped pod.
+
+    A deleted pod loses all of them. A node restart empties only those with ``medium: Memory``.
+    """
+    is_kept = np.isnan(run.state.pod_deleted_s)
+    in_scope = filter(run.is_in_scope, run.stopped_pods)
+    by_pod = {pod: empty_dirs(run.state, pod, in_memory=bool(is_kept[pod])) for pod in in_scope}
+    return {pod: volumes for pod, volumes in by_pod.items() if volumes}
 
 
 def persistent_pvc_keys(state: ClusterState, pod: int) -> list[str]:

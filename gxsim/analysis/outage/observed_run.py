@@ -6,12 +6,15 @@ from collections.abc import Callable
 from functools import cached_property
 from typing import Any, TypeVar
 
+import numpy as np
+
 from gxsim.analysis.core.runner import SimulationStart
+from gxsim.kube.state import PENDING
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_table
+from gxsim.simulation.results.pods import NO_LONGER_WANTED, pod_key_in_row, pod_table
 from gxsim.simulation.results.unrecovered import unrecovered_table
 
 Derived = TypeVar("Derived")
@@ -59,6 +62,11 @@ class ObservedRun:
             include_preexisting=True,
         )
 
+    @property
+    def new_outages(self) -> list[Outage]:
+        """The certain and possible outages that the baseline lacks."""
+        return [outage for outage in self.outages if not outage.is_preexisting]
+
     @cached_property
     def pod_reasons(self) -> PodReasons:
         """The reasons why pods are not serving, derived from the whole run."""
@@ -73,3 +81,35 @@ class ObservedRun:
     def unrecovered(self) -> list[dict[str, Any]]:
         """The typed rows of the table ``unrecovered``: the pods that are not serving at the end."""
         return list(unrecovered_table(self.timeline, self.pod_reasons, self.pods).typed_rows())
+
+    @cached_property
+    def fates(self) -> dict[int, dict[str, Any]]:
+        """The last row in the table ``pods`` of each pod that stopped serving, by pod index."""
+        by_key = {pod_key_in_row(fate): fate for fate in self.pods.rows()}
+        keys = map(self.state.pod_key, range(len(self.state.pod_names) if by_key else 0))
+        return {pod: by_key[key] for pod, key in enumerate(keys) if key in by_key}
+
+    @cached_property
+    def stopped_pods(self) -> list[int]:
+        """The pods that are deleted, or go down with their node, while their workload still wants them."""
+        state, node_down = self.state, self.timeline.changes("node_down")
+        failed_s = np.full(len(state.nodes), -np.inf)
+        np.maximum.at(failed_s, node_down.rows[node_down.values > 0], node_down.times_s[node_down.values > 0])
+        wanted = (pod for pod, fate in self.fates.items() if fate["outcome"] != NO_LONGER_WANTED)
+        bound = (pod for pod in wanted if state.pod_node[pod] != PENDING)
+        is_deleted = ~np.isnan(state.pod_deleted_s)
+        return [pod for pod in bound if is_deleted[pod] or failed_s[state.pod_node[pod]] >= state.pod_created_s[pod]]
+
+    @cached_property
+    def rescheduled(self) -> dict[int, dict[str, Any]]:
+        """The ``fates`` of the stopped pods whose replacement gets another node."""
+        stopped = set(self.stopped_pods)
+        return {
+            pod: fate
+            for pod, fate in self.fates.items()
+            if pod in stopped and fate["successor_node"] not in ("", fate["node"])
+        }
+
+    def is_in_scope(self, pod: int) -> bool:
+        """Return True if the pod is in the requested namespace."""
+        return self.namespace in ("", self.state.templates[self.state.pod_template[pod]].namespace)

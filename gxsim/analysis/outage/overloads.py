@@ -18,12 +18,11 @@ def overload_impacts(
     from_s: float = 0.0,
     *,
     baseline: Callable[[], Timeline | None] | None = None,
-    excuses_preexisting: bool = True,
 ) -> Iterator[Impact]:
     """Yield an impact for each workload that is overloaded in *timeline* from *from_s* on.
 
     *baseline* returns the run without the failure, which tells it from the effects of a changing request rate. An
-    overload that is there all along counts if the load was changed, or unless the caller *excuses_preexisting* ones.
+    overload that is there all along counts only if the load was changed.
     """
     overloads = find_overloads(timeline, case.model, case.began_unix_s, from_s)
     without_failure = []
@@ -37,7 +36,7 @@ def overload_impacts(
             overload.reason,
             {"overload": overload, "was_overloaded": is_unrelated or overload.was_overloaded},
             downtime_s=overload.duration_s,
-            is_preexisting=is_unrelated and excuses_preexisting and not case.cluster.load,
+            is_preexisting=is_unrelated and not case.cluster.load,
             severity=judge_overload(overload),
         )
 

@@ -104,8 +104,7 @@ class SimulatedFailure(ObservedRun):
 
     def is_in_scope(self, pod: int) -> bool:
         """Return True if the pod is in the requested namespace and its node is known."""
-        in_namespace = self.namespace in ("", self.state.templates[self.state.pod_template[pod]].namespace)
-        return in_namespace and not self.on_unknown_node[pod]
+        return super().is_in_scope(pod) and not self.on_unknown_node[pod]
 
     @cached_property
     def on_unknown_node(self) -> NDArray[np.bool_]:
@@ -127,14 +126,8 @@ class SimulatedFailure(ObservedRun):
         return surviving
 
     @cached_property
-    def rescheduled(self) -> dict[int, dict[str, Any]]:
-        """The ``pods`` table rows, by pod index, of the pods on failed nodes whose replacement gets another node."""
-        names = {self.state.nodes[node].name for node in self.nodes}
-        return {
-            pod: outcome
-            for pod, outcome in self.fates.items()
-            if outcome["node"] in names and outcome["successor_node"] not in ("", outcome["node"])
-        }
+    def stopped_pods(self) -> list[int]:
+        return self.pods_on_failed_nodes
 
     def unreachable_toleration_s(self, pod: int) -> float:
         """Return how long the pod stays on an unreachable node before it is evicted."""
@@ -188,7 +181,7 @@ class SimulatedFailure(ObservedRun):
         """
         if len(self.nodes) < 3 or not any(fate["evicted_s"] for fate in self.fates.values()):
             return False
-        return any(missing.cause == "not evicted" for missing in self.not_replaced_by_workload.values())
+        return any(missing.cause == Cause.NOT_EVICTED for missing in self.not_replaced_by_workload.values())
 
     def find_races(self, budget: WorkBudget, *, decides_verdict: bool) -> Table:
         """Tabulate the outcomes in the requested namespace that depend on the order in which pods are scheduled."""
@@ -237,7 +230,7 @@ class SimulatedFailure(ObservedRun):
             for pod in pods
             if (missing := self.not_replaced_by_workload.get(pod_workload_key(self.state, pod)))
         }
-        return causes == {"nothing fits"} and all(is_fargate_pod(self.state, pod) for pod in pods)
+        return causes == {Cause.UNSCHEDULABLE} and all(is_fargate_pod(self.state, pod) for pod in pods)
 
     def why_not_replaced(self, pod: int) -> NotReplaced | None:
         """Return what keeps the pod or its replacement from running just before the repair, or None."""

@@ -7,10 +7,13 @@ from typing import Any
 
 from gxsim.analysis.core.result import tables_by_name
 from gxsim.analysis.core.service_status import ServiceStatus, find_planned_paths
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE, find_impacts, judge_preexisting, outage_impacts
 from gxsim.analysis.outage.impact import Effect, Impact, impacts_table
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.overloads import overload_impacts
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.out_of_memory import find_memory_kills
 from gxsim.analysis.scenario.data_loss import data_impacts
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import find_side_effects, optional_rows
@@ -18,9 +21,8 @@ from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.table import SOONEST_S
 from gxsim.simulation.dependencies.graph import PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages
+from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
-from gxsim.simulation.results.events import memory_events
 from gxsim.simulation.results.uptime import services_without_pods
 from gxsim.simulation.results.workloads import summarize_ready_pods
 
@@ -29,20 +31,34 @@ SYMPTOMS = (Cause.DEPENDENCY, Cause.ORDER, Cause.DAEMON_SET)  # of another pod o
 
 def with_impacts(result: Result) -> Result:
     """Return *result* with the impacts that its tables and its timeline show."""
-    outages = _OutageImpacts(result)
+    assert result.start is not None
+    run = ObservedRun(result.start, Health(result.timeline, result.case.model, result.services), 0.0)
+    outages, detected = _OutageImpacts(result, run), list(_judge_without_baseline(result, detect_run(run)))
     observed = list(judge_preexisting(outages.find(), outages.statuses, result.case.cluster, SOONEST_S))
-    observed += [*data_impacts(result), *find_side_effects(result, outages.explained_workloads)]
-    observed += overload_impacts(result.case, result.timeline, excuses_preexisting=result.has_baseline)
+    observed += [*data_impacts(result), *detected, *find_side_effects(result, detected, outages.explained_workloads)]
     impacts = find_impacts(observed, ImpactClassifier(result.case, result.state), result.namespace)
     return replace(result, impacts=impacts, tables={**result.tables, **tables_by_name(impacts_table(impacts))})
+
+
+def _judge_without_baseline(result: Result, detected: Sequence[Impact]) -> Iterator[Impact]:
+    """Yield the *detected* impacts for a Scenario, where the time before the first fault stands in for a baseline."""
+    job_reasons = {job["job"]: job["why"] or job["reason"] for job in optional_rows(result, "jobs")}
+    for impact in detected:
+        if impact.effect is Effect.JOB_FAILS:  # without details, the Jobs of one CronJob share a row
+            yield replace(impact, reason=job_reasons.get(impact.details["job"]) or impact.reason, details={})
+        elif impact.effect is Effect.POD_DELETED:  # like any other pod that a Scenario leaves down
+            yield replace(impact, severity=Verdict.DEGRADED)
+        elif impact.effect is not Effect.DENIED:
+            yield replace(impact, is_preexisting=impact.is_preexisting and result.has_baseline)
+        elif impact.details["is_certain"] and (impact.details["from_s"] or not result.has_baseline):
+            yield replace(impact, reason="", details={"policy": impact.details["policy"]})
 
 
 class _OutageImpacts:
     """Finds and explains the outages of a run."""
 
-    def __init__(self, result: Result):
-        self.result = result
-        self.health = Health(result.timeline, result.case.model, result.services)
+    def __init__(self, result: Result, run: ObservedRun):
+        self.result, self.run, self.health = result, run, run.health
         self.statuses = result.beginning.services if result.beginning else {}
         self.explained_workloads = set[str]()  # their unready pods are given as the cause of an outage
         self._unready = defaultdict[str, list[dict[str, Any]]](list)
@@ -52,13 +68,13 @@ class _OutageImpacts:
         self._bridged = {path["path"]: path for path in optional_rows(result, "bridged")}
         self._oom_killed = {
             node_and_workload
-            for node_and_workload, events in memory_events(result.timeline, 0.0).items()
+            for node_and_workload, events in run.derive(find_memory_kills).items()
             if any(event.reason == "OOMKilling" for event in events)
         }
 
     def find(self) -> Iterator[Impact]:
         """Yield one impact per object that is down or at risk, unless it is scaled to 0 on purpose or planned."""
-        outages = find_outages(self.health, include_at_risk=True, include_preexisting=True)
+        outages = self.run.outages
         switched_off, without_pods = self._find_switched_off(outages), set(services_without_pods(self.result.tables))
         planned_paths = find_planned_paths(self.result.case.model, self.statuses)
         for impact in outage_impacts(outages, self.health):

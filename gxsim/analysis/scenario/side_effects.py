@@ -1,7 +1,7 @@
 """The effects of a run apart from outages and data loss: on pods, operations, Jobs, quorums and traffic."""
 
 import math
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Collection, Iterator
 from typing import Any
 
@@ -17,12 +17,10 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import SOONEST_S
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.dependencies.graph import CHANNEL, GROUP, NODE, SERVICE
-from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons.causes import Cause, format_cause
 from gxsim.simulation.results import jobs, ranges
 from gxsim.simulation.results.cron_jobs import ON_SCHEDULE, STILL_RUNNING
 from gxsim.simulation.results.degradations import OVER_QUOTA
-from gxsim.simulation.results.events import memory_events
 from gxsim.simulation.results.lags import WRITES
 from gxsim.simulation.results.rollouts import last_rollouts, stalled_rollouts
 
@@ -36,14 +34,18 @@ REQUESTS, LATENCY = ObjectRef("Requests", "", "simulated requests"), ObjectRef("
 ETCD = ObjectRef("Component", "", "etcd")
 
 
-def find_side_effects(result: Result, explained_workloads: Collection[str]) -> Iterator[Impact]:
-    """Yield the impacts of a run other than outages and data loss, such as unready pods, drains and failed Jobs.
+def find_side_effects(
+    result: Result, detected: Collection[Impact], explained_workloads: Collection[str]
+) -> Iterator[Impact]:
+    """Yield the impacts of a run beyond its outages and those *detected*, such as unready pods, drains and rollouts.
 
     The unready pods of *explained_workloads* are skipped, because they are already reported as the cause of an outage.
     """
-    yield from _unready_pods(result, explained_workloads)
+    deleted = {impact.name for impact in detected if impact.effect is Effect.POD_DELETED}
+    yield from (impact for impact in _unready_pods(result, explained_workloads) if impact.name not in deleted)
+    yield from _restarts(result, detected)
     for find in (
-        *(_ineffective_faults, _killed_pods, _drains, _rollouts, _autoscalers, _rejected_claims, _jobs),
+        *(_ineffective_faults, _drains, _rollouts, _autoscalers, _rejected_claims, _jobs),
         *(_quorums, _etcd, _lags, _channels, _requests, _connections, _scrape_targets, _fewer_endpoints, _expectations),
     ):
         yield from find(result)
@@ -109,14 +111,10 @@ def _unready_pods(result: Result, explained_workloads: Collection[str]) -> Itera
             yield Impact(object_ref(fate["workload"], "Pod"), Effect.PODS_MISSING, fate["why"], {"pods": 1})
 
 
-def _killed_pods(result: Result) -> Iterator[Impact]:
-    """Yield an impact for each workload whose pods are OOMKilled, are evicted for memory, or restart repeatedly."""
-    kills = Counter[tuple[str, bool]]()
-    for (_, workload), events in memory_events(result.timeline, 0.0).items():
-        kills.update((workload, event.reason == "OOMKilling") for event in events)
-    for (workload, is_killed), count in kills.items():
-        yield Impact(object_ref(workload), Effect.OUT_OF_MEMORY, details={"is_killed": is_killed, "count": count})
-    reported = {*(workload for workload, _ in kills), *result.tables["unrecovered"].columns["workload"]}
+def _restarts(result: Result, detected: Collection[Impact]) -> Iterator[Impact]:
+    """Yield an impact for each workload whose pods restart repeatedly, and for which no cause is reported."""
+    killed = (impact.name for impact in detected if impact.effect is Effect.OUT_OF_MEMORY)
+    reported = {*killed, *result.tables["unrecovered"].columns["workload"]}
     for status in optional_rows(result, "workloads"):
         if status["restarts"] > 1 and status["workload"] not in reported:
             yield Impact(object_ref(status["workload"]), Effect.RESTARTS, details={"count": status["restarts"]})
@@ -184,7 +182,7 @@ def _rejected_claims(result: Result) -> Iterator[Impact]:
 
 
 def _jobs(result: Result) -> Iterator[Impact]:
-    """Yield impacts for CronJobs that miss their schedule, failed or unfinished Jobs, and completed standalone Jobs."""
+    """Yield impacts for CronJobs that miss their schedule, unfinished Jobs, and completed standalone Jobs."""
     for cron_job in optional_rows(result, "cron_jobs"):
         never_ends = cron_job["why_skipped"] == STILL_RUNNING and not cron_job["succeeded"]
         workload = object_ref(cron_job["cron_job"], "CronJob")
@@ -195,15 +193,15 @@ def _jobs(result: Result) -> Iterator[Impact]:
     for job in optional_rows(result, "jobs"):
         workload = object_ref(job["cron_job"], "CronJob") if job["cron_job"] else object_ref(job["job"], "Job")
         if jobs.has_failed(job):
-            yield Impact(workload, Effect.JOB_FAILS, job["why"] or job["reason"])
-        elif job["outcome"] != jobs.COMPLETE and (job["why"] or job["outcome"] == jobs.REPLACED):
+            continue
+        if job["outcome"] != jobs.COMPLETE and (job["why"] or job["outcome"] == jobs.REPLACED):
             yield Impact(workload, Effect.JOB_UNFINISHED, job["why"] or "")
         elif job["outcome"] == jobs.COMPLETE and not job["cron_job"]:
             yield Impact(workload, Effect.JOB_COMPLETES, job["why"] or "", {"took_s": job["took_s"]})
 
 
 def _quorums(result: Result) -> Iterator[Impact]:
-    """Yield the consensus groups that keep their quorum but lose members, voters or their leader."""
+    """Yield the consensus groups that keep their quorum but lose members or their leader."""
     gaps_s = defaultdict[str, float](float)
     for gap in optional_rows(result, "write_gaps"):
         gaps_s[gap["group"]] = max(gaps_s[gap["group"]], gap["gap_s"])
@@ -211,9 +209,6 @@ def _quorums(result: Result) -> Iterator[Impact]:
     for name, votes in fewest.items():
         if votes["quorum"] and (votes["up"] < votes["voters"] or gaps_s[name]):
             yield Impact(object_ref(name, GROUP), Effect.QUORUM_KEPT, details=votes | {"gap_s": gaps_s[name]})
-    for event in result.timeline.events:
-        if event.reason == VOTER_LOST:
-            yield Impact(object_ref(event.related, GROUP), Effect.LOSES_VOTER, event.message, {"pod": event.name})
 
 
 def _etcd(result: Result) -> Iterator[Impact]:
@@ -304,11 +299,7 @@ def _slow_requests(phases: Collection[Row], before: Row | None) -> Iterator[Impa
 
 
 def _connections(result: Result) -> Iterator[Impact]:
-    """Yield impacts for denied connections, database connection limits, and replicas that lack their Service's data."""
-    for denial in optional_rows(result, "refused_connections"):
-        is_preexisting = result.has_baseline and not denial["from_s"]
-        if denial["is_certain"] and not is_preexisting:
-            yield Impact(object_ref(denial["caller"]), Effect.DENIED, details={"policy": denial["policy"]})
+    """Yield impacts for database connection limits, and replicas that lack their Service's data."""
     for database in optional_rows(result, "connections") if "paths" not in result.tables else ():
         if database["refused_from_s"] is not None:
             severity = Verdict.AT_RISK if database["by_default"] else None

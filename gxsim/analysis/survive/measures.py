@@ -15,7 +15,7 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.endpoints import series_since
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, evaluated_groups
-from gxsim.simulation.reasons.causes import CauseCounts
+from gxsim.simulation.reasons.causes import Cause, CauseCounts
 from gxsim.simulation.results.health import outage_table
 from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.nodes import KINDS_OF_LOAD, allocatable_resources, node_load
@@ -83,8 +83,8 @@ def _pod_metrics(failure: SimulatedFailure) -> dict[str, Any]:
         if row["kind"] in SCALABLE_KINDS and row["since_s"] >= begin_s and is_in_namespace(row["workload"], namespace):
             by_cause[str(row["cause"])] += row["pods"]
     return {
-        "pods_pending": by_cause["nothing fits"] + by_cause["missing claim"],
-        "pods_waiting": by_cause["volume"] + by_cause["volume zone"],
+        "pods_pending": by_cause[Cause.UNSCHEDULABLE] + by_cause[Cause.MISSING_PVC],
+        "pods_waiting": by_cause[Cause.VOLUME] + by_cause[Cause.VOLUME_ZONE],
         "causes": CauseCounts(tuple(by_cause.most_common())),
     }
 

@@ -89,6 +89,11 @@ CAUSE_LABELS = {
     OUT_OF_MEMORY: "node runs out of memory",
     PREEMPTED: "preempted by an evicted pod",
 }
+OTHER_EFFECTS = {  # the effect and its cause
+    Effect.HANGS: ("hangs", "its storage has lost quorum"),
+    Effect.LOSES_DEPENDENCY: ("degraded", ""),
+    Effect.DENIED: ("cannot connect", "denied by a NetworkPolicy"),
+}
 POD_EFFECTS = {
     Effect.BLOCKS_DRAIN: "blocks the drain",
     Effect.DATA_LOST: "loses its data",
@@ -158,6 +163,8 @@ def describe_effect(plan: Plan, impact: Impact) -> str:
         return (
             POD_EFFECTS.get(impact.effect) or f"{'Pending' if is_pending else 'not running'} {UNTIL[details['until']]}"
         )
+    if impact.effect in OTHER_EFFECTS:
+        return OTHER_EFFECTS[impact.effect][0]
     if impact.effect is Effect.JOB_FAILS:
         return "fails" if details["fewest_failed"] else "may fail"
     if impact.effect is Effect.OVERLOADED:
@@ -184,6 +191,8 @@ def _describe_cause(plan: Plan, impact: Impact, obstacles: Mapping[str, Row]) ->
     details = impact.details
     if is_obstacle(impact):
         return obstacle_cause(details)
+    if impact.effect in OTHER_EFFECTS:
+        return OTHER_EFFECTS[impact.effect][1]
     if impact.effect is Effect.JOB_FAILS:
         return f"{details['kind']} is interrupted{'' if details['assumed_run_s'] is None else ' (run time assumed)'}"
     if impact.effect is Effect.OVERLOADED:

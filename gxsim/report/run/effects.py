@@ -176,9 +176,16 @@ def _pods(impact: Impact, reason: str) -> Wording | None:
             return Wording(effect, reason, f"pods of {NAMES} are not ready at the end")
         case Effect.PENDING:
             return Wording("Pending", "no node fits", f"{NAMES} stays Pending")
+        case Effect.HANGS:
+            return Wording("hangs", "its storage has lost quorum", f"{NAMES} hangs")
+        case Effect.LOSES_DEPENDENCY:
+            return Wording("degraded", f"runs without {impact.dependency}", f"{NAMES} loses an optional dependency")
+        case Effect.POD_DELETED:
+            return Wording("pod fails", "no Job retries it", f"pod {NAMES} fails")
         case Effect.OUT_OF_MEMORY:
-            times = f" {details['count']} times" if details["count"] > 1 else ""
-            effect = f"{'OOMKilled' if details['is_killed'] else 'evicted'}{times}"
+            count = details["killed"] or details["evicted"]
+            times = f" {count} times" if count > 1 else ""
+            effect = f"{'OOMKilled' if details['killed'] else 'evicted'}{times}"
             return Wording(effect, "out of memory", f"{NAMES} runs out of memory")
         case Effect.OVERLOADED:
             overload, until = details["overload"], "until the end"

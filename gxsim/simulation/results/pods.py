@@ -29,6 +29,7 @@ from gxsim.util.kernels.intervals import at, combine, count, steps
 
 FOLLOWS_WITHIN_S = 600.0  # after a pod's deletion; the default progressDeadlineSeconds of a Deployment
 REPLACED_WITHIN_S = 1.0  # after a pod's deletion, if its controller still wants it
+NO_LONGER_WANTED = "no longer wanted"  # a value of the column ``outcome``
 PODS = TableSchema(
     "pods",
     "Pods that stopped serving, and their replacements",
@@ -142,12 +143,12 @@ def _pod_row(
     job_end_s, is_done = ends.get(int(state.pod_owner[pod]), (None, False))
     if serving_s is None and job_end_s is not None:
         reason = None if is_done else reasons.explain_missing_pod(int(state.pod_owner[pod]))
-        outcome, until_s = "no longer wanted" if is_done else "stuck", max(lost_s, job_end_s)
+        outcome, until_s = NO_LONGER_WANTED if is_done else "stuck", max(lost_s, job_end_s)
     elif serving_s is None and not matcher.is_needed(pod if replacement == PENDING else replacement):
         wanted_s = (
             _first_change_s(timeline.changes("pod_terminating"), replacement, 1, lost_s) if is_replaced else evicted_s
         )
-        outcome, reason, until_s = "no longer wanted", None, wanted_s or lost_s
+        outcome, reason, until_s = NO_LONGER_WANTED, None, wanted_s or lost_s
     else:
         outcome, reason = _outcome(state, reasons, pod, replacement, serving_s, node, new_node)
         until_s = serving_s if serving_s is not None else timeline.horizon_s

@@ -25,7 +25,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.reasons.causes import REMEDIES
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_table
+from gxsim.simulation.results.pods import NO_LONGER_WANTED, pod_table
 from gxsim.simulation.results.ranges import NOT_RECOVERED
 from gxsim.util.kernels.intervals import at, runs
 
@@ -78,7 +78,7 @@ def unrecovered_table(timeline: Timeline, reasons: PodReasons, fates: Table | No
         if row["serving_s"] is None
     }
     for row in sorted(fates.rows(), key=lambda row: row["lost_s"]):
-        if row["serving_s"] is None and not row["successor"] and row["outcome"] != "no longer wanted":
+        if row["serving_s"] is None and not row["successor"] and row["outcome"] != NO_LONGER_WANTED:
             down_since_s.setdefault((row["workload"], ""), row["lost_s"])  # the key for pods that were never created
     order, rows = list(REMEDIES), list[dict[str, Any]]()
     named = {(replica.workload, replica.pod) for replica in replicas if replica.pod}

@@ -130,13 +130,14 @@ def test_results_for_the_affected_objects_equal_those_for_all(monkeypatch, seed)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_leaving_out_daemon_sets_changes_no_other_unrecovered_row(seed):
+def test_reusing_the_fates_of_all_pods_changes_no_unrecovered_row(seed):
     simulation = random_simulation(seed)
     simulation.at(SIZE.faults_s / 2, lambda _: simulation.begin(node_stop_fault((), 0.0, None), 0))
     timeline = simulation.run(END_S)
     rows = list(unrecovered.unrecovered_table(timeline, PodReasons(timeline)).rows())
-    others = list(unrecovered.unrecovered_table(timeline, PodReasons(timeline), with_daemon_sets=False).rows())
-    assert others == [row for row in rows if row["kind"] != "DaemonSet"]
+    fates = pod_table(timeline, PodReasons(timeline))
+    others = list(unrecovered.unrecovered_table(timeline, PodReasons(timeline), fates).rows())
+    assert others == rows
 
 
 @pytest.mark.parametrize("seed", SEEDS)
