@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
     from gxsim.analysis.placement.place import Placed
     from gxsim.analysis.survive.result import Survival
+    from gxsim.analysis.targets.suite import SuiteInput
     from gxsim.notebook.replay import ReplayReply
 
 Names = str | Sequence[str]
@@ -97,6 +98,8 @@ class ClusterCommands:
         changes: Names = (),
         advise: bool | None = None,
         autoscaling: bool = True,
+        suite: SuiteInput = None,
+        max_downtime: float | str | None = None,
     ) -> Reply:
         """Simulate the failure of nodes, zones or workloads.
 
@@ -106,7 +109,7 @@ class ClusterCommands:
             Names such as ``"worker-2"``, ``"zone/a"`` or ``"deploy/web"``. They fail together.
         hours, minutes
             How long the failure lasts. By default, until repair.
-        selector, duration_s, at, namespace, seed, runs, progress, changes, advise, autoscaling
+        selector, duration_s, at, namespace, seed, runs, progress, changes, advise, autoscaling, suite, max_downtime
             As for ``gxsim.lose``.
 
         Examples
@@ -133,6 +136,8 @@ class ClusterCommands:
             changes=changes,
             advise=advise,
             autoscaling=autoscaling,
+            suite=suite,
+            max_downtime=max_downtime,
         )
         return Reply(result)
 
@@ -316,6 +321,8 @@ class ClusterCommands:
         after_singles: Callable[[Survival], None] | None = None,
         on_verdict: Callable[[Survival], None] | None = None,
         autoscaling: bool = True,
+        suite: SuiteInput = None,
+        max_downtime: float | str | None = None,
     ) -> Reply:
         """Find the nodes, pairs of nodes and zones whose failure causes an outage.
 
@@ -323,7 +330,7 @@ class ClusterCommands:
         ----------
         sizes, label, zones, horizon_s, duration_s, most, jobs, owner_label, namespace, score, advise, changes
             As for ``gxsim.survive``. ``sizes=1`` fails single nodes only.
-        progress, after_singles, on_verdict, autoscaling
+        progress, after_singles, on_verdict, autoscaling, suite, max_downtime
             As for ``gxsim.survive``.
 
         Examples
@@ -351,6 +358,8 @@ class ClusterCommands:
             after_singles=after_singles,
             on_verdict=on_verdict,
             autoscaling=autoscaling,
+            suite=suite,
+            max_downtime=max_downtime,
         )
         return Reply(result)
 
@@ -371,6 +380,8 @@ class ClusterCommands:
         advise: bool | None = None,
         namespace: str = "",
         autoscaling: bool = True,
+        suite: SuiteInput = None,
+        max_downtime: float | str | None = None,
     ) -> Reply:
         """Rehearse a drain or a rolling node upgrade.
 
@@ -382,7 +393,7 @@ class ClusterCommands:
             Drain and reboot every node in turn.
         selector, timeout_s, with_range, surge, duration_s, seed, runs, progress, changes, advise, namespace
             As for ``gxsim.drain``, or with *all* for ``gxsim.upgrade``.
-        autoscaling
+        autoscaling, suite, max_downtime
             As for ``gxsim.drain``.
 
         Examples
@@ -402,6 +413,7 @@ class ClusterCommands:
             raise TypeError("drain() takes surge and duration_s only with all=True")
         options: dict[str, Any] = {"seed": seed, "runs": runs, "progress": progress, "changes": changes}
         options |= {"advise": advise, "namespace": namespace, "autoscaling": autoscaling}
+        options |= {"suite": suite, "max_downtime": max_downtime}
         if timeout_s is not None:
             options["timeout_s"] = timeout_s
         case = self._case_requiring_nodes

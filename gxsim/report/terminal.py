@@ -3,7 +3,7 @@
 import re
 import shlex
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
@@ -63,11 +63,15 @@ def next_command(answer: Answer, input_options: Sequence[str]) -> str:
 
 def _table(grid: Grid, screen: Screen, max_lines: int | None) -> list[Line]:
     """Lay out *grid* for *screen*. Rows beyond *max_lines* lines are replaced by their count."""
+    if max_lines is not None:
+        grid = _without_minor_rows(grid)
+        if not grid.rows:
+            return []
     header, rows, hidden = lay_out(grid, screen.width, wide=screen.wide)
-    shown = len(rows)
+    shown, min_rows = len(rows), max(MIN_ROWS, grid.min_rows)
     if max_lines is not None and len(header) + sum(map(len, rows)) > max_lines:
         used, shown = len(header) + 1, 0  # one line counts the hidden rows
-        while shown < len(rows) and (shown < MIN_ROWS or used + len(rows[shown]) <= max_lines):
+        while shown < len(rows) and (shown < min_rows or used + len(rows[shown]) <= max_lines):
             used += len(rows[shown])
             shown += 1
     lines = [*header, *(line for row in rows[:shown] for line in row)]
@@ -76,6 +80,11 @@ def _table(grid: Grid, screen: Screen, max_lines: int | None) -> list[Line]:
     if hidden and screen.verbose:
         lines += _paragraph(f"With -o wide: {', '.join(hidden)}.", screen.width, "quiet")
     return lines
+
+
+def _without_minor_rows(grid: Grid) -> Grid:
+    rows = grid.rows[: len(grid.rows) - grid.minor_rows]
+    return replace(grid, rows=rows, narrow=grid.narrow and _without_minor_rows(grid.narrow))
 
 
 def _titled_table(grid: Grid, screen: Screen) -> list[Line]:

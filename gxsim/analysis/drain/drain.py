@@ -51,6 +51,7 @@ from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.drain_remedies import DrainRemedy
 from gxsim.analysis.remediation.fixes import parse_fixes
+from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
@@ -77,6 +78,8 @@ def drain(
     advise: bool | None = None,
     namespace: str = "",
     autoscaling: bool = True,
+    suite: SuiteInput = None,
+    max_downtime: float | str | None = None,
 ) -> DrainPlan:
     """Simulate draining nodes one after another.
 
@@ -106,6 +109,10 @@ def drain(
         See ``run``.
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size.
+    suite : str, Path, dict or sequence of these, optional
+        Suites with recovery targets and exceptions, besides those in *case*.
+    max_downtime : float or str, optional
+        The recovery target for this drain wherever no suite has one. Seconds, or text such as ``2m``.
 
     Returns
     -------
@@ -132,20 +139,21 @@ def drain(
         nodes = [*as_list(nodes), *select_nodes(case.cluster.nodes, selector)]
     if not nodes:
         raise ScenarioError("drain", "name at least one node")
+    suite = resolve_suite(case, suite, max_downtime)
     fixes = parse_fixes(changes, case.cluster, namespace)
     simulate_run = partial(
         _simulate_plan, apply_fixes(case, fixes), nodes=nodes, timeout_s=max_drain_s, with_range=with_range
     )
     with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
         build_advice = partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, is_drain=True)
-        plan = simulate_run(None, build_advice=build_advice, namespace=namespace, is_only_run=runs == 1)
+        plan = simulate_run(None, build_advice=build_advice, namespace=namespace, is_only_run=runs == 1 and not suite)
         by_seed = {plan.seed: _collect_metrics(plan)}
         for other_seed, other in others:
             by_seed[other_seed] = _collect_metrics(other)
             plan = widen_drain_plan(plan, other, is_run=True)
             if progress:
                 progress(len(by_seed) / runs)
-    plan = replace(plan, runs=runs, namespace=namespace).with_impacts(plan.away)
+    plan = replace(plan, runs=runs, namespace=namespace).with_impacts(plan.away).with_assessment(suite)
     if runs > 1:
         return replace(plan, ranges=build_ranges_table(by_seed))
     one_run = SingleRun(plan.seed, "drain") if len(plan.pods) else None

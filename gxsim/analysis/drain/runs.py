@@ -15,7 +15,11 @@ from gxsim.analysis.drain.outages import API_SERVER, QUORUMS, has_any_outage, wi
 from gxsim.analysis.drain.pod_timings import merge_assumed
 from gxsim.analysis.drain.ranges import max_duration_s, min_duration_s
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
+from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
+from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.suite import Suite
 from gxsim.model.base.table import Table
+from gxsim.model.spec.suite import Disruption
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,6 +40,7 @@ class MaintenancePlan(CommandResult):
     advice: Mapping[str, Table] = field(default_factory=dict)
     cluster_impacts: tuple[Impact, ...] = field(default=(), repr=False)
     observed: Observations = field(default=Observations(), repr=False)
+    assessment: Assessment | None = field(default=None, repr=False, compare=False)
 
     @property
     def impacts(self) -> tuple[Impact, ...]:
@@ -44,14 +49,16 @@ class MaintenancePlan(CommandResult):
 
     @property
     def verdict(self) -> Verdict:
-        """The worst of ``impacts``."""
-        return qualify_verdict(worst_verdict(self.impacts), self.beginning.gaps if self.beginning else ())
+        """The worst of ``impacts``, except those that are met or accepted."""
+        verdict = self.assessment.verdict if self.assessment else worst_verdict(self.impacts)
+        return qualify_verdict(verdict, self.beginning.gaps if self.beginning else ())
 
     @property
     def tables(self) -> Mapping[str, Table]:
         """The result's tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         tables = dict(super(MaintenancePlan, self).tables)
         shared = {table.name: tables.pop(table.name) for table in (self.quorums, self.jobs, self.races)}
+        shared |= tables_by_name(*(self.assessment.tables() if self.assessment else ()))
         return ChainMap(self.advice, tables | shared | tables_by_name(impacts_table(self.impacts)))  # type: ignore[arg-type]  # only read
 
     def is_decided(self, services: Table, namespace: str) -> bool:
@@ -62,6 +69,20 @@ class MaintenancePlan(CommandResult):
         groups = [group for group in self.quorums.rows() if group["group"] != API_SERVER]
         may_lose_quorum = bool(groups) and not any(map(has_any_outage, groups))
         return not may_lose_quorum and replace(self, namespace=namespace).with_impacts(services).verdict.is_error
+
+    def with_assessment(self, suite: Suite) -> Self:
+        """Return a copy whose ``impacts`` are judged by *suite*, unless that is empty."""
+        if not suite:
+            return self
+        assert self.observed.classifier is not None
+        assert self.beginning is not None
+        judge = Judge(suite, self.observed.classifier)
+        judge.check_targets()
+        judgements = judge.judge(self.impacts, Disruption.DRAIN, is_asked=True)
+        is_blocked = self.done_runs < self.runs
+        drain = JudgedFailure("a blocked drain" if is_blocked else "drain", Disruption.DRAIN, judgements, is_blocked)
+        assessment, summary = Assessment(judge, (drain,), self.namespace, is_asked=True).with_gaps(self.beginning)
+        return replace(self, assessment=assessment, beginning=summary)
 
     def with_impacts(self, services: Table) -> Self:
         """Return a copy with the impacts that its runs show. *services* is its table of Service downtime."""

@@ -49,6 +49,7 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
+from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.node_pools.upgrades import DrainPolicy, find_drain_policy
 from gxsim.kube.state.workloads import Jobs
@@ -90,6 +91,8 @@ def upgrade(
     advise: bool | None = None,
     namespace: str = "",
     autoscaling: bool = True,
+    suite: SuiteInput = None,
+    max_downtime: float | str | None = None,
 ) -> UpgradePlan:
     """Simulate a rolling upgrade: drain, reboot and uncordon every node, control-plane nodes first.
 
@@ -117,6 +120,10 @@ def upgrade(
         See ``run``.
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size.
+    suite : str, Path, dict or sequence of these, optional
+        Suites with recovery targets and exceptions, besides those in *case*.
+    max_downtime : float or str, optional
+        The recovery target for this upgrade wherever no suite has one. Seconds, or text such as ``2m``.
 
     Returns
     -------
@@ -144,6 +151,7 @@ def upgrade(
     case = with_settled_hpas(resolve_case(case, autoscaling=autoscaling)).with_seed(seed)
     advance = progress or (lambda fraction: None)
     policies = _find_drain_policies(case.cluster.nodes, None if timeout_s is DEFAULT_TIMEOUT_S else max_drain_s)
+    suite = resolve_suite(case, suite, max_downtime)
     fixes = parse_fixes(changes, case.cluster, namespace)
     build_advice = partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, is_upgrade=True)
     simulate_run = partial(
@@ -162,7 +170,7 @@ def upgrade(
             progress=lambda fraction: advance(fraction / runs),
             build_advice=build_advice,
             namespace=namespace,
-            is_only_run=runs == 1,
+            is_only_run=runs == 1 and not suite,
         )
         try:
             plan = simulate_first(routine_jobs_until_s=affordable_jobs_s(case.cluster) if runs == 1 else math.inf)
@@ -173,7 +181,7 @@ def upgrade(
             by_seed[other_seed] = _collect_metrics(other)
             plan = widen_upgrade_plan(plan, other, is_run=True)
             advance(len(by_seed) / runs)
-    plan = replace(plan, runs=runs, namespace=namespace).with_impacts(plan.services)
+    plan = replace(plan, runs=runs, namespace=namespace).with_impacts(plan.services).with_assessment(suite)
     if runs > 1:
         return replace(plan, ranges=build_ranges_table(by_seed))
     one_run = SingleRun(plan.seed, "drain --all") if len(plan.pods) else None

@@ -4,7 +4,7 @@ No controller reacts, because recovery depends on the capacity, labels and taint
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from gxsim.analysis.core.arguments import check_namespace
 from gxsim.analysis.core.failures import BEGIN_S
@@ -18,6 +18,7 @@ from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts
 from gxsim.analysis.outage.immediate_failure import record_immediate_failure
 from gxsim.analysis.outage.impact import Impact, impacts_table
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget, find_target
@@ -42,6 +43,7 @@ class ImmediateImpact(CommandResult):
     failing_objects: Table
     impact_rows: Table
     beginning: InputSummary
+    assessment: Assessment | None = field(default=None, repr=False, compare=False)
 
     @property
     def is_outage(self) -> bool:
@@ -50,6 +52,8 @@ class ImmediateImpact(CommandResult):
     @property
     def verdict(self) -> Verdict:
         """OUTAGE or UNKNOWN. It is never OK, because replacement pods may stay Pending or preempt other pods."""
+        if self.assessment:
+            return max(self.assessment.verdict, Verdict.UNKNOWN)
         return Verdict.OUTAGE if any(impact.is_felt for impact in self.impacts) else Verdict.UNKNOWN
 
 

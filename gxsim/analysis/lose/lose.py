@@ -26,11 +26,15 @@ from gxsim.analysis.core.work_budget import FIX_WORK, WorkBudget, count_work
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact, find_immediate_impact
 from gxsim.analysis.lose.result import LossAnswer, extract_failure_metrics
 from gxsim.analysis.lose.result_builder import ResultBuilder
+from gxsim.analysis.lose.targets import with_assessment
 from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure, build_target_faults, failure_horizon_s
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
+from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
@@ -65,6 +69,8 @@ def lose(
     changes: str | Sequence[str] = (),
     advise: bool | None = None,
     autoscaling: bool = True,
+    suite: SuiteInput = None,
+    max_downtime: float | str | None = None,
 ) -> LossAnswer | ImmediateImpact:
     """Simulate a failure and report which Services go down, for how long and why.
 
@@ -95,6 +101,10 @@ def lose(
         Whether to search for fixes. By default the search is limited by the size of the cluster.
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size.
+    suite : str, Path, dict or sequence of these, optional
+        Suites with recovery targets and exceptions, besides those in *case*.
+    max_downtime : float or str, optional
+        The recovery target for this failure wherever no suite has one. Seconds, or text such as ``2m``.
 
     Returns
     -------
@@ -124,8 +134,12 @@ def lose(
         start, case = case, case.case
     missing_nodes = MissingNodes.REJECT if changes or at or selector else MissingNodes.PLACEHOLDERS
     case = with_settled_hpas(resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling)).with_seed(seed)
+    suite = resolve_suite(case, suite, max_downtime)
     if case.cluster.has_placeholder_nodes:
-        return find_immediate_impact(case, as_list(targets), namespace)
+        immediate = find_immediate_impact(case, as_list(targets), namespace)
+        if not suite:
+            return immediate
+        return with_assessment(immediate, Judge(suite, ImpactClassifier(case, SimulationStart(case).state)), namespace)
     fixes = parse_fixes(changes, case.cluster, namespace)
     fixed_case = apply_fixes(case, fixes)
     if selector:
@@ -135,9 +149,12 @@ def lose(
     with start_extra_runs(partial(_measure_seed, simulate, fixed_case), case.scenario.seed, runs) as extra_runs:
         builder = simulate(start if start and start.case is fixed_case else fixed_case)
         failure, result = builder.failure, builder.build()
+        assess = partial(
+            with_assessment, judge=Judge(suite, builder.classifier), namespace=namespace, duration_s=failure_s
+        )
         budget = WorkBudget(spent=count_work(failure.timeline))
         fix_budget = budget.reserve(FIX_WORK)
-        races = failure.find_races(budget, decides_verdict=runs > 1 or not result.verdict.is_error)
+        races = failure.find_races(budget, decides_verdict=runs > 1 or not assess(result).verdict.is_error)
         result = replace(result, beginning=result.beginning.with_notes(budget.notes))
         result = replace(result, races=races, contending=tuple(sorted(race_objects(races, *POD_OUTCOMES))))
         result = replace(result, at=at, advice=_prepare_advice(result, failure, case, fixes, advise, fix_budget))
@@ -150,10 +167,10 @@ def lose(
     if by_seed:
         ranges = range_table({run_seed: metrics for run_seed, (metrics, _) in by_seed.items()})
         outage_runs = sum(is_outage for _, is_outage in by_seed.values())
-        return builder.with_impacts(replace(result, runs=runs, ranges=ranges, outage_runs=outage_runs))
+        return assess(builder.with_impacts(replace(result, runs=runs, ranges=ranges, outage_runs=outage_runs)))
     has_recovery_times = any(row["none_to_s"] is not None for row in (*result.lost, *result.lost_workloads))
     one_run = SingleRun(case.scenario.seed, "lose") if has_recovery_times else None
-    return builder.with_impacts(replace(result, beginning=replace(result.beginning, one_run=one_run)))
+    return assess(builder.with_impacts(replace(result, beginning=replace(result.beginning, one_run=one_run))))
 
 
 def _prepare_advice(

@@ -13,6 +13,7 @@ from gxsim.analysis.core.races import PENDING_AT_END, RACES
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.verdict import Verdict, qualify_verdict
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
@@ -198,6 +199,8 @@ class LossAnswer(CommandResult):
         The distribution of each metric over the runs; None for a single run.
     outage_runs
         The number of runs that have an outage.
+    assessment
+        How the impacts compare with the recovery targets and exceptions; None without any.
     advice
         The tables ``advice`` and ``recovery_actions``, computed on first access.
     """
@@ -266,12 +269,14 @@ class LossAnswer(CommandResult):
     runs: int = 1
     ranges: Table | None = None
     outage_runs: int = 0
+    assessment: Assessment | None = field(default=None, repr=False, compare=False)
     advice: Mapping[str, Table] = field(default_factory=dict)
 
     @property
     def tables(self) -> Mapping[str, Table]:
         """The tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         tables = {**super(LossAnswer, self).tables, **tables_by_name(impacts_table(self.impacts))}
+        tables |= tables_by_name(*(self.assessment.tables() if self.assessment else ()))
         return ChainMap(self.advice, tables)  # type: ignore[arg-type]  # never written to
 
     @property
@@ -335,7 +340,8 @@ class LossAnswer(CommandResult):
     @property
     def verdict(self) -> Verdict:
         """The worst of ``impacts``. Unlike ``is_outage``, it is only a warning if background software pauses."""
-        return qualify_verdict(worst_verdict(self.impacts), self.beginning.gaps)
+        verdict = self.assessment.verdict if self.assessment else worst_verdict(self.impacts)
+        return qualify_verdict(verdict, self.beginning.gaps)
 
     @property
     def certainly_missing(self) -> int:

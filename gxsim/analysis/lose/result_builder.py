@@ -101,7 +101,7 @@ class ResultBuilder:
     """
 
     def __init__(self, failure: SimulatedFailure, classifier: ImpactClassifier):
-        self._classifier = classifier
+        self.classifier = classifier
         self.failure, self.state, self.timeline = failure, failure.state, failure.timeline
         self.data_loss = LostData(failure)
         self.new_outages = [outage for outage in self.failure.outages if not outage.is_preexisting]
@@ -116,7 +116,7 @@ class ResultBuilder:
 
     def with_impacts(self, result: LossAnswer) -> LossAnswer:
         """Return *result* with its impacts. Call it again after adding the tables ``races`` or ``ranges``."""
-        return with_impacts(result, self._observed, self._classifier)
+        return with_impacts(result, self._observed, self.classifier)
 
     @cached_property
     def _observed(self) -> list[Impact]:

@@ -23,7 +23,7 @@ from gxsim.analysis.outage.damage import (
     sort_worst_first,
 )
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE
-from gxsim.analysis.outage.impact import IMPACTS, Impact, impact_row
+from gxsim.analysis.outage.impact import IMPACTS, Effect, Impact, impact_row
 from gxsim.analysis.placement.restart_tables import (
     NOT_RESTARTABLE,
 )
@@ -33,14 +33,19 @@ from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.survive.drift import SourceDrift
 from gxsim.analysis.survive.score import Score
 from gxsim.analysis.survive.score_fixes import ScoreFixes, ScoreTables
+from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
+from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.kube.state.usage import UsageCoverage
 from gxsim.loader.scenario.targets import LABELS
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
+from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.health import FAILING
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
 
 SELECTS_NO_POD = str(Reason(ReasonCode.SELECTS_NO_POD))
+IGNORES_REPAIR = "recovery targets assume that a node stays down, so the duration of the failure is ignored"
+OUTAGES = (Effect.DOWN, Effect.MAY_GO_DOWN)
 OWNER = Column("owner", str, "Value of the label given by --owner-label, if any", "Owner")
 SURVIVAL = TableSchema(
     "survival",
@@ -134,6 +139,8 @@ class Survival(CommandResult):
     ----------
     matrix, damages
         One row, and one typed value, for each failure that was simulated or screened.
+    assessment
+        How each impact and application compares with the recovery targets, if there are any.
     asked, possible
         How many failures of each kind were simulated, and how many exist.
     failing_before, down_before
@@ -160,6 +167,7 @@ class Survival(CommandResult):
     """
 
     matrix: Table
+    assessment: Assessment = field(repr=False, compare=False)
     asked: Mapping[str, int]
     possible: Mapping[str, int]
     failing: Table = field(default_factory=lambda: FAILING_BY_LOSS.table(()))
@@ -195,6 +203,8 @@ class Survival(CommandResult):
     at_risk: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     uncompared: tuple[str, ...] = ()
     lacks_nodes: bool = False
+    down_now: Mapping[str, Impact] = field(default_factory=dict, repr=False)  # the impacts behind ``already_down``
+    drains: JudgedFailure | None = field(default=None, repr=False)  # only if a target asks for them
     _explained: dict[Failure, LossAnswer] = field(default_factory=dict, repr=False, compare=False)
 
     def explain(self, damage: Damage) -> LossAnswer:
@@ -207,12 +217,24 @@ class Survival(CommandResult):
                 [f"zone/{damage.failure.name}"] if damage.kind == ZONES else [f"node/{name}" for name in damage.nodes]
             )
             advise = None if self.has_advice else False
-            result = lose(self.start, targets, duration_s=self.duration_s, namespace=self.namespace, advise=advise)
+            result = lose(
+                self.start,
+                targets,
+                duration_s=self.duration_s,
+                namespace=self.namespace,
+                advise=advise,
+                suite=self.judge.suite,
+            )
             assert isinstance(result, LossAnswer)
             if isinstance(result.advice, AdviceTables):  # a plan holds only fixes that avoid an outage
                 result = replace(result, advice=replace(result.advice, shortens=False))
             self._explained[damage.failure] = result
         return self._explained[damage.failure]
+
+    @property
+    def judge(self) -> Judge:
+        """The suite, applied to this cluster."""
+        return self.assessment.judge
 
     @property
     def score(self) -> Score:
@@ -235,6 +257,7 @@ class Survival(CommandResult):
         tables = tables_by_name(
             self.matrix, self.failing, self.failing_before, self.not_restartable, self._impacts_table()
         )
+        tables |= tables_by_name(*self.assessment.tables())
         tables |= {table.name: table for table in (self.new_nodes, self.pool_refusals) if table is not None}
         return ChainMap(cast("dict[str, Table]", self.scoring), tables) if self.scoring else tables
 
@@ -252,8 +275,16 @@ class Survival(CommandResult):
         return sort_worst_first(damage for damage in self.damages if damage.kind == kind and damage.down)
 
     def single_points(self, kind: str = ONE_NODE) -> list[Damage]:
-        """Return the ``unsafe`` failures of one *kind* that do more than pause background software."""
-        return [damage for damage in self.unsafe(kind) if damage.felt]
+        """Return the ``unsafe`` failures of one *kind* that do more than pause background software.
+
+        A failure of a node or zone does not count if the suite allows all of its outages.
+        """
+        allowed = {
+            (failure.kind, failure.name)
+            for failure in self.assessment.failures
+            if failure.judgements and all(item.is_settled for item in failure.judgements if item.impact.is_felt)
+        }
+        return [damage for damage in self.unsafe(kind) if damage.felt and damage.failure.key not in allowed]
 
     def overloading(self, kind: str = ONE_NODE) -> list[Damage]:
         """Return the failures of one *kind* that overload a workload, worst first."""
@@ -262,7 +293,7 @@ class Survival(CommandResult):
     @property
     def may_overload(self) -> list[Impact]:
         """The overloads after a node failure that an HPA on an unknown metric may end."""
-        impacts = (impact for damage in self.harmful() for impact in damage.impacts)
+        impacts = self.assessment.unsettled
         return [impact for impact in impacts if impact.is_overload and impact.verdict is Verdict.UNKNOWN]
 
     def harmful(self, kind: str = ONE_NODE) -> list[Damage]:
@@ -282,7 +313,23 @@ class Survival(CommandResult):
         statuses = self.beginning.services if self.beginning else {}
         down = (row for row in self.failing_before.rows() if statuses.get(row["service"]) not in WITHOUT_OUTAGE)
         services = {row["service"]: row["why"] for row in down}
-        return {**self.down_before, **self.unreachable, **services}
+        causes = {**self.down_before, **self.unreachable, **services}
+        allowed = [item.impact for item in self.assessment.judgements if item.is_settled and item.impact.is_preexisting]
+        return {name: cause for name, cause in causes.items() if self.down_now.get(name) not in allowed}
+
+    @property
+    def without_pods(self) -> list[str]:
+        """The Services that select no pods, which is no outage. A suite can accept them."""
+        statuses = self.beginning.services if self.beginning else {}
+        names = [name for name in self.failing_before.columns["service"] if statuses.get(name) in WITHOUT_OUTAGE]
+        if self.judge.suite.relaxes:
+            names = [name for name in names if statuses[name] is not ServiceStatus.PLANNED]
+        return [name for name in names if not self.judge.exceptions.find(name, "no-endpoint")]
+
+    @property
+    def cannot_restart(self) -> list[str]:
+        """The workloads of ``never_replaced`` that the suite does not accept."""
+        return [name for name in self.never_replaced if not self.judge.exceptions.find(name, "restart")]
 
     def count(self, kind: str, *methods: EvaluationMethod) -> int:
         """Count the failures of a *kind* that were evaluated by one of *methods*."""
@@ -319,34 +366,40 @@ class Survival(CommandResult):
         """An outage if something is down already, AT_RISK if a node failure causes an outage or an overload.
 
         Any lesser impact of a node failure is a warning, as is a zone that is a single point of failure. It is UNKNOWN
-        if an unsimulated node failure may hide an outage.
+        if an unsimulated node failure may hide an outage. Impacts that are met or accepted do not count, and with
+        targets, neither do zones that have none.
         """
         has_unsafe_area = any(self.single_points(kind) or self.overloading(kind) for kind in AREAS)
-        is_node_harmful = self.single_points() or self.at_risk or self.overloading()
+        has_warnings = self.without_pods or self.cannot_restart or (has_unsafe_area and not self.judge.suite.relaxes)
+        is_node_harmful = any(map(_is_risk, self.assessment.judgements))
         is_incomplete = ONE_NODE not in self.possible or self.inconclusive_nodes
         verdict = derive_verdict(
             downtimes_s=[self.recovery_s.get(name, math.inf) for name in self.already_down],
             is_at_risk=bool(self.runs_nothing or self.has_one_node or is_node_harmful),
-            is_uncertain=bool(is_incomplete or self.may_overload),
-            has_warnings=bool(self.harmful() or has_unsafe_area or self.never_replaced or len(self.failing_before)),
+            is_uncertain=bool(is_incomplete or self.may_overload or self.assessment.fails),
+            has_warnings=bool(has_warnings or any(map(_is_warning, self.assessment.unsettled))),
         )
         return qualify_verdict(verdict, self.beginning.gaps if self.beginning else ())
 
     @property
     def is_safe(self) -> bool:
         """True if pods run, nothing is down already, and no single node failure can cause an outage."""
-        return not (self.is_unsafe or self.inconclusive_nodes)
+        return not (self.is_unsafe or self.inconclusive_nodes or self.assessment.fails)
 
     @property
     def is_unsafe(self) -> bool:
-        """True if something is down already, or a node failure is known to cause an outage.
+        """True if something is down already, or a node failure is known to cause an outage or to violate a target.
 
-        With inconclusive nodes, a cluster may be neither safe nor unsafe.
+        With inconclusive nodes or undecided targets, a cluster may be neither safe nor unsafe.
         """
         statuses = self.beginning.services if self.beginning else {}
-        unready = (statuses.get(name) for name in self.failing_before.columns["service"])
+        unready = (statuses.get(name) for name in self.without_pods if not self.judge.suite.relaxes)
         fails_before = self.already_down or any(status is not ServiceStatus.UNKNOWN for status in unready)
-        return bool(self.runs_nothing or fails_before or self.has_one_node or self.unsafe() or self.at_risk)
+        goes_down = any(
+            item.status is Status.VIOLATED or (item.status is Status.UNTARGETED and item.impact.effect in OUTAGES)
+            for item in self.assessment.judgements
+        )
+        return bool(self.runs_nothing or fails_before or self.has_one_node or goes_down)
 
     @property
     def has_one_node(self) -> bool:
@@ -363,3 +416,16 @@ class Survival(CommandResult):
         """The number of simulated failures after which every Service and quorum recovers and no pod is missing."""
         simulated = (row for row in self.matrix.rows() if row["method"] == EvaluationMethod.SIMULATED)
         return sum(not (row["quorum_lost"] or row["services_lost"] or row["pods_short"]) for row in simulated)
+
+
+def _is_risk(judgement: Judgement) -> bool:
+    """Return True for a violation, and for an outage or a lasting overload that no target decides."""
+    if judgement.status is not Status.UNTARGETED or judgement.failure is not Disruption.NODE:
+        return judgement.status is Status.VIOLATED
+    impact = judgement.impact
+    is_lasting_overload = impact.is_overload and impact.verdict is Verdict.DEGRADED
+    return impact.is_felt or impact.effect is Effect.MAY_GO_DOWN or is_lasting_overload
+
+
+def _is_warning(impact: Impact) -> bool:
+    return impact.verdict is not Verdict.OK or impact.effect is Effect.PODS_MISSING

@@ -4,7 +4,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import chain
 from typing import Any
 
@@ -27,7 +27,7 @@ from gxsim.analysis.outage.damage import (
     sort_worst_first,
 )
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts
+from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE, find_impacts, outage_impacts
 from gxsim.analysis.outage.impact import Impact, is_behind_proxy
 from gxsim.analysis.outage.service_impact import scored_services
 from gxsim.analysis.placement.restart_tables import (
@@ -45,6 +45,7 @@ from gxsim.analysis.survive.result import (
     EMPTY_ROW,
     FAILING_BEFORE,
     FAILING_BY_LOSS,
+    IGNORES_REPAIR,
     NEW_NODES_BY_LOSS,
     POOL_REFUSALS_BY_LOSS,
     REGION,
@@ -54,6 +55,10 @@ from gxsim.analysis.survive.result import (
     Survival,
 )
 from gxsim.analysis.survive.score_fixes import ScoreTables
+from gxsim.analysis.survive.targets import with_assessment
+from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, needs_run
+from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import find_unresolved_target_ports, workloads_without_service
@@ -63,8 +68,9 @@ from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace
+from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.denied_dependencies import find_initial_denials
-from gxsim.simulation.dependencies.graph import GROUP, SERVICE
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy
@@ -98,6 +104,8 @@ def survive(
     after_singles: Callable[[Survival], None] | None = None,
     on_verdict: Callable[[Survival], None] | None = None,
     autoscaling: bool = True,
+    suite: SuiteInput = None,
+    max_downtime: float | str | None = None,
 ) -> Survival:
     """Find the nodes, pairs of nodes, zones and regions whose failure causes an outage.
 
@@ -117,6 +125,7 @@ def survive(
         Also fail each zone. This is the default unless *sizes* is 1.
     horizon_s, duration_s : float or str, optional
         When each run ends, and how long the nodes are down (None: until repair). Seconds, or text such as ``6h``.
+        With recovery targets, nodes always stay down.
     most : int, optional
         Simulate this many failures of each size, the riskiest first. 0 chooses by risk, within the budget.
     jobs : int, optional
@@ -138,11 +147,15 @@ def survive(
         Called once with a partial result when the verdict is certain, if much remains to be simulated.
     autoscaling : bool, default True
         Let node pools add and replace nodes, and also reclaim all Spot nodes of each pool at once.
+    suite : str, Path, dict or sequence of these, optional
+        Suites with recovery targets and exceptions, besides those in *case*.
+    max_downtime : float or str, optional
+        The recovery target for node failures wherever no suite has one. Seconds, or text such as ``2m``.
 
     Returns
     -------
     Survival
-        Its table ``survival`` has one row per failure.
+        Its table ``applications`` has the worst outcome for each application, and ``survival`` one row per failure.
 
     Raises
     ------
@@ -159,6 +172,9 @@ def survive(
     failure_s = None if duration_s is None else parse_seconds("duration_s", duration_s)
     missing_nodes = MissingNodes.REJECT if changes or label or score or advise else MissingNodes.PLACEHOLDERS
     case = with_settled_hpas(resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling))
+    suite = resolve_suite(case, suite, max_downtime)
+    ignores_repair = failure_s is not None and suite.has_targets
+    failure_s = None if ignores_repair else failure_s
     sizes = sorted(as_list(sizes))
     if changes and case.cluster.nodes:
         case = apply_fixes(case, parse_fixes(changes, case.cluster, namespace))
@@ -177,17 +193,22 @@ def survive(
         measure=measure_failure,
         progress=progress,
     )
+    judge = Judge(suite, sweep.classifier)
+    judge.check_targets()
     search = DamageSearch(sweep, WorkBudget(SWEEP_WORK))
     if case.cluster.has_placeholder_nodes:
-        return _screen_placeholder_nodes(search, owner_label)
-    domains, warnings = list_domains(start, label, with_zones=sizes != [1] if zones is None else zones)
+        return _screen_placeholder_nodes(search, judge, owner_label)
+    with_zones = sizes != [1] if zones is None else zones
+    domains, warnings = list_domains(start, label, with_zones=with_zones or suite.asks_about(Disruption.ZONE))
+    if ignores_repair:
+        warnings = (*warnings, IGNORES_REPAIR)
     if spot := spot_failures(state):
         domains[SPOT_POOLS] = spot
     if len(state.nodes) == 1:
         warnings = (*warnings, "the cluster has only one node, so its failure takes down everything")
     possible = {size_label(size): math.comb(len(state.nodes), size) for size in sizes}
     survival = replace(
-        _describe_baseline(sweep, namespace, owner_label),
+        _describe_baseline(sweep, judge, owner_label),
         possible=possible | {kind: len(failures) for kind, failures in domains.items()},
         warnings=warnings,
         region_label=label,
@@ -195,6 +216,7 @@ def survive(
         duration_s=failure_s,
         has_advice=False not in (score, advise),
         planning=None if advise is False else LazyPlan(start, namespace),
+        drains=_judge_drains(start, judge, namespace),
         drift=find_source_drift(start, namespace),
     )
     stages = _Stages(survival, search, sizes, domains, most=most)
@@ -207,6 +229,14 @@ def survive(
         start, namespace, jobs=jobs, budget=score_budget, known=known, planning=survival.planning, advise=advise
     )
     return replace(survival, scoring=scoring)
+
+
+def _judge_drains(start: SimulationStart, judge: Judge, namespace: str) -> JudgedFailure | None:
+    if not judge.suite.asks_about(Disruption.DRAIN):
+        return None
+    from gxsim.analysis.drain.targets import judge_upgrade  # start-up time
+
+    return judge_upgrade(start.case, judge, namespace)
 
 
 class _Stages:
@@ -274,6 +304,8 @@ class _Stages:
             self._force(nodes, "node failures")
         else:
             search.simulate_worst_nodes(nodes)
+            if self._survival.judge.suite:
+                search.simulate_needed(nodes, partial(needs_run, self._survival.judge))
         singles = self._result(nodes)
         if not (self._most or singles.verdict.is_error):
             search.simulate_other_nodes(nodes, decides_verdict=True)
@@ -282,7 +314,7 @@ class _Stages:
             return singles
         at_risk, uncompared = search.compare_orders(nodes)
         self._survival = replace(self._survival, at_risk=at_risk, uncompared=uncompared)
-        return replace(singles, at_risk=at_risk, uncompared=uncompared)
+        return self._result(nodes) if at_risk or uncompared else singles
 
     def _force(self, failures: Sequence[Failure], subject: str) -> None:
         """Simulate the riskiest *failures* that the user asked for, on top of the budget."""
@@ -297,12 +329,12 @@ class _Stages:
         return _with_damages(self._survival, self._search.sweep, self._search.damages(chain(*groups)))
 
 
-def _screen_placeholder_nodes(search: DamageSearch, owner_label: str) -> Survival:
+def _screen_placeholder_nodes(search: DamageSearch, judge: Judge, owner_label: str) -> Survival:
     """Find what each node takes down, from each pod's ``nodeName`` alone. Recovery depends on the missing Nodes."""
     start = search.sweep.start
     failures = [fail_nodes(start.state, (node,)) for node in range(len(start.state.nodes))]
     survival = replace(
-        _describe_baseline(search.sweep, search.namespace, owner_label),
+        _describe_baseline(search.sweep, judge, owner_label),
         possible={ONE_NODE: len(failures)},
         start=start,
         lacks_nodes=True,
@@ -310,9 +342,10 @@ def _screen_placeholder_nodes(search: DamageSearch, owner_label: str) -> Surviva
     return _with_damages(survival, search.sweep, search.damages(failures))
 
 
-def _describe_baseline(sweep: FailureSweep, namespace: str, owner_label: str) -> Survival:
+def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> Survival:
     """Return a result without failures that describes the cluster and what is down in it already."""
     case, state, baseline = sweep.start.case, sweep.start.state, sweep.baseline
+    namespace = sweep.namespace
     summary = summarise_input(case, state).with_node_failures(state, namespace)
     owners = owners_by_label(case, state, baseline.graph, owner_label)
     everywhere = sweep.find_outages(baseline, include_preexisting=True)
@@ -320,8 +353,11 @@ def _describe_baseline(sweep: FailureSweep, namespace: str, owner_label: str) ->
     down = [outage for outage in outages if outage.start_s == sweep.begin_s]
     unstable = {outage.name for outage in outages if outage.kind == OutageKind.SERVICE}
     groups = (*quorum_tolerance(state, case.model), *unconfigured_store_names(state, case.model))
-    hosts = _find_unreachable_hosts(sweep, everywhere, namespace)
+    down_now = _find_ongoing_outages(sweep, everywhere, summary)
+    hosts = list(filter(is_behind_proxy, down_now.values()))
     return Survival(
+        assessment=Assessment(judge, ()),
+        down_now=down_now,
         matrix=SURVIVAL.table(()),
         asked={},
         possible={},
@@ -359,11 +395,19 @@ def _with_restart_checks(survival: Survival, start: SimulationStart) -> Survival
     )
 
 
-def _find_unreachable_hosts(sweep: FailureSweep, outages: Iterable[Outage], namespace: str) -> list[Impact]:
-    """Return the hosts of *namespace* whose proxy has one of the baseline's *outages* when failures begin."""
+def _find_ongoing_outages(sweep: FailureSweep, outages: Iterable[Outage], summary: InputSummary) -> dict[str, Impact]:
+    """Return the baseline's *outages* that are under way when failures begin, named as in ``already_down``."""
     down = (outage for outage in outages if outage.start_s == sweep.begin_s)
-    impacts = find_impacts(outage_impacts(down, sweep.baseline), sweep.classifier, namespace)
-    return list(filter(is_behind_proxy, impacts))
+    ongoing = {}
+    for impact in find_impacts(outage_impacts(down, sweep.baseline), sweep.classifier, sweep.namespace):
+        incident = replace(impact, is_preexisting=True, is_incident=True)
+        if is_behind_proxy(impact):
+            ongoing[impact.object.name] = incident
+        elif impact.vertex == CONTROL_PLANE:
+            ongoing["control plane"] = incident
+        elif impact.object.kind in (SERVICE, GROUP) and summary.services.get(impact.name) not in WITHOUT_OUTAGE:
+            ongoing[impact.name] = incident
+    return ongoing
 
 
 def _explain_down_quorums(baseline: Health, down: Sequence[Outage]) -> Iterator[tuple[str, str]]:
@@ -426,7 +470,7 @@ def _with_damages(survival: Survival, sweep: FailureSweep, damages: Sequence[Dam
     summary = summary.with_external_controllers(sweep.start.state, workloads_on_nodes(sweep.start.state, failed_nodes))
     new_nodes, refusals = _pool_tables_by_loss(damages) if sweep.start.state.cluster.node_pools else (None, None)
     summary = summary.with_pools(sweep.start.state.cluster, new_nodes, refusals)
-    return replace(
+    survival = replace(
         survival,
         asked={kind: simulated[kind] for kind in kinds},
         new_nodes=new_nodes,
@@ -441,6 +485,7 @@ def _with_damages(survival: Survival, sweep: FailureSweep, damages: Sequence[Dam
             interrupts=True,
         ),
     )
+    return with_assessment(survival)
 
 
 def _pool_tables_by_loss(damages: Sequence[Damage]) -> list[Table]:

@@ -8,12 +8,14 @@ from functools import cached_property
 
 from gxsim.analysis.outage.impact import HOST
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.live_releases import find_live_release
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.origin import DeployTool, OwningRelease
+from gxsim.model.base.origin import DeployTool
 from gxsim.model.k8s.cluster import Workload
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
+from gxsim.util.nested_fields import mapping_at
 
 INSTANCE, PART_OF = "app.kubernetes.io/instance", "app.kubernetes.io/part-of"
 RELEASE = "release"  # older charts set this in place of the instance
@@ -168,8 +170,13 @@ class Applications:
 
     def _candidate_names(self, workload: Workload) -> Iterator[str]:
         """Yield what the application of *workload* could be called, best first. Some are empty."""
-        labels = {**workload.labels, **workload.template.labels}
-        release = self._releases.get(workload.full_key)
+        owner = workload.owner if workload.owner and workload.owner.is_custom_resource else None
+        source = self._documents.get(workload.full_key)
+        labels = {**workload.labels, **workload.template.labels}  # Argo CD may overwrite those of the workload
+        if owner:  # an operator names its pods after the custom resource, which is part of a release
+            source = self._documents.get((owner.kind, workload.namespace, owner.name), source)
+            labels |= mapping_at(source.value, "metadata", "labels") if source else workload.labels
+        release = source and (source.helm_release or source.release or find_live_release(source.value))
         yield labels.get(INSTANCE, "")
         if release and release.tool is DeployTool.HELM:
             yield release.ref.name
@@ -178,20 +185,15 @@ class Applications:
         yield labels.get(PART_OF, "")
         if release and release.ref.name != FLUX_ROOT:
             yield release.ref.name
-        if workload.owner and workload.owner.is_custom_resource:
-            yield workload.owner.name
-        yield workload.name
+        yield owner.name if owner else workload.name
 
     @cached_property
-    def _releases(self) -> dict[tuple[str, ...], OwningRelease]:
-        """The release of each workload that has one, by kind, namespace and name."""
-        kinds, releases = {workload.kind for workload in self._graph.workloads} - {"Pod"}, {}
-        for document in self._classifier.case.objects:
-            if document.kind in kinds and document.identity:
-                release = document.helm_release or document.release or find_live_release(document.value)
-                if release:
-                    releases[tuple(document.identity[1:])] = release
-        return releases
+    def _documents(self) -> dict[tuple[str, ...], Document]:
+        """The documents of the workloads and their owners, by kind, namespace and name."""
+        workloads = [*filter(None, map(self.find_workload, self._graph.workloads))]
+        kinds = {part.kind for workload in workloads for part in (workload, workload.owner) if part}
+        documents = (document for document in self._classifier.case.objects if document.kind in kinds)
+        return {tuple(document.identity[1:]): document for document in documents if document.identity}
 
     @cached_property
     def _name_counts(self) -> Counter[str]:

@@ -3,12 +3,13 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.damage import Damage, EvaluationMethod
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.judge import (
@@ -100,6 +101,23 @@ class Assessment:
     namespace: str = ""
     is_asked: bool = False
     gaps: tuple[Gap, ...] = ()
+    accepted_gaps: int = 0
+
+    def with_gaps(self, summary: InputSummary) -> tuple["Assessment", InputSummary]:
+        """Return this assessment with the open gaps of *summary*, and *summary* without the accepted ones."""
+        if not self.judge.suite:
+            return self, summary
+        touched = summary.gaps
+        remaining = self.judge.open_gaps(touched)
+        accepted = {gap.reason for gap in touched if gap not in remaining}
+        notes = (
+            replace(note, gap=next(iter(self.judge.open_gaps([note.gap])), None))
+            if note.gap and note.gap.reason in accepted
+            else note
+            for note in summary.notes
+        )
+        summary = replace(summary, notes=tuple(notes)).with_notes(self.judge.exceptions.notes)
+        return replace(self, gaps=remaining, accepted_gaps=len(accepted)), summary
 
     def counts(self, judgement: Judgement) -> bool:
         """Return True if *judgement* decides the verdict. Zones and drains do so only under a target."""
@@ -141,6 +159,16 @@ class Assessment:
     def unsettled(self) -> list[Impact]:
         """The impacts that are neither met nor accepted."""
         return [judgement.impact for judgement in self.judgements if not judgement.is_settled]
+
+    @property
+    def has_outage(self) -> bool:
+        """True if anything goes down that is neither met nor accepted."""
+        return any(impact.is_down or impact.verdict >= Verdict.OUTAGE for impact in self.unsettled)
+
+    @property
+    def accepted_risks(self) -> int:
+        """The number of applications, and of kinds of gap, for which an exception is needed."""
+        return len(self.applications_with(Status.ACCEPTED)) + self.accepted_gaps
 
     def applications_with(self, status: Status) -> list[Application]:
         """List the applications that have an impact with *status*, worst first."""
@@ -222,7 +250,7 @@ def judge_damages(judge: Judge, damages: Iterable[Damage]) -> tuple[JudgedFailur
             damage.failure.name,
             kind,
             judge.judge(damage.impacts, kind),
-            is_incomplete=damage.method is EvaluationMethod.INCONCLUSIVE,
+            is_incomplete=damage.is_unknown,
         )
         for damage in damages
         if (kind := disruption_of(damage.failure.kind))

@@ -219,7 +219,7 @@ class Judge:
         )
 
     def _apply_exceptions(self, judgement: Judgement) -> Judgement:
-        if not self.suite.exceptions or judgement.verdict is Verdict.OK:
+        if not self.suite.exceptions or judgement.verdict in (Verdict.OK, Verdict.BLOCKED):
             return judgement
         impact = judgement.impact
         names = self.applications.names(impact.object)

@@ -1,6 +1,7 @@
 """``gxsim drain``: simulate a drain, or an upgrade of all nodes."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -9,6 +10,7 @@ import typer
 from gxsim.cli.common.advice import Advise, Changes, PatchFolder, write_patches
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import Files, NoAutoscaling, Runs, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
@@ -52,6 +54,8 @@ def drain(
     ] = DEFAULT_TIMEOUT,
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed.")] = None,
     runs: Runs = 1,
+    suite: Suites = None,
+    max_downtime: MaxDowntime = None,
     fail_on: Annotated[
         list[Failure] | None,
         typer.Option(
@@ -76,7 +80,8 @@ def drain(
     uncordoned in turn.
 
     Exits with 1 if a drain does not finish within the timeout in any run. Use --fail-on to also fail on a lost quorum,
-    or on outages, Pending pods and data loss. -n does not affect the exit code.
+    or on outages, Pending pods and data loss. A violated or undecided recovery target always fails. -n does not
+    affect the exit code.
     """
     from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.drain.drain import drain as plan_drain
@@ -108,6 +113,8 @@ def drain(
         "--timeout": [timeout] if has_timeout else [],
         "--seed": [seed],
         "--with": changes,
+        "--suite": suite,
+        "--max-downtime": [max_downtime],
     }
     targets = ["--all"] if every_node else nodes or []
     command: Sequence[str] = (*command_words(["drain", *targets], options), *view.input_options)
@@ -117,6 +124,8 @@ def drain(
         **({"timeout_s": timeout} if has_timeout else {}),
         "seed": seed,
         "runs": runs,
+        "suite": suite,
+        "max_downtime": max_downtime,
         "changes": changes or (),
         "advise": True if out and advise is None else advise,
         "namespace": view.namespace,
@@ -144,6 +153,12 @@ def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -
     groups = (group for group in plan.quorums.rows() if group["group"] != API_SERVER)
     times_out = plan.done_runs < plan.runs or any(plan.nodes.columns.get("forced", ()))
     failed = {Failure.blocked: times_out, Failure.quorum: any(map(has_any_outage, groups))}
-    failed[Failure.error] = worst_verdict(plan.cluster_impacts).is_error or any(failed.values())
+    verdict = worst_verdict(plan.cluster_impacts)
+    if plan.assessment:
+        everywhere = replace(plan, namespace="").with_assessment(plan.assessment.judge.suite)
+        if everywhere.assessment and everywhere.assessment.fails:
+            return 1
+        verdict = everywhere.verdict
+    failed[Failure.error] = verdict.is_error or any(failed.values())
     failed[Failure.warning] = failed[Failure.error] or plan.verdict >= Verdict.WARNING
     return int(any(failed[failure] for failure in fail_on or [Failure.blocked]))

@@ -1,4 +1,4 @@
-"""``gxsim init``: create a starter Model and Scenario for a cluster."""
+"""``gxsim init``: create a starter Model, Scenario and Suite for a cluster."""
 
 import shlex
 from pathlib import Path
@@ -12,7 +12,7 @@ from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables,
 def init(
     filename: Files,
     out: Annotated[
-        Path, typer.Option(metavar="FOLDER", help="Folder for model.yaml, scenario.yaml and gxsim-schemas/.")
+        Path, typer.Option(metavar="FOLDER", help="Folder for the three files and gxsim-schemas/.")
     ] = Path(),
     force: Annotated[bool, typer.Option("--force", help="Overwrite existing files.")] = False,
     node_shape: Shapes = None,
@@ -20,10 +20,10 @@ def init(
     set_var: Variables = None,
     strict: Strict = False,
 ) -> None:
-    """Create a starter Model and Scenario for a cluster.
+    """Create a starter Model, Scenario and Suite for a cluster.
 
     The Model has commented examples for what manifests lack, such as usage and growth. The Scenario simulates a node
-    failure. JSON Schemas give editors completion and validation.
+    failure. The Suite has commented recovery targets. JSON Schemas give editors completion and validation.
     """
     from gxsim.report.files.scaffold import init as write_starter
 
@@ -36,8 +36,9 @@ def init(
         variables=variables_of(set_var),
         strict=strict,
     )
+    files = ", ".join(str(file) for file in (starter.model, starter.scenario, starter.suite) if file)
     echo(
-        f"Created {starter.model}, {starter.scenario} and {starter.schemas}/.",
+        f"Created {files} and {starter.schemas}/.",
         f"The Scenario takes {starter.node} down for 1h. {starter.reason}",
         *(f"Not copied: the settings in {file}." for file in starter.not_taken),
         f"Next: {shlex.join(starter.command)}",

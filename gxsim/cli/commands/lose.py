@@ -17,15 +17,17 @@ from gxsim.cli.common.output import (
     Shapes,
     Strict,
     Variables,
+    VerdictLevel,
     echo,
     variables_of,
-    verdict_exit_code,
 )
+from gxsim.cli.common.targets import MaxDowntime, Suites, exit_code
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 
 if TYPE_CHECKING:
+    from gxsim.analysis.lose.immediate_impact import ImmediateImpact
     from gxsim.analysis.lose.result import LossAnswer
 
 TARGET_HELP = "Nodes, zones, regions, failure domains, workloads or Services: worker-2, zone/a, deploy/web, svc/web."
@@ -50,6 +52,8 @@ def lose(
     ] = None,
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed.")] = None,
     runs: Runs = 1,
+    suite: Suites = None,
+    max_downtime: MaxDowntime = None,
     fail_on: FailOnVerdict = None,
     changes: Changes = None,
     advise: Advise = None,
@@ -66,7 +70,8 @@ def lose(
     Shows what goes down, for how long and why, and which fixes prevent it.
 
     Exits with 1 if a host, a Service, a workload without one, a quorum or the control plane goes down in any run. With
-    --fail-on error, background workloads that only pause do not count.
+    --fail-on error, background workloads that only pause do not count. With recovery targets, an outage that is met
+    or accepted passes, and a violated or undecided target fails.
     """
     from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.lose.immediate_impact import ImmediateImpact
@@ -103,11 +108,13 @@ def lose(
             runs=runs,
             progress=lambda done: progress.advance(done, runs),
             changes=changes or (),
+            suite=suite,
+            max_downtime=max_downtime,
             advise=True if out and advise is None else advise,
         )
     if isinstance(result, ImmediateImpact):
         show_answer(render(result), view)
-        raise typer.Exit(verdict_exit_code(result.verdict, fail_on, fails_by_default=result.is_outage))
+        raise typer.Exit(_exit_code(result, fail_on))
 
     options: dict[str, Sequence[object] | None] = {
         "-l": [selector],
@@ -116,6 +123,8 @@ def lose(
         "-n": [] if "-n" in view.input_options else [view.namespace],
         "--seed": [seed],
         "--with": changes,
+        "--suite": suite,
+        "--max-downtime": [max_downtime],
     }
     question = command_words(["lose", *(targets or ())], options)
     command = (*question, *view.input_options)
@@ -132,7 +141,14 @@ def lose(
     show_answer(answer, view)
     if out is not None:
         _write_report(result, out, command)
-    raise typer.Exit(verdict_exit_code(result.verdict, fail_on, fails_by_default=result.is_outage))
+    raise typer.Exit(_exit_code(result, fail_on))
+
+
+def _exit_code(result: "LossAnswer | ImmediateImpact", fail_on: VerdictLevel | None) -> int:
+    assessment = result.assessment
+    is_outage = result.is_outage and (assessment is None or assessment.has_outage)
+    misses_target = assessment is not None and assessment.fails
+    return exit_code(result.verdict, fail_on, misses_target=misses_target, fails_by_default=is_outage)
 
 
 def _write_report(result: "LossAnswer", folder: Path, command: tuple[str, ...]) -> None:

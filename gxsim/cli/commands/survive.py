@@ -19,10 +19,11 @@ from gxsim.cli.common.output import (
     Shapes,
     Strict,
     Variables,
+    VerdictLevel,
     echo,
     variables_of,
-    verdict_exit_code,
 )
+from gxsim.cli.common.targets import MaxDowntime, Suites, exit_code
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.errors import ScenarioError
 from gxsim.util.atomic_write import check_folder, write_file
@@ -64,6 +65,8 @@ def survive(
     ] = "",
     score: Annotated[bool | None, typer.Option(help=SCORE_HELP, show_default=False)] = None,
     advise: Annotated[bool | None, typer.Option(help=ADVISE_HELP, show_default=False)] = None,
+    suite: Suites = None,
+    max_downtime: MaxDowntime = None,
     fail_on: FailOnVerdict = None,
     changes: Changes = None,
     badge: Annotated[Path | None, typer.Option(metavar="FILE", help="Write the score as an SVG badge.")] = None,
@@ -77,13 +80,14 @@ def survive(
     edits: Edits,
     view: View,
 ) -> None:
-    """Find the nodes and zones that are single points of failure.
+    """Find the applications that a node or zone failure takes down.
 
     Simulates the failure of each node, pair of nodes and zone. The score is the share of one-hour failures of each
     node, zone, workload and control-plane component that a Service survives.
 
     Exits with 1 if a single node failure takes down a host, a Service, a workload without one, a quorum or the control
     plane, or if one of them is already down. With --fail-on error, background workloads that only pause do not count.
+    With recovery targets, an outage that is met or accepted passes, and a violated or undecided target fails.
     Exits with 2 if one of several clusters cannot be analysed.
     """
     from gxsim.analysis.core.case import resolve_case
@@ -129,18 +133,27 @@ def survive(
         score=True if badge else score,
         advise=None if advise and not (view.is_data or view.table) else advise,  # the screen omits score_gains
         changes=changes or (),
+        suite=suite,
+        max_downtime=max_downtime,
     )
     if len(names) > 1:
         results = _show_fleet(names, load, simulate, view, max_failures=max_losses)
-        raise typer.Exit(
-            max(verdict_exit_code(each.verdict, fail_on, fails_by_default=each.is_unsafe) for each in results)
-        )
+        raise typer.Exit(max(_exit_code(each, fail_on) for each in results))
 
     case = load(*names)
     with step(SIMULATE, "failures"):
         result = simulate(case, on_verdict=_preview)
     namespace = "" if "-n" in view.input_options else view.namespace
-    options = command_words([], {"--for": [duration], "-n": [namespace], "--with": changes})[1:]
+    options = command_words(
+        [],
+        {
+            "--for": [duration],
+            "-n": [namespace],
+            "--with": changes,
+            "--suite": suite,
+            "--max-downtime": [max_downtime],
+        },
+    )[1:]
     command = command_words(["survive", *options, "--score" if score else "", *view.input_options], {})
     if badge:
         from gxsim.report.failures.score import badge_svg
@@ -152,7 +165,11 @@ def survive(
     )
     if out and change:
         _write_report(result, change, out, case)
-    raise typer.Exit(verdict_exit_code(result.verdict, fail_on, fails_by_default=result.is_unsafe))
+    raise typer.Exit(_exit_code(result, fail_on))
+
+
+def _exit_code(result: "Survival", fail_on: VerdictLevel | None) -> int:
+    return exit_code(result.verdict, fail_on, misses_target=result.assessment.fails, fails_by_default=result.is_unsafe)
 
 
 def _check_badge(badge: Path, *, has_score: bool) -> None:

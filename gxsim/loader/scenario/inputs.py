@@ -21,10 +21,12 @@ from gxsim.loader.gitops.releases import release_kind
 from gxsim.loader.render.unrendered import Unrendered, unrendered_error
 from gxsim.loader.scenario.kinds import (
     API_VERSION,
+    BUNDLED_SUITE,
     CLUSTER,
     KINDS,
     bundled_files,
     bundled_name,
+    bundled_suite,
     has_only_dependencies,
     read_kind,
     suggest_scenario,
@@ -319,6 +321,8 @@ def resolve_input_path(path: Input) -> Input:
     """
     if str(path) == STDIN or Path(path).exists():
         return path
+    if str(path) == BUNDLED_SUITE:
+        return bundled_suite()
     if file := bundled_files().get(str(path)):
         return file
     if str(path).startswith(f"{CLUSTER}/"):

@@ -66,6 +66,7 @@ def _clock_s(text: object, scenario: Document, path: tuple[str | int, ...]) -> i
 
 API_VERSION = "gxsim/v1alpha1"
 CLUSTER = "gx"  # the bundled cluster itself, without a fault
+BUNDLED_SUITE = f"{CLUSTER}/suite"  # the recovery targets of that cluster
 BEFORE = f"{CLUSTER}/before/"  # name prefix of the state on the day before an incident
 BEFORE_FOLDER = "gx/overlays/history/day-before"
 KINDS = {"Scenario": Scenario, "Model": Model, "Placement": Placement}
@@ -97,6 +98,11 @@ def bundled_files() -> dict[str, Path]:
     return files | {BEFORE + file.stem: file for file in sorted((bundled_folder() / BEFORE_FOLDER).glob("[0-9]*.yaml"))}
 
 
+def bundled_suite() -> Path:
+    """Return the file of the Suite for the example cluster."""
+    return bundled_folder() / f"{BUNDLED_SUITE}.yaml"
+
+
 def suggest_scenario(name: str | Path) -> str:
     """Return an error hint with the bundled names that resemble *name*."""
     days = [candidate for candidate in bundled_files() if candidate.startswith(BEFORE)]
@@ -111,6 +117,8 @@ def scenario_names() -> list[str]:
 def bundled_name(path: str | Path) -> str:
     """Return the bundled name of the file at *path*, or "" if it is not a bundled scenario."""
     file = Path(path).resolve()
+    if file == bundled_suite().resolve():
+        return BUNDLED_SUITE
     if file.parent == (bundled_folder() / BEFORE_FOLDER).resolve() and BEFORE + file.stem in bundled_files():
         return BEFORE + file.stem
     if file.parent != bundled_folder().resolve() or file.suffix != ".yaml":

@@ -20,6 +20,7 @@ from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes,
 from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids, long_outage_facts
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
+from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.drain import detail_grids
 from gxsim.report.failures.drain_outages import (
     Plan,
@@ -136,7 +137,7 @@ def _answer(
         for impact in impacts
         if not (impact.verdict is Verdict.DEGRADED and impact.details.get("pod") in endpoints)
     ]
-    return Answer(
+    answer = Answer(
         verdict=plan.verdict,
         table=impacts_grid(plan, shown),
         fixes=[
@@ -156,6 +157,7 @@ def _answer(
         unfiltered_tables=("impacts", "obstacles", "upgrade_quorums"),
         **fields,
     )
+    return with_assessment(answer, plan.assessment)
 
 
 def _races(plan: Plan, namespace: str) -> Table:

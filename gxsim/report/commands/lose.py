@@ -17,6 +17,7 @@ from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import export_hint
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import why_data_is_unknown
+from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.impacts import background_clause, describe_entry_points, full_title, list_entry_points
 from gxsim.report.failures.lose import (
     ABOUT_LOSSES,
@@ -61,7 +62,7 @@ def lose_answer(
     headline, facts = _headline(result, rows), list(_facts(result))
     no_fix, arguments = no_fix_facts(advice), arguments or _default_arguments(result)
     shown = MAX_FACTS - len(no_fix)
-    return Answer(
+    answer = Answer(
         verdict=result.verdict,
         headline=headline,
         table=impact_grid(rows),
@@ -84,6 +85,7 @@ def lose_answer(
         about=ABOUT_LOSSES,
         is_namespace_filtered=True,
     )
+    return with_assessment(answer, result.assessment)
 
 
 def loss_fixes(result: LossAnswer, command: Sequence[str] = ()) -> list[Fix]:
@@ -114,7 +116,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
         )
         for item in impact.impacts
     )
-    return Answer(
+    answer = Answer(
         verdict=impact.verdict,
         headline=headline,
         table=_grid("failing", "Down or at risk", ("Object", "State", "Cause"), rows),
@@ -127,6 +129,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
         beginning=impact.beginning,
         is_namespace_filtered=True,
     )
+    return with_assessment(answer, impact.assessment)
 
 
 def _down_before(result: LossAnswer) -> list[str]:

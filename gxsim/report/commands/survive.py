@@ -6,18 +6,30 @@ from itertools import islice
 from typing import Any
 
 from gxsim.analysis.core.service_status import ServiceStatus
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.damage import AREAS, ONE_NODE, REGIONS, TWO_NODES, ZONES, EvaluationMethod
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.impact import Effect, Impact, is_election
 from gxsim.analysis.remediation.advice_tables import advised_patches
-from gxsim.analysis.survive.result import Survival
+from gxsim.analysis.survive.result import IGNORES_REPAIR, Survival
+from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome
+from gxsim.analysis.targets.exceptions import EXCEPTIONS
+from gxsim.analysis.targets.judge import Status
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
+from gxsim.model.spec.suite import Disruption
 from gxsim.report.capacity.names import join_names
 from gxsim.report.commands.lose import loss_fixes
 from gxsim.report.common.advice import advice_caveats, as_sentence, no_fix_facts
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import groups_note
+from gxsim.report.failures.applications import (
+    suite_caveats,
+    suite_facts,
+    suite_fields,
+    targets_sentence,
+    with_accepted_risks,
+)
 from gxsim.report.failures.drift import drift_caveats
 from gxsim.report.failures.impacts import background_names, describe_entry_points, list_entry_points
 from gxsim.report.failures.lose import impact_rows
@@ -29,26 +41,33 @@ from gxsim.report.failures.survive import (
     detail_grids,
     main_grid,
 )
-from gxsim.report.text.formatting import approximate_range, counted, listed, plural
+from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import fit_names
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, PATH
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, PATH, SERVICE
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
 MAX_FACTS = 3
 MAX_PAUSED_WIDTH = 72
+LESSER_EFFECTS = {
+    Effect.STARTS_EMPTY: "some failures erase the files of {names}",
+    Effect.LEAVES_FILES: "some failures separate {names} from their hostPath",
+    Effect.OUT_OF_MEMORY: "some failures leave too little memory for {names}",
+    Effect.PODS_MISSING: "some failures leave pods missing",
+    Effect.DOWN: "background workloads pause",
+    Effect.AT_RISK: "some workloads may lose a dependency",
+}
 CRITICAL_EFFECTS = {
-    CONTROL_PLANE.kind: "the control plane",
-    PATH: "user requests",
-    GROUP: "a quorum",
-    DNS.kind: "cluster DNS",
+    CONTROL_PLANE.kind: "The control plane",
+    PATH: "User requests",
+    DNS.kind: "Cluster DNS",
 }
 
 
 def survive_answer(
     result: Survival, *, options: Sequence[str] = (), command: Sequence[str] = (), with_fixes: bool = True
 ) -> Answer:
-    """Report the single points of failure.
+    """Report what failures do to each application.
 
     *options* are added to the suggested ``gxsim lose``. *command* is the full command line of this run, which the fixes
     repeat. Searching for fixes takes further runs, which *with_fixes* can turn off.
@@ -58,9 +77,7 @@ def survive_answer(
     loss = result.explain(worst) if worst else None
     fixes = _fixes(loss, command) if loss else overload_fixes(_overloads(result) if with_fixes else ())
     if loss:
-        facts = [*_worst_facts(loss), *facts]
-        if len(facts) > MAX_FACTS:  # the overflow would displace a caveat
-            facts = [fact for fact in facts if fact not in _resilience(result)]
+        facts[MAX_FACTS - 1 : MAX_FACTS - 1] = _worst_facts(loss)
     return Answer(
         verdict=result.verdict,
         headline=survive_headline(result),
@@ -75,6 +92,7 @@ def survive_answer(
         beginning=result.beginning,
         about=ABOUT_SURVIVAL,
         reports_baseline=bool(len(result.failing_before)),
+        unfiltered_tables=(APPLICATIONS.name, EXCEPTIONS.name),
         cluster_wide_parts="the control plane and node loads",
     )
 
@@ -97,22 +115,75 @@ def _worst_facts(worst: LossAnswer) -> Iterator[str]:
 
 
 def survive_headline(result: Survival) -> str:
-    """Say how many nodes are single points of failure, or else what the worst finding is."""
-    unsafe, nodes = result.single_points(), len(result.nodes)
+    """Say how many applications miss their target, or go down, or else what the worst finding is."""
+    return with_accepted_risks(_main_finding(result), result.assessment)
+
+
+def _main_finding(result: Survival) -> str:
+    assessment = result.assessment
     if result.runs_nothing:
         return "No pod is running even before a failure."
-    risk = ""
+    targets = targets_sentence(assessment)
     if result.has_one_node:
-        risk = "the only node is a single point of failure"
-    elif unsafe and result.lacks_nodes:  # nodes without visible pods are not known
-        risk = f"{counted(len(unsafe), 'node')} {_single_points(len(unsafe))}"
-    elif unsafe:
-        risk = f"{len(unsafe)} of {nodes} nodes {_single_points(len(unsafe))}"
+        risk = "The only node is a single point of failure."
+    elif assessment.applications_with(Status.VIOLATED):
+        risk = targets
+    else:
+        risk = _describe_outages(result) or (targets if assessment.fails and not assessment.gaps else "")
     if down := list(result.already_down):
         ongoing = f"{down[0]} is down now" if len(down) == 1 else f"{down[0]} and {len(down) - 1} more are down now"
-        return f"{ongoing}; {risk}." if risk else f"{ongoing}."
+        return f"{ongoing}. {risk}".strip()
     if risk:
-        return f"{risk[0].upper()}{risk[1:]}{'' if result.has_one_node else _worst_loss(result)}."
+        return risk
+    if result.judge.suite and not result.verdict.is_error and (targets or assessment.accepted_risks):
+        sentence, reservation = targets or "No other outage follows a node failure.", _reservation(result)
+        return f"{sentence.removesuffix('.')}, but {reservation}." if reservation else sentence
+    return _lesser_finding(result)
+
+
+def _describe_outages(result: Survival) -> str:
+    """Count the applications that stay down and those that recover, unless a target decides. Return "" for none."""
+    assessment = result.assessment
+    felt = [item for item in assessment.judgements if item.status is Status.UNTARGETED and item.impact.is_felt]
+    if not felt:
+        return ""
+    down = {item.application for item in felt}
+    staying = {item.application for item in felt if item.downtime_s == math.inf}
+    unknown = {item.application for item in felt if item.downtime_s is None} - staying
+    recovering = down - staying - unknown
+    longest_s = max((item.downtime_s or 0.0 for item in felt if item.application in recovering), default=0.0)
+    total = f" of {counted(len(assessment.applications), 'application')}"
+    clauses: list[str] = []
+    for group, singular, several, rest in (
+        (staying, "stays", "stay", "down"),
+        (recovering, "recovers", "recover", f"within {approximate_duration(longest_s)}"),
+        (unknown, "goes", "go", "down for an unknown time"),
+    ):
+        if group:
+            clauses.append(f"{len(group)}{'' if clauses else total} {plural(len(group), singular, several)} {rest}")
+    if recovering == down:
+        clauses = [f"{len(down)}{total} {plural(len(down), 'is', 'are')} down for {approximate_duration(longest_s)}"]
+    return f"If a node fails, {listed(clauses)}. {_describe_entry_points([item.impact for item in felt])}".strip()
+
+
+def _describe_entry_points(outages: Sequence[Impact]) -> str:
+    """Say how long the worst-hit entry points are down. Without any, say it of the control plane, requests or DNS."""
+    entry_points = list_entry_points(outages)
+    for kind, effect in CRITICAL_EFFECTS.items():
+        of_kind = [impact for impact in outages if impact.object.kind == kind and not is_election(impact)]
+        if hit := entry_points or of_kind:
+            longest = approximate_duration(max(impact.downtime_s or 0.0 for impact in hit))
+            worst = [impact for impact in hit if approximate_duration(impact.downtime_s or 0.0) == longest]
+            names = describe_entry_points(worst) if entry_points else [effect]
+            subject = f"{listed(names)} {'are' if len(names) > 1 or kind == PATH else 'is'} down"
+            if worst[0].downtime_s is None:
+                return f"{subject}."
+            return f"{subject} {longest}." if worst[0].is_permanent else f"{subject} for {longest}."
+    return ""
+
+
+def _lesser_finding(result: Survival) -> str:
+    nodes = len(result.nodes)
     for node, services in result.at_risk.items():
         return f"Losing {node} may take down {join_names(services, 32)}, depending on scheduling order."
     if result.overloading():
@@ -140,26 +211,6 @@ def _overload_headline(result: Survival) -> str:
     return with_load(headline, result.start.case.cluster.load)
 
 
-def _worst_loss(result: Survival) -> str:
-    """Return a headline clause such as "; 2 take down the control plane", which counts node failures.
-
-    It names the entry points that any node failure takes down, or else the first of ``CRITICAL_EFFECTS``. The control
-    plane is named in either case.
-    """
-    damages = result.single_points()
-    counts = {effect: sum(damage.takes_down(kind) for damage in damages) for kind, effect in CRITICAL_EFFECTS.items()}
-    effects = [(effect, count) for effect, count in counts.items() if count][:1]
-    if by_node := [entry_points for damage in damages if (entry_points := list_entry_points(damage.felt))]:
-        names = describe_entry_points([impact for entry_points in by_node for impact in entry_points])
-        effects = effects if counts[CRITICAL_EFFECTS[CONTROL_PLANE.kind]] else []
-        effects.append((listed(names, conjunction="and" if len(by_node) == 1 else "or"), len(by_node)))
-    clauses = (
-        f"; {'it' if len(damages) == 1 else count} {plural(count, 'takes', 'take')} down {effect}"
-        for effect, count in effects
-    )
-    return "".join(clauses)
-
-
 def _single_points(count: int) -> str:
     return plural(count, "is a single point of failure", "are single points of failure")
 
@@ -174,24 +225,27 @@ def _unsafe_areas(result: Survival) -> list[str]:
 
 def _reservation(result: Survival) -> str:
     """Return the clause that follows "No node is a single point of failure, but", or "" if nothing else is wrong."""
-    if count := len(result.failing_before):
+    if count := len(result.without_pods):
         return f"{counted(count, 'Service')} {plural(count, 'selects', 'select')} no pods"
-    for kind in AREAS:
+    areas = () if result.judge.suite.relaxes else AREAS
+    for kind in areas:
         if count := len(result.single_points(kind)):
-            return f"{_unsafe_areas(result)[0]} {plural(count, 'is', 'are')}"
-    for kind in AREAS:
+            predicate = _single_points(count) if result.judge.suite else plural(count, "is", "are")
+            return f"{_unsafe_areas(result)[0]} {predicate}"
+    for kind in areas:
         if damages := result.overloading(kind):
             return f"losing a {area_noun(result, kind)} overloads {overloaded_names(damages[0].overloads)}"
-    damages = result.harmful()
-    if any(impact.is_overload and not impact.is_background for damage in damages for impact in damage.impacts):
+    impacts = result.assessment.unsettled
+    if any(impact.is_overload and not impact.is_background for impact in impacts):
         return "some failures cause a brief overload"
-    if at_risk := {name for damage in damages for name in damage.may_fail}:
+    if at_risk := {item.name for item in impacts if item.effect is Effect.AT_RISK and item.object.kind == SERVICE}:
         return f"{counted(len(at_risk), 'Service')} may lose a dependency"
-    if any(damage.pods_short for damage in damages):
-        return "some failures leave pods missing"
-    if damages:
-        return "background workloads pause" if result.unsafe() else "some workloads may lose a dependency"
-    return "some pods cannot restart" if result.never_replaced else ""
+    for effect, clause in LESSER_EFFECTS.items():
+        if names := [*dict.fromkeys(impact.name for impact in impacts if impact.effect is effect)]:
+            return clause.format(names=listed(names, 2))
+    if names := [*dict.fromkeys(impact.name for impact in impacts if impact.verdict is not Verdict.OK)]:
+        return f"some failures disturb {listed(names, 2)}"
+    return "some pods cannot restart" if result.cannot_restart else ""
 
 
 def _overloads(result: Survival) -> Sequence[Impact]:
@@ -199,7 +253,7 @@ def _overloads(result: Survival) -> Sequence[Impact]:
 
     Single points of failure matter more, so there are none then.
     """
-    if result.single_points():
+    if result.single_points() or result.verdict is Verdict.OK:
         return ()
     damages = (damage for kind in (ONE_NODE, *AREAS) for damage in result.overloading(kind))
     return next((damage.overloads for damage in damages), result.may_overload)
@@ -210,25 +264,44 @@ def _facts(result: Survival) -> Iterator[str]:
         yield from (f"{name}: {cause}." for name, cause in islice(result.already_down.items(), 1))
     if result.runs_nothing:
         return
+    if summary := " ".join(_summary(result)):
+        yield summary
+    yield from suite_facts(result.assessment)
     if result.lacks_nodes:
         yield from ["Recovery is unknown, because the snapshot has no Nodes."] if result.verdict.is_error else []
-    elif result.single_points() or not (result.unsafe() or result.overloading()):
+    elif not (result.assessment.outcomes or result.judge.suite.relaxes):
         yield from _resilience(result)
     yield from overload_facts(_overloads(result))
-    if larger := [*_area_outages(result), *_unsafe_pairs(result)]:
-        yield " ".join(larger)
+    yield from _unsafe_pairs(result)
     if paused := background_names(impact for damage in result.unsafe() for impact in damage.down):
         yield f"Only paused (background): {fit_names(paused, MAX_PAUSED_WIDTH)}."
     planned = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
-    without_pods = [name for name in result.failing_before.columns["service"] if name not in planned]
+    without_pods = [name for name in result.without_pods if name not in planned]
     if without_pods and not result.already_down:
         yield f"Services that select no pods: {listed(without_pods, 2)}."
-    if result.never_replaced:
-        yield f"Pods of {listed(list(result.never_replaced), 2)} cannot restart; see gxsim check."
+    if result.cannot_restart:
+        yield f"Pods of {listed(result.cannot_restart, 2)} cannot restart; see gxsim check."
     if webhooks := sorted({name for names in result.matrix.columns["lost_webhooks"] for name in names}):
         yield f"Webhooks that reject new pods during some failures: {listed(webhooks, 2)}."
     if services := sorted({name for names in result.matrix.columns["back_earlier"] for name in names}):
         yield f"A failover to another pod would restore {listed(services, 2)} sooner."
+
+
+def _summary(result: Survival) -> Iterator[str]:
+    """Yield sentences that count the applications without a row, and the single points of failure."""
+    assessment = result.assessment
+    others = len(assessment.applications) - len(assessment.outcomes)
+    if others and assessment.outcomes and not result.has_one_node:
+        is_uncertain = result.inconclusive_nodes or result.lacks_nodes or _may_miss_races(result)
+        outage = "known outage" if is_uncertain else "outage"
+        yield f"{others} {plural(others, 'other has', 'others have')} no {outage}."
+    nodes = len(result.single_points()) if result.verdict.is_error else 0
+    # Without Nodes, those that run no visible pod are not known.
+    share = counted(nodes, "node") if result.lacks_nodes else f"{nodes} of {len(result.nodes)} nodes"
+    areas = [] if result.judge.suite.relaxes and not result.verdict.is_error else _unsafe_areas(result)
+    if parts := [share, *areas] if nodes else areas:
+        count = nodes + sum(len(result.single_points(kind)) for kind in AREAS)
+        yield f"{listed(parts)} {_single_points(count)}."
 
 
 def _resilience(result: Survival) -> Iterator[str]:
@@ -239,8 +312,6 @@ def _resilience(result: Survival) -> Iterator[str]:
         bound = "At most " if count and is_uncertain else ""
         leftovers = set(result.failing_before.columns["service"]).difference(result.already_down)
         total = len(result.services.keys() - leftovers)  # as lose counts them
-        if count == total and result.single_points():
-            return  # only hosts or workloads go down, so the sentence would mislead
         if 0 < count == total and not bound:
             yield "Every Service survives every single node failure."
         elif count:
@@ -256,13 +327,6 @@ def _may_miss_races(result: Survival) -> bool:
     return bool(result.at_risk) or (preempts and (result.is_unsafe or bool(result.uncompared)))
 
 
-def _area_outages(result: Survival) -> Iterator[str]:
-    """Yield a sentence on the zones and regions that are single points of failure, if any."""
-    if areas := _unsafe_areas(result):
-        count = sum(len(result.single_points(kind)) for kind in AREAS)
-        yield f"{listed(areas)} {_single_points(count)}."
-
-
 def _unsafe_pairs(result: Survival) -> Iterator[str]:
     """Yield a sentence on how many node pairs cause outages that neither node causes alone, if any."""
     if pairs := [pair for pair in result.harmful_pairs() if pair.felt]:
@@ -274,7 +338,10 @@ def _unsafe_pairs(result: Survival) -> Iterator[str]:
 
 
 def _caveats(result: Survival) -> Iterator[str]:
+    if IGNORES_REPAIR in result.warnings:
+        yield as_sentence(IGNORES_REPAIR)
     yield from drift_caveats(result.drift)
+    yield from suite_caveats(result.assessment)
     if result.beginning is not None and result.beginning.lacks_pods:
         yield "The snapshot has no pods, so gxsim placed them."
     if not result.has_services:
@@ -288,7 +355,7 @@ def _caveats(result: Survival) -> Iterator[str]:
     if result.score.closed or result.score.is_too_large:
         yield score_notes(result.score)[0]
     if result.region_label or ZONES in result.asked or REGIONS in result.asked:
-        yield from map(as_sentence, result.warnings)
+        yield from (as_sentence(warning) for warning in result.warnings if warning != IGNORES_REPAIR)
     if result.domains:
         yield "Not simulated: the Model's failure domains; use gxsim lose domain/NAME."
 
@@ -299,12 +366,24 @@ def _next_command(result: Survival, options: Sequence[str], *, has_patches: bool
         return ["check"]
     if has_patches:
         return ["survive", *options, "--out", "plan"]
+    if result.judge.suite and result.verdict is Verdict.OK:
+        return []
+    for outcome in _missed_outcomes(result):
+        if outcome.failure is Disruption.DRAIN:
+            return ["drain", "--all", *options]
+        prefix = "zone/" if outcome.failure is Disruption.ZONE else ""
+        return ["lose", prefix + outcome.worst_failure, *options]
     for node in result.at_risk:
         return ["lose", node, *options]
     for kind in (ONE_NODE, ZONES):
         for worst in result.harmful(kind)[:1]:
             return ["lose", worst.label if kind == ONE_NODE else f"zone/{worst.failure.name}", *options]
     return ["lose", result.nodes[0], *options] if result.has_one_node else []
+
+
+def _missed_outcomes(result: Survival) -> Iterator[ApplicationOutcome]:
+    for outcomes in result.assessment.outcomes.values():
+        yield from (outcome for outcome in outcomes.values() if outcome.worst.fails and outcome.worst_failure)
 
 
 def _notes_grid(result: Survival) -> Grid:
@@ -325,4 +404,5 @@ def _document(result: Survival) -> dict[str, Any]:
         resilient_percent=result.resilient_percent,
         score_percent=result.score.percent,
         score_notes=score_notes(result.score),
+        **suite_fields(result.assessment),
     )

@@ -19,12 +19,13 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.survive.result import REGION, ZONE_LABELS, Survival
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
+from gxsim.report.failures.applications import applications_grid, exceptions_grid
 from gxsim.report.failures.impacts import ShortNames, background_clause
 from gxsim.report.failures.lose import ImpactRow, outage_causes
 from gxsim.report.failures.overloads import overload_clause
 from gxsim.report.sections.node_pools import pool_facts
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
-from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, row
+from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
 from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
@@ -48,18 +49,16 @@ def area_noun(result: Survival, kind: str) -> str:
 
 
 def main_grid(result: Survival) -> Grid:
-    """Tabulate the node failures that do damage. Unless one causes an outage, add zones and regions, or else pairs.
-
-    Background pauses are left to one sentence.
-    """
+    """Tabulate the applications that suffer anything. If there are none, tabulate the nodes or pairs that do damage."""
+    grid = applications_grid(result.assessment, result.owners_of if result.owner_label else None)
     damages = list(filter(_is_listed, result.harmful()))
-    if not result.single_points():
-        areas = [damage for kind in AREAS for damage in result.harmful(kind) if damage.felt or damage.overloads]
-        damages = [*damages, *areas] if result.overloading() else [*areas, *damages]
-    if not damages and result.already_down:
+    if result.already_down and not damages:
         return drop_constant_columns(_already_down_grid(result))
-    damages = damages or list(filter(_is_listed, result.harmful_pairs()))
-    return _damage_grid(result, "Failures that do damage", damages)
+    if len(grid.rows) > grid.minor_rows or result.judge.suite.relaxes:
+        return grid
+    areas = [damage for kind in AREAS for damage in result.harmful(kind) if damage.felt or damage.overloads]
+    damages = [*areas, *damages] or list(filter(_is_listed, result.harmful_pairs()))
+    return _damage_grid(result, "Failures that do damage", damages) if damages else grid
 
 
 def _is_listed(damage: Damage) -> bool:
@@ -115,7 +114,7 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
     is_single = all(damage.kind == ONE_NODE for damage in damages)
     is_only_overload = all(damage.overloads and not damage.felt for damage in damages)
     columns = [
-        Heading("Node" if is_single else "Failure"),
+        Heading("Node" if is_single else "Failure", wrapping=Wrapping.WORDS),
         Heading("Outages", keep_if_constant=not is_only_overload),
         Heading("Stay down", keep_if_constant=not is_only_overload),
         Heading("Impact", keep_if_constant=True),
@@ -142,6 +141,8 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
 def detail_grids(result: Survival) -> Iterator[Grid]:
     """Yield the tables that ``-v`` adds."""
     yield _already_down_grid(result)
+    yield exceptions_grid(result.assessment)
+    yield _damage_grid(result, "Failure of a node", result.harmful())
     for kind in AREAS:
         yield _damage_grid(result, f"Failure of a {area_noun(result, kind)}", result.harmful(kind))
     legend = "Only what neither node takes down alone."

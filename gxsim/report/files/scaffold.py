@@ -19,7 +19,7 @@ from gxsim.loader.scenario.inputs import SCHEDULER, InputDocuments, resolve_inpu
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.loader.scenario.scenario_files import FIELDS
 from gxsim.model.base.notes import Note
-from gxsim.report.files.scaffold_files import MODEL, SCENARIO, SCHEMAS, model_lines, scenario_lines
+from gxsim.report.files.scaffold_files import MODEL, SCENARIO, SCHEMAS, SUITE, model_lines, scenario_lines, suite_lines
 from gxsim.util.atomic_write import check_folder, check_not_input, write_files
 
 NEEDS_FILE = "a Scenario refers to its input by path; save this input to a file first"
@@ -33,6 +33,8 @@ class Starter:
     ----------
     model, scenario, schemas
         Paths of the two files and of the folder with the JSON Schemas.
+    suite
+        Path of the new Suite. None if the input or the folder already has one, which is never overwritten.
     node, reason
         The node that fails in the Scenario, and why it was picked.
     command
@@ -51,6 +53,7 @@ class Starter:
     command: tuple[str, ...]
     not_taken: tuple[str, ...]
     notes: tuple[Note, ...]
+    suite: Path | None = None
 
 
 def init(
@@ -63,7 +66,7 @@ def init(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Starter:
-    """Write a commented model.yaml and scenario.yaml for a cluster. On an error, neither is written.
+    """Write a commented model.yaml, scenario.yaml and suite.yaml for a cluster. On an error, none is written.
 
     Parameters
     ----------
@@ -117,7 +120,9 @@ def init(
     files = _named_files(given, inputs, scheduler, folder)
     model = _content(model_lines(subjects, graph(case)))
     scenario = _content(scenario_lines(subjects, files, ["gxsim", "run", SCENARIO, *options]))
-    _write({folder / MODEL: model, folder / SCENARIO: scenario, **schemas}, folder)
+    has_suite = case.suites or os.path.lexists(folder / SUITE)
+    suite = {} if has_suite else {folder / SUITE: _content(suite_lines(subjects))}
+    _write({folder / MODEL: model, folder / SCENARIO: scenario, **suite, **schemas}, folder)
     settings = (document.file for document in (*case.own_documents, *inputs.needs) if document.kind != "Placement")
     replaced = {os.path.realpath(target) for target in targets}
     return Starter(
@@ -129,6 +134,7 @@ def init(
         command=("gxsim", "run", _as_argument(folder / SCENARIO), *options),
         not_taken=tuple(dict.fromkeys(file for file in settings if os.path.realpath(file) not in replaced)),
         notes=placed.notes,
+        suite=next(iter(suite), None),
     )
 
 

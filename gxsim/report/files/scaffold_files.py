@@ -1,9 +1,10 @@
-"""Generate the text of the Model and the Scenario that ``gxsim init`` writes.
+"""Generate the text of the Model, the Scenario and the Suite that ``gxsim init`` writes.
 
 Lines with ``##`` are explanations. A line with a single ``#`` is an example that is valid once uncommented.
 """
 
 import glob
+import json
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -18,6 +19,7 @@ from gxsim.report.sections.graph import need_entries, unknown_need_entries
 from gxsim.report.text.printable import printable_line
 
 MODEL, SCENARIO, SCHEMAS = "model.yaml", "scenario.yaml", "gxsim-schemas"
+SUITE = "suite.yaml"
 PLACEHOLDER = "PLACEHOLDER"
 MAX_EXAMPLES = 50  # per list, to keep the file readable
 
@@ -86,6 +88,22 @@ def scenario_lines(
     if more := subjects.services[MAX_EXAMPLES:]:
         yield f"    ## {len(more)} more are not listed. A pattern such as shop/* matches several Services."
     yield "    # - pending == 0"
+
+
+def suite_lines(subjects: ScaffoldTargets) -> Iterator[str]:
+    """Yield a Suite whose targets and exceptions are commented out. It changes no result."""
+    name = next(map(glob.escape, (*subjects.services, *subjects.workloads)), "*/*")
+    namespace = name.partition("/")[0]
+    yield _schema_line("Suite")
+    yield "## Recovery targets and accepted risks for survive, lose, drain, check, diff and whatif."
+    yield "## Pass this file with -f or --suite. It changes no result until you uncomment an example."
+    yield from (f"apiVersion: {API_VERSION}", "kind: Suite", "metadata: {name: suite}", "spec:")
+    yield "  ## The longest downtime after a node failure, after a zone failure, and during a drain."
+    bounds = (") < 2m", ", zone) < 5m", ", drain) < 30s")
+    yield from _entries("expect", [json.dumps(f"unavailable({namespace}/*{bound}") for bound in bounds])
+    yield from ("", f"  ## Outages that you accept. Replace {PLACEHOLDER} with the reason, and set the last day.")
+    fields = f"object: {scalar(name)}, rule: node-loss, maxDowntime: 10m, reason: {PLACEHOLDER}, lastDay: 2000-01-31"
+    yield from _entries("exceptions", [f"{{{fields}}}"])
 
 
 def _schema_line(kind: str) -> str:

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import product
 
+from gxsim.report.text.grid import Wrapping
 from gxsim.report.text.wrapping import display_width, split_name
 
 GAPS = (3, 2)  # spaces between columns, preferred first
@@ -16,7 +17,8 @@ _WORD = re.compile(r"\S+(?:(?<=\d) [a-zA-Z%]{1,3}\b\S*)? *")  # a number keeps i
 class MeasuredColumn:
     """The widths that a column can have. ``natural`` needs no wrapping, and *numeric* cells never wrap."""
 
-    def __init__(self, title: str, texts: Iterable[str], *, numeric: bool):
+    def __init__(self, title: str, texts: Iterable[str], *, numeric: bool, wrapping: Wrapping = Wrapping.NAMES):
+        self._wrapping = wrapping
         self.title, self.numeric, self._texts = title, numeric, set(texts)
         self._longest = max(map(display_width, self._texts), default=0)
         head = title.split(" ", 1) if numeric else [title]
@@ -25,8 +27,11 @@ class MeasuredColumn:
     @cached_property
     def min_width(self) -> int:
         """The width below which a word would be cut."""
+        if self._wrapping is Wrapping.NEVER:
+            return self.natural
+        unbroken = MAX_UNBROKEN_NAME if self._wrapping is Wrapping.NAMES else self.natural
         texts = [self.title] if self.numeric else [self.title, *self._texts]
-        pieces = {piece.rstrip() for text in texts for piece in _split_words(text, MAX_UNBROKEN_NAME)}
+        pieces = {piece.rstrip() for text in texts for piece in _split_words(text, unbroken)}
         longest_number = self._longest if self.numeric else 0
         return min(self.natural, max(1, longest_number, *map(display_width, pieces)))
 

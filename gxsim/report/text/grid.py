@@ -1,6 +1,7 @@
 """The table that reports build and that the terminal, HTML and Markdown renderers display."""
 
 from dataclasses import dataclass, replace
+from enum import Enum, auto
 from typing import Literal, NamedTuple
 
 from gxsim.model.base.table import Column, TableSchema
@@ -14,6 +15,14 @@ COLUMNS_BY_TITLE = {
     "Pod or workload": "workload",
     "Disk or PVC": "name",
 }
+
+
+class Wrapping(Enum):
+    """Where a terminal may break the cells of a column."""
+
+    NAMES = auto()  # also within long names
+    WORDS = auto()
+    NEVER = auto()
 
 
 class Cell(NamedTuple):
@@ -36,6 +45,7 @@ class Heading(NamedTuple):
     meaning: str = ""
     keep_if_constant: bool = False  # show the column even if all rows have the same value
     column: str = ""
+    wrapping: Wrapping = Wrapping.NAMES
 
     @property
     def name(self) -> str:
@@ -69,6 +79,8 @@ class Grid:
         An alternative with fewer columns, for terminals in which this one does not fit.
     records_below
         In a terminal narrower than this, each row is printed as a block of ``title: value`` lines.
+    min_rows, minor_rows
+        How many leading rows a terminal always shows, and how many trailing ones only with ``-v`` or ``-o wide``.
     """
 
     name: str
@@ -80,6 +92,8 @@ class Grid:
     rows: tuple[tuple[Cell, ...], ...]
     narrow: "Grid | None" = None
     records_below: int = 0
+    min_rows: int = 0
+    minor_rows: int = 0
 
     @property
     def full_legend(self) -> str:

@@ -50,7 +50,12 @@ def lay_out(grid: Grid, width: int, *, wide: bool = False) -> TableLayout:
     width = sys.maxsize if wide else width
     rows = [[Cell(printable_line(text), tone) for text, tone in cells] for cells in grid.rows]
     columns = {
-        index: MeasuredColumn(_header(heading.title), (cells[index].text for cells in rows), numeric=heading.numeric)
+        index: MeasuredColumn(
+            _header(heading.title),
+            (cells[index].text for cells in rows),
+            numeric=heading.numeric,
+            wrapping=heading.wrapping,
+        )
         for index, heading in enumerate(grid.columns)
     }
     optional = [index for index, heading in enumerate(grid.columns) if heading.min_terminal_width > width]

@@ -1,0 +1,38 @@
+"""Collect everything that ``survive`` has found, and have it judged."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from gxsim.analysis.outage.damage import ONE_NODE, ZONES
+from gxsim.analysis.outage.impact import Effect, Impact, object_ref
+from gxsim.analysis.survive.result import Survival
+from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, judge_damages
+from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.reasons import Reason, ReasonCode
+
+
+def with_assessment(survival: Survival) -> Survival:
+    """Return *survival* with the judgement of its damages, and without the gaps that the suite accepts."""
+    assert survival.beginning is not None
+    assessment = Assessment(survival.judge, tuple(_judge_failures(survival)), survival.namespace)
+    assessment, summary = assessment.with_gaps(survival.beginning)
+    return replace(survival, assessment=assessment, beginning=summary)
+
+
+def _judge_failures(survival: Survival) -> Iterator[JudgedFailure]:
+    judge, node = survival.judge, Disruption.NODE
+    if survival.down_now:
+        yield JudgedFailure("", node, judge.judge(survival.down_now.values(), node))
+    if survival.has_one_node or survival.lacks_nodes or ONE_NODE not in survival.possible:
+        yield JudgedFailure("node failures, which are not simulated", node, (), is_incomplete=True)
+    yield from judge_damages(judge, survival.damages)
+    for name, services in survival.at_risk.items():
+        reason = Reason(ReasonCode.SCHEDULING_ORDER)
+        raced = (Impact(object_ref(service, SERVICE), Effect.MAY_GO_DOWN, reason) for service in services)
+        yield JudgedFailure(name, node, judge.judge(map(judge.classifier.classify_impact, raced), node))
+    yield from (JudgedFailure(name, node, (), is_incomplete=True) for name in survival.uncompared)
+    if judge.suite.asks_about(Disruption.ZONE) and ZONES not in survival.possible:
+        yield JudgedFailure("zone failures, which need nodes in several zones", Disruption.ZONE, (), is_incomplete=True)
+    if survival.drains:
+        yield survival.drains

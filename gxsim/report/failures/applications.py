@@ -1,0 +1,274 @@
+"""The table of applications, and the sentences on recovery targets that ``survive``, ``lose`` and ``drain`` share."""
+
+import math
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.impact import Effect, Impact, is_election, is_route
+from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome, Assessment
+from gxsim.analysis.targets.exceptions import EXCEPTIONS, EXPIRED
+from gxsim.analysis.targets.judge import Judgement, Status, is_certain
+from gxsim.loader.scenario.kinds import bundled_name
+from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target
+from gxsim.report.common.answer import Answer
+from gxsim.report.failures.impacts import ROUTE_CAUSES, dependency_name, entry_point_name, route_cause
+from gxsim.report.failures.lose import short_cause
+from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, duration, listed, plural
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, headings, row
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, ENTRY, GROUP
+from gxsim.simulation.reasons import Reason
+
+MAX_PINNED_ROWS = 12  # applications that stay down or miss a target are shown even if the screen is full
+FULL_TABLE_WIDTH = 120  # below this, failures without a target may be hidden
+TITLES = {Disruption.NODE: "Node fails", Disruption.ZONE: "Zone fails", Disruption.DRAIN: "Drain", None: "Downtime"}
+EFFECT_CAUSES = {
+    Effect.STARTS_EMPTY: "starts empty, without its data",
+    Effect.LEAVES_FILES: "leaves its data in a hostPath",
+    Effect.DATA_LOST: "loses its data",
+    Effect.OVERLOADED: "too little CPU",
+    Effect.FAILS_OVER: "fails over",
+    Effect.OUT_OF_MEMORY: "out of memory",
+    Effect.HANGS: "its storage has lost quorum",
+}
+KIND_CAUSES = {ENTRY: "their entry point fails", CONTROL_PLANE.kind: "no API server or leader"}
+Outcomes = Mapping[Disruption | None, ApplicationOutcome]
+
+
+def applications_grid(
+    assessment: Assessment, owners: Callable[[Iterable[Impact]], Sequence[str]] | None = None
+) -> Grid:
+    """Tabulate the applications that suffer anything, worst first. *owners* adds a column."""
+    has_suite = bool(assessment.judge.suite)
+    leading = {next(iter(outcomes)) for outcomes in assessment.outcomes.values() if not _only_pauses(outcomes)}
+    columns = [Heading("Application", wrapping=Wrapping.NEVER)]
+    for kind in assessment.kinds:
+        is_optional = kind is Disruption.ZONE and Disruption.NODE in leading and not assessment.is_targeted(kind)
+        width = FULL_TABLE_WIDTH if is_optional else 0
+        columns.append(Heading(TITLES[kind], min_terminal_width=width, keep_if_constant=True, wrapping=Wrapping.NEVER))
+    if has_suite:
+        columns.append(Heading("Target", keep_if_constant=True, wrapping=Wrapping.NEVER))
+    if owners:
+        columns.append(Heading("Owners", keep_if_constant=True, wrapping=Wrapping.WORDS))
+    columns.append(Heading("Cause", keep_if_constant=True, wrapping=Wrapping.WORDS))
+
+    rows, narrow_rows, pinned = [], [], 0
+    for application, outcomes in sorted(assessment.outcomes.items(), key=lambda item: _only_pauses(item[1])):
+        worst = next(iter(outcomes.values())).worst
+        cells = [Cell(assessment.judge.applications.label(application))]
+        cells += (_outcome_cell(assessment, outcomes.get(kind)) for kind in assessment.kinds)
+        if has_suite:
+            cells.append(_target_cell(assessment, worst))
+        if owners:
+            impacts = (judgement.impact for outcome in outcomes.values() for judgement in outcome.judgements)
+            cells.append(Cell(", ".join(owners(impacts)) or "–"))
+        component, cause = _name_component(assessment, worst), describe_cause(worst)
+        rows.append(row(*cells, f"{component}: {cause}" if component else cause))
+        narrow_rows.append(row(*cells, cause))
+        if worst.status is Status.VIOLATED or (assessment.counts(worst) and stays_down(outcomes[worst.failure])):
+            pinned = len(rows)
+    grid = Grid(
+        name=APPLICATIONS.name,
+        title="Applications",
+        columns=tuple(columns),
+        rows=tuple(rows),
+        min_rows=min(pinned, MAX_PINNED_ROWS),
+        minor_rows=sum(map(_only_pauses, assessment.outcomes.values())),
+    )
+    return replace(grid, narrow=replace(grid, rows=tuple(narrow_rows)))
+
+
+def _only_pauses(outcomes: Outcomes) -> bool:
+    judgements = (judgement for outcome in outcomes.values() for judgement in outcome.judgements)
+    return all(item.impact.is_background and not (item.fails or item.loses_data) for item in judgements)
+
+
+def stays_down(outcome: ApplicationOutcome) -> bool:
+    """Return True if somebody notices that the application is down until repair, and that is not accepted."""
+    return any(
+        item.impact.is_felt and item.downtime_s == math.inf and not item.is_settled for item in outcome.judgements
+    )
+
+
+def _outcome_cell(assessment: Assessment, outcome: ApplicationOutcome | None) -> Cell:
+    if outcome is None:
+        return Cell("–", "quiet")
+    worst = outcome.worst
+    tone: Tone = "bad" if worst.status is Status.VIOLATED or stays_down(outcome) else "warn"
+    if worst.verdict is Verdict.OK or not assessment.counts(worst):
+        tone = ""
+    shown = (outcome.outage or worst) if worst.downtime_s == 0 else worst  # the cause names what else happens
+    return Cell(describe_harm(shown), tone)
+
+
+def describe_harm(judgement: Judgement) -> str:
+    """Say in a few words how long an impact lasts, or else what it is."""
+    impact, downtime_s, target = judgement.impact, judgement.downtime_s, judgement.target
+    if judgement.loses_data:
+        return "data loss"
+    if impact.is_preexisting:
+        return "down now"
+    if downtime_s == 0:
+        return "degraded"
+    if not is_certain(impact):
+        return "at risk"
+    if downtime_s is None:
+        return "down" if impact.is_down else "at risk"
+    if impact.is_overload and downtime_s == math.inf:
+        return "overloaded"
+    text = approximate_duration(downtime_s, "stays down" if judgement.failure is Disruption.DRAIN else UNTIL_REPAIR)
+    if target and text == approximate_duration(target.limit_s):  # rounding would hide on which side it is
+        return duration(downtime_s)
+    return text
+
+
+def _target_cell(assessment: Assessment, worst: Judgement) -> Cell:
+    """Show the target that is missed, or else the status."""
+    if not assessment.counts(worst):
+        has_target = assessment.judge.find_application_target(worst.application, Disruption.NODE)
+        return Cell("met", "good") if has_target and not assessment.incomplete else Cell("–", "quiet")
+    if worst.status is Status.VIOLATED:
+        is_other_kind = worst.failure is not assessment.kinds[0]
+        return Cell(f"{_describe_limit(worst)} ({worst.failure})" if is_other_kind else _describe_limit(worst), "bad")
+    if worst.status is Status.UNTARGETED:
+        return Cell("met" if worst.target else "none", "quiet")
+    return Cell(str(worst.status), "warn" if worst.fails else "good")
+
+
+def _describe_limit(judgement: Judgement) -> str:
+    target = judgement.target
+    if target is None or (judgement.loses_data and target.measure == UNAVAILABLE):
+        return "no loss"
+    return duration(target.limit_s)
+
+
+def _name_component(assessment: Assessment, judgement: Judgement) -> str:
+    """Name the affected part without the prefix that it shares with its application; "" if it is the whole."""
+    impact, application = judgement.impact, judgement.application.name
+    if is_route(impact):
+        return entry_point_name(impact)
+    if impact.vertex in (DNS, CONTROL_PLANE):
+        return ""
+    workloads = assessment.judge.applications.workloads(impact.object)
+    name = workloads[0].name if len(workloads) == 1 else impact.object.name
+    return "" if name == application else name.rpartition(f"{application}-")[2]
+
+
+def describe_cause(judgement: Judgement) -> str:
+    """Say in a few words why an object is affected."""
+    impact, reason = judgement.impact, judgement.impact.reason
+    if is_route(impact) and isinstance(reason, Reason) and reason.code in ROUTE_CAUSES:
+        return route_cause(impact)
+    if impact.dependency and not is_route(impact):
+        return f"{'depends' if is_certain(impact) else 'may depend'} on {dependency_name(impact.dependency)}"
+    if cause := EFFECT_CAUSES.get(impact.effect) or KIND_CAUSES.get(impact.object.kind):
+        return cause
+    if impact.object.kind == GROUP:
+        return "elects a leader" if is_election(impact) else "loses quorum"
+    here = "in one zone" if judgement.failure is Disruption.ZONE else "on one node"
+    cause = short_cause(reason, here, outlasts_failure=impact.is_permanent)
+    return cause or ("not simulated" if judgement.downtime_s is None else impact.effect.replace("_", " "))
+
+
+def targets_sentence(assessment: Assessment) -> str:
+    """Say how many applications miss their recovery target. Return "" if no target applies."""
+    total = counted(len(assessment.applications), "application")
+    if violated := len(assessment.applications_with(Status.VIOLATED)):
+        return f"{violated} of {total} {plural(violated, 'misses its', 'miss their')} recovery target."
+    if undecided := len(assessment.applications_with(Status.UNDECIDED)):
+        return f"{undecided} of {total} may miss {plural(undecided, 'its', 'their')} recovery target."
+    if incomplete := assessment.incomplete:
+        return f"The recovery targets are undecided for {listed([failure.name for failure in incomplete], 2)}."
+    if not assessment.has_targets:
+        return ""
+    return (
+        "No application misses its recovery target." if assessment.accepted_risks else "All recovery targets are met."
+    )
+
+
+def with_accepted_risks(sentence: str, assessment: Assessment) -> str:
+    """Add the number of accepted risks to a verdict's *sentence*."""
+    if not assessment.accepted_risks:
+        return sentence
+    return f"{sentence.removesuffix('.')} ({counted(assessment.accepted_risks, 'accepted risk')})."
+
+
+def suite_facts(assessment: Assessment) -> Iterator[str]:
+    """Yield a line that names the suites and their expired exceptions, and one on how to decide possible clients."""
+    suite = assessment.judge.suite
+    if suite.files:
+        names = [bundled_name(name) or name for name in suite.names]
+        expired = [row["object"] for row in assessment.judge.exceptions.table().rows() if row["state"] == EXPIRED]
+        remark = f" Exceptions have expired for {listed(expired, 2)}." if expired else ""
+        yield f"{plural(len(names), 'Suite', 'Suites')}: {', '.join(names)}.{remark}"
+    is_open = any(item.fails and item.impact.effect is Effect.AT_RISK for item in assessment.judgements)
+    if is_open and not assessment.applications_with(Status.VIOLATED):
+        yield "Declare or reject each possible dependency under needs in a Model, or add an exception."
+
+
+def suite_caveats(assessment: Assessment) -> Iterator[str]:
+    """Yield what the suite states and this answer does not judge."""
+    suite = assessment.judge.suite
+    if suite.has_targets and not assessment.has_targets:
+        yield "The suite has no target for this event; use --max-downtime."
+    others = [item.text for file in suite.files for item in file.suite.expectations if not is_target(item)]
+    if others and not assessment.is_asked:
+        yield f"Left to gxsim check: {listed(others, 2)}."
+
+
+def exceptions_grid(assessment: Assessment) -> Grid:
+    """Tabulate the exceptions, and whether each is used."""
+    table = assessment.judge.exceptions.table()
+    rows = tuple(row(*exception.values()) for exception in table.rows())
+    return Grid(name=table.name, title="Exceptions", columns=headings(EXCEPTIONS, *table.columns), rows=rows)
+
+
+def suite_fields(assessment: Assessment) -> dict[str, object]:
+    """Return what a JSON document says about the suite; nothing if there is none."""
+    suite = assessment.judge.suite
+    if not suite:
+        return {}
+    return {
+        "suites": [bundled_name(name) or name for name in suite.names],
+        "max_downtime_s": suite.default.limit_s if suite.default else None,
+        "accepted_risks": assessment.accepted_risks,
+    }
+
+
+def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
+    """Add to the *answer* of ``lose`` or ``drain`` how its event compares with the suite."""
+    if assessment is None:
+        return answer
+    is_settled = answer.verdict is Verdict.OK
+    return replace(
+        answer,
+        headline=with_accepted_risks(f"{answer.headline} {targets_sentence(assessment)}".strip(), assessment),
+        facts=[*_status_facts(assessment), *suite_facts(assessment), *answer.facts],
+        fixes=() if is_settled else answer.fixes,
+        next_command=() if is_settled else answer.next_command,
+        caveats=[*suite_caveats(assessment), *answer.caveats],
+        details=lambda: [applications_grid(assessment), exceptions_grid(assessment), *answer.details()],
+        document=lambda: answer.document() | suite_fields(assessment),
+        unfiltered_tables=(*answer.unfiltered_tables, APPLICATIONS.name, EXCEPTIONS.name),
+    )
+
+
+def _status_facts(assessment: Assessment) -> Iterator[str]:
+    """Yield a line on the applications of each status that needs attention."""
+    worst = [next(iter(outcomes.values())).worst for outcomes in assessment.outcomes.values()]
+    label = assessment.judge.applications.label
+    for status, title in ((Status.VIOLATED, "Missed"), (Status.UNDECIDED, "Undecided")):
+        names = [
+            f"{label(item.application)} ({describe_harm(item)}, target {_describe_limit(item)})"
+            if item.target
+            else label(item.application)
+            for item in worst
+            if item.status is status
+        ]
+        if names:
+            yield f"{title}: {listed(names, 3)}."
+    untargeted = [
+        item for item in worst if item.status is Status.UNTARGETED and item.verdict.is_error and not item.target
+    ]
+    if untargeted and assessment.has_targets:
+        yield f"No target covers the impact on {listed([label(item.application) for item in untargeted], 3)}."
