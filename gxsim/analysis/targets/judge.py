@@ -223,7 +223,8 @@ class Judge:
             return judgement
         impact = judgement.impact
         names = self.applications.names(impact.object)
-        if backend := self._find_backend(impact):
+        backend, target = self._find_backend(impact), judgement.target
+        if backend and (target is None or self._matches(target, backend)):  # unless the target is the host's own
             names += self.applications.names(backend)
         matches = self.exceptions.match(names, _list_rules(judgement), judgement.failure)
         has_duration = is_downtime(impact) or impact.effect in LOST_REDUNDANCY
