@@ -38,6 +38,7 @@ from gxsim.loader.nodes.csi_nodes import notes_on_missing_drivers
 from gxsim.loader.nodes.node_shape import build_nodes_from_shapes
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.loader.objects.announcements import with_announcements
+from gxsim.loader.objects.canonical_order import in_canonical_order
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.hpa import with_autoscaled_replicas, with_called_workloads_awake
 from gxsim.loader.objects.ingresses import with_registry_routes, with_routed_ports
@@ -310,7 +311,7 @@ def build_case(
     inputs.objects, node_shapes = expand_node_clones(inputs.objects, node_shapes)
     manifests = [manifest for manifest in inputs.objects if id(manifest) not in overlay_ids]
     cluster = build_cluster(manifests, overlays=overlays, strict=strict, allow_all_rejected=allow_all_rejected)
-    cluster = replace(cluster, partial_kinds=partial)
+    cluster = in_canonical_order(replace(cluster, partial_kinds=partial), {key[1:] for key in existing_objects()})
     if removed_nodes := set(former_nodes if cluster.nodes else ()).difference(node.name for node in cluster.nodes):
         cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod.node_name not in removed_nodes))
     cluster, notes = _with_nodes(cluster, node_shapes, missing_nodes)
@@ -402,7 +403,7 @@ def admit_manifests(
     namespaces = {namespace for _, _, namespace, _ in new if namespace} | described
     created = [_namespace_document(name) for name in sorted(namespaces - described - case.cluster.namespaces.keys())]
     objects = [*present, *created, *manifests]
-    cluster = build_cluster(objects, strict=strict)
+    cluster = in_canonical_order(build_cluster(objects, strict=strict))
     cluster = replace(cluster, nodes=case.cluster.nodes, partial_kinds=case.cluster.partial_kinds)
     cluster, assumptions = _with_assumptions(drop_gated_fields(cluster, case.model, objects), objects)
     cluster = with_pod_security(cluster, case.model, objects)

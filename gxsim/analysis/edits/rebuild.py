@@ -21,6 +21,7 @@ from gxsim.loader.node_pools.pools import with_node_pools
 from gxsim.loader.nodes.cloned_nodes import documents_by_name
 from gxsim.loader.nodes.node_shape import SOURCE
 from gxsim.loader.nodes.typed_nodes import notes_on_types, notes_on_zones
+from gxsim.loader.objects.canonical_order import in_canonical_order
 from gxsim.loader.objects.hpa import KIND
 from gxsim.loader.objects.precedence import in_apply_order
 from gxsim.loader.objects.priorities import notes_on_unknown_priorities
@@ -55,6 +56,7 @@ def build_edited_cluster(
     """
     edited = _find_edited_keys(before, after)
     cluster = _build_with_usage(present, before, after, strict=strict)
+    cluster = in_canonical_order(cluster, {workload.full_key for workload in present.workloads})
     cluster = replace(  # the snapshot's coverage is kept, even if a namespace loses its last pods
         cluster,
         load=present.load.times(load) if load else present.load,

@@ -78,10 +78,10 @@ def test_lasting_overload_after_a_node_failure_is_at_risk(tmp_path):
 
 def test_single_replica_that_no_longer_fits_limits_the_load(tmp_path):
     nodes = ("a1", "a2")
-    cart = web(10, on=["a1"], key="shop/cart", pod_spec=EVICTABLE)
-    objects = [*web(600, on=nodes, limit=None, pod_spec=EVICTABLE), cpu_hpa(99, min_replicas=2), *cart]
+    wiki = web(10, on=["a1"], key="shop/wiki", pod_spec=EVICTABLE)  # scheduled after shop/web
+    objects = [*web(600, on=nodes, limit=None, pod_spec=EVICTABLE), cpu_hpa(99, min_replicas=2), *wiki]
     limit = gxsim.headroom(load_cluster(tmp_path, *objects, nodes=nodes, cpu="8")).load.limits[N_MINUS_1]
-    assert [(str(entry.workload), entry.bottleneck) for entry in limit.overloaded] == [("shop/cart", Bottleneck.NODES)]
+    assert [(str(entry.workload), entry.bottleneck) for entry in limit.overloaded] == [("shop/wiki", Bottleneck.NODES)]
 
 
 def test_workloads_without_a_surviving_pod_are_named(tmp_path):
