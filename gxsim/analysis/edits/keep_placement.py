@@ -28,7 +28,7 @@ from gxsim.kube.node_pools.drift import find_drift
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owners
 from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.apply.feature_gates import drop_gated_fields
-from gxsim.loader.apply.inferred_workloads import infer_running_stand_in
+from gxsim.loader.apply.inferred_workloads import infer_running_versions
 from gxsim.loader.case import Case
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
 from gxsim.loader.files.documents import value_at
@@ -289,8 +289,9 @@ def _link_live_workloads(cluster: Cluster, state: ClusterState) -> Iterator[Work
     A changed one gets its current version from *state* as ``live``, which starts a rollout.
     """
     current = _workloads_by_key(state.cluster)
+    current |= infer_running_versions([new for new in cluster.workloads if new.full_key not in current], cluster)
     for workload in cluster.workloads:
-        live = current.get(workload.full_key) or infer_running_stand_in(workload, state.cluster)
+        live = current.get(workload.full_key)
         if live is None:
             yield replace(workload, added=True)
             continue

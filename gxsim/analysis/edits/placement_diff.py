@@ -27,7 +27,7 @@ from gxsim.analysis.edits.rollouts import (
 from gxsim.analysis.placement.cost import COST, cost_table
 from gxsim.analysis.placement.place import NODE_REQUESTS, Placed
 from gxsim.analysis.placement.replacement_admission import REFUSED_REPLACEMENTS, find_newly_rejected_replacements
-from gxsim.kube.state import PENDING, pod_workload_key, pod_workload_kind
+from gxsim.kube.state import NO_OWNER, PENDING, pod_workload_key, pod_workload_kind
 from gxsim.loader.apply.immutable_fields import RejectedUpdate
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -233,6 +233,10 @@ def count_newly_pending(moves: Table) -> int:
 def build_moves_table(old: Placed, new: Placed) -> Table:
     """Build the ``moves`` table: the pods that are moved, created or deleted between *old* and *new*."""
     before, after = _group_pod_nodes(old), _group_pod_nodes(new)
+    for owner in new.state.owners:  # A manifest may take over a ReplicaSet whose controller the snapshot lacks.
+        if owner.parent != NO_OWNER and (nodes := before.pop((owner.key, owner.kind, ""), None)):
+            parent = new.state.owners[owner.parent]
+            before.setdefault((parent.key, parent.kind, ""), []).extend(nodes)
     rows = []
     for workload, kind, pod in sorted(key for key in {*before, *after} if before.get(key) != after.get(key)):
         old_counts, new_counts = (Counter(side.get((workload, kind, pod), ())) for side in (before, after))

@@ -84,6 +84,15 @@ def is_operator_running(state: ClusterState, group: ManagedGroup) -> bool:
     return pods is None or bool(state.are_serving(np.array(pods, np.intp)).any())
 
 
+def is_operator_being_installed(state: ClusterState, group: ManagedGroup) -> bool:
+    """Return True if the group's operator wants pods and the input has none, so that they start before time 0."""
+    name = group.profile.name
+    if any(pod < len(state.cluster.pods) for pod in managed_pods(state).operator_pods.get(name, ())):
+        return False
+    profiles = (owner.template.operator_of for owner in state.owners if owner.replicas)
+    return any(profile and profile.name == name for profile in profiles)
+
+
 def is_available(state: ClusterState, pod: int) -> bool:
     """Return True if the API server shows *pod* as Ready and not terminating."""
     return bool(state.pod_ready[pod] and not state.pod_terminating[pod])

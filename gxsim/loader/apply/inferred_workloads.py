@@ -71,13 +71,14 @@ def infer_live_workloads(cluster: Cluster, without_replicas: Collection[Key]) ->
     return replace(cluster, workloads=tuple(workloads))
 
 
-def infer_running_stand_in(workload: Workload, cluster: Cluster) -> Workload | None:
-    """Return a stand-in *workload* as its custom resource's pods in *cluster* imply it; None if there are none."""
-    pods = _pods_by_workload(cluster, [workload]).get(workload.full_key) if workload.stand_in else None
-    if not pods:
-        return None
-    linked = _with_live(replace(workload, live=None), pods)
-    return linked.live or linked
+def infer_running_versions(workloads: Sequence[Workload], cluster: Cluster) -> dict[Key, Workload]:
+    """Return those of *workloads* that have pods in the snapshot *cluster*, as these pods imply them."""
+    candidates = {workload.full_key: workload for workload in workloads if workload.kind in POD_REPLACING_KINDS}
+    versions = {}
+    for key, pods in _pods_by_workload(cluster, [*candidates.values()]).items() if candidates else ():
+        linked = _with_live(replace(candidates[key], live=None), pods)
+        versions[key] = linked.live or linked
+    return versions
 
 
 def _with_live(workload: Workload, pods: Sequence[Pod]) -> Workload:

@@ -4,7 +4,8 @@ from dataclasses import dataclass
 
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.state import ClusterState, Event
-from gxsim.kube.state.operators import is_operator_running
+from gxsim.kube.state.columns import LONG_AGO_S
+from gxsim.kube.state.operators import is_operator_being_installed, is_operator_running
 from gxsim.model.k8s.cluster import Claim
 from gxsim.model.k8s.denial import OPERATOR, Denial
 from gxsim.model.k8s.pod import PodTemplate
@@ -24,7 +25,7 @@ class NewPod:
 def try_create_pod(state: ClusterState, pod: NewPod, admission: Admission, now: float) -> int | None:
     """Create *pod* and its PVCs, and return its row. If admission rejects it, emit an Event and return None."""
     try:
-        _require_operator(state, pod.template)
+        _require_operator(state, pod.template, now)
         for claim in pod.claims:
             admission.create_claim(state, claim)
         return admission.create_pod(state, pod.name, pod.template, now=now, owner=pod.owner, ordinal=pod.ordinal)
@@ -43,9 +44,11 @@ def report_if_rejected(state: ClusterState, pod: NewPod, admission: Admission, n
         _emit_failed_create(state, pod, error, now)
 
 
-def _require_operator(state: ClusterState, template: PodTemplate) -> None:
+def _require_operator(state: ClusterState, template: PodTemplate, now: float) -> None:
     """Raise AdmissionError if only an operator creates pods of *template*, and it is not running."""
-    if template.recreation and template.managed and not is_operator_running(state, template.managed):
+    if not (template.recreation and template.managed) or is_operator_running(state, template.managed):
+        return
+    if now > LONG_AGO_S or not is_operator_being_installed(state, template.managed):
         title = template.managed.profile.title
         raise AdmissionError(Denial(problem=f"{title} is not running", rule=OPERATOR, rule_name=title))
 
