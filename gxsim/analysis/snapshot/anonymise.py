@@ -28,6 +28,7 @@ from gxsim.loader.node_pools.node_groups import is_status
 from gxsim.loader.objects.announcements import ANNOUNCEMENT_FIELDS
 from gxsim.loader.objects.cni_policies import minimal_spec
 from gxsim.loader.objects.devices import is_device_object
+from gxsim.loader.objects.ingresses import GATEWAY_ROUTES
 from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
 from gxsim.loader.objects.objects import PASSIVE_KINDS, POLICIES, READ_ERRORS
 from gxsim.loader.objects.rbac import bootstrap_policy
@@ -222,6 +223,8 @@ def _anonymise_operator_resource(obj: Object, context: Context) -> dict[str, Any
             "metadata": metadata,
             "spec": _apply_action(fields.get("spec") or {}, "Announcement", context),
         }
+    if obj["kind"] in GATEWAY_ROUTES:
+        return {**header, "metadata": metadata, "spec": _apply_action(fields.get("spec") or {}, "RouteSpec", context)}
     if resource_name(obj) in context.profiles.resources.names:
         metadata["name"] = obj["metadata"]["name"]
     elif resource_name(obj) not in GATEWAY_FIELDS:

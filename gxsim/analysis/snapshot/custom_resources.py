@@ -10,25 +10,39 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
+from gxsim.kube.apiserver.merge import LAST_APPLIED
 from gxsim.loader.objects.announcements import ANNOUNCEMENT_FIELDS
-from gxsim.loader.objects.ingresses import GATEWAY, GATEWAY_CLASS, GATEWAY_GROUP, HTTP_ROUTE
+from gxsim.loader.objects.ingresses import GATEWAY, GATEWAY_CLASS, GATEWAY_GROUP, GATEWAY_ROUTES, OPENSHIFT_ROUTE
 from gxsim.loader.operators.documents import env_overrides, read_profiles, resource_name, value_at
 from gxsim.model.k8s.operator_profile import STRIPES, Component, OperatorProfile, Override, PodMatch
+from gxsim.model.spec.impact_class import IMPACT_CLASS_ANNOTATION
+from gxsim.util.nested_fields import field_at
 
 Object = Mapping[str, Any]
 Fields = dict[str, Any]  # a tree of field names; None keeps a whole value, and a mapping applies to each list element
 
 _METADATA = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp", "labels", "ownerReferences")
 _REFERENCE = ("group", "kind", "namespace", "name")
-# Matches, filters and host names are dropped: they may hold header values.
+_IMPACT_CLASS = f"metadata.annotations.{IMPACT_CLASS_ANNOTATION}"
+# Filters and all matches but the path are dropped: they may hold header values.
+_ROUTE_FIELDS = [
+    *(_IMPACT_CLASS, "spec.hostnames", "spec.rules.matches.path.value"),
+    *(f"spec.parentRefs.{field}" for field in (*_REFERENCE, "sectionName")),
+    *(f"spec.rules.backendRefs.{field}" for field in (*_REFERENCE, "port", "weight")),
+]
 GATEWAY_FIELDS = {
-    f"{HTTP_ROUTE}.{GATEWAY_GROUP}": [
-        *(f"spec.parentRefs.{field}" for field in _REFERENCE),
-        *(f"spec.rules.backendRefs.{field}" for field in (*_REFERENCE, "port", "weight")),
+    **{f"{kind}.{GATEWAY_GROUP}": _ROUTE_FIELDS for kind in GATEWAY_ROUTES},
+    f"{OPENSHIFT_ROUTE}.route.openshift.io": [
+        _IMPACT_CLASS,
+        "spec.host",
+        "spec.path",
+        "spec.to",
+        "spec.alternateBackends",
     ],
-    f"{GATEWAY}.{GATEWAY_GROUP}": ["spec.gatewayClassName"],
+    f"{GATEWAY}.{GATEWAY_GROUP}": ["spec.gatewayClassName", "spec.listeners.name", "spec.listeners.hostname"],
     f"{GATEWAY_CLASS}.{GATEWAY_GROUP}": ["spec.controllerName"],
 }
+POD_GROUPS = ("PodGroup.scheduling.x-k8s.io", "PodGroup.scheduling.volcano.sh")
 AMOUNT = re.compile(r"\d{1,6}|(\d{1,6}(ms|s|m|h))+|true|false")
 
 
@@ -46,6 +60,7 @@ class SavedResources:
     def for_profiles(cls, profiles: Sequence[OperatorProfile]) -> "SavedResources":
         paths = {resource: list(fields) for resource, fields in GATEWAY_FIELDS.items()}
         paths |= {resource: [f"spec.{field}" for field in fields] for resource, fields in ANNOUNCEMENT_FIELDS.items()}
+        paths |= {resource: ["spec.minMember"] for resource in POD_GROUPS}
         for profile in profiles:
             for resource, fields in profile.resource_fields.items():
                 paths.setdefault(resource, []).extend(fields)
@@ -74,6 +89,16 @@ class SavedResources:
 def built_in_resources() -> SavedResources:
     """Return what a snapshot keeps for the built-in profiles."""
     return SavedResources.for_profiles(read_profiles(()))
+
+
+def without_driver_config(obj: dict[str, Any]) -> dict[str, Any]:
+    """Remove the opaque driver parameters from a DRA object. They do not affect scheduling, and may hold secrets."""
+    for path in ("spec", "spec.devices", "spec.spec.devices", "status.allocation.devices"):
+        if isinstance(struct := field_at(obj, *path.split(".")), dict):
+            struct.pop("config", None)
+    (obj.get("status") or {}).pop("devices", None)
+    (obj["metadata"].get("annotations") or {}).pop(LAST_APPLIED, None)
+    return obj
 
 
 def select_fields(value: Any, fields: Mapping[str, Any] | None) -> Any:

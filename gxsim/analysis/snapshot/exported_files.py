@@ -5,16 +5,29 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.snapshot.anonymise import is_supported_kind
-from gxsim.analysis.snapshot.custom_resources import SavedResources
+from gxsim.analysis.snapshot.custom_resources import SavedResources, select_fields, without_driver_config
 from gxsim.analysis.snapshot.node_pools import is_pool_object, reduce_pool_object
 from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.errors import ScenarioError
+from gxsim.loader.files.monitoring_files import OPERATOR_GROUP, OPERATOR_KINDS
+from gxsim.loader.objects.cni_policies import minimal_spec
+from gxsim.loader.objects.devices import is_device_object
 from gxsim.loader.objects.ingress_annotations import strip_ingress_annotations
-from gxsim.loader.operators.documents import is_operator_profile, read_profiles
+from gxsim.loader.objects.network_policies import is_network_policy
+from gxsim.loader.operators.documents import is_operator_profile, read_profiles, resource_name
 from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS
 from gxsim.model.k8s.snapshot_header import SnapshotHeader
+from gxsim.util.credentials import mask_setting
+
+# Kinds that are read from an export but not listed in a running cluster, with the fields to keep.
+SPEC_FIELDS: dict[str, dict[str, None]] = {
+    "CustomResourceDefinition.apiextensions.k8s.io": dict.fromkeys(("group", "names", "scope", "versions")),
+    "APIService.apiregistration.k8s.io": {"service": None},
+}
+# Fields of the Prometheus Operator's resources that may hold credentials in the clear.
+OPAQUE_FIELDS = ("containers", "initContainers", "headers", "bearerToken", "volumes")
 
 
 def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[dict[str, Any]], SnapshotHeader]:
@@ -49,10 +62,28 @@ def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[li
 
 
 def _strip_unread_content(obj: dict[str, Any]) -> dict[str, Any]:
-    """Reduce an object of a kind that gxsim does not read to its name, labels and owners."""
+    """Reduce *obj* to what gxsim reads. Of an unknown kind, that is its name, labels and owners."""
+    if is_device_object(obj):
+        return without_driver_config(obj)
     if is_pool_object(obj):
         return reduce_pool_object(obj)
     if is_supported_kind(obj):
         return strip_ingress_annotations(obj)
     metadata = {name: value for name, value in obj["metadata"].items() if name not in ("annotations", "managedFields")}
-    return {"apiVersion": obj.get("apiVersion", ""), "kind": obj["kind"], "metadata": metadata}
+    header = {"apiVersion": obj.get("apiVersion", ""), "kind": obj["kind"], "metadata": metadata}
+    if is_network_policy(obj):
+        return header | {"spec": minimal_spec(obj)}
+    if obj["kind"] in OPERATOR_KINDS and resource_name(obj).endswith(OPERATOR_GROUP):
+        return header | {"spec": _without_credentials(obj.get("spec"))}
+    if resource_name(obj) in SPEC_FIELDS:
+        return header | {"spec": select_fields(obj.get("spec"), SPEC_FIELDS[resource_name(obj)])}
+    return header
+
+
+def _without_credentials(value: Any, field: str = "") -> Any:
+    """Return part of a monitoring resource without ``OPAQUE_FIELDS``, and with the credentials in its texts masked."""
+    if isinstance(value, dict):
+        return {name: _without_credentials(part, name) for name, part in value.items() if name not in OPAQUE_FIELDS}
+    if isinstance(value, list):
+        return [_without_credentials(part, field) for part in value]
+    return mask_setting(field, value) if isinstance(value, str) and field not in ("expr", "key") else value

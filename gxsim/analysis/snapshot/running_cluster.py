@@ -11,13 +11,12 @@ from typing import Any
 
 import msgspec
 
-from gxsim.analysis.snapshot.custom_resources import built_in_resources
+from gxsim.analysis.snapshot.custom_resources import built_in_resources, without_driver_config
 from gxsim.analysis.snapshot.kubectl import Connection, Kubectl, KubectlError
 from gxsim.analysis.snapshot.node_pools import reduce_pool_object
 from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.syntax import dns_label
-from gxsim.loader.files.documents import value_at
 from gxsim.loader.node_pools.karpenter import KINDS as KARPENTER_KINDS
 from gxsim.loader.node_pools.node_groups import GROUP_LABELS, STATUS_NAME, is_status
 from gxsim.loader.objects.ingress_annotations import strip_ingress_annotations
@@ -251,7 +250,7 @@ class _Lister:
         except KubectlError as error:
             self.warn(f"Skipped: DRA objects ({_skip_reason(error)}). Device claims are not simulated.")
             return []
-        return sorted(map(_without_driver_config, objects), key=lambda obj: (obj["kind"], _sort_key(obj)))
+        return sorted(map(without_driver_config, objects), key=lambda obj: (obj["kind"], _sort_key(obj)))
 
     def list_karpenter_objects(self, api_versions: Sequence[str]) -> list[Object]:
         """List Karpenter's NodePools, NodeClaims and node classes, if the server has these kinds."""
@@ -337,15 +336,6 @@ def _decode_items(output: bytes, resources: str) -> list[Object]:
         return msgspec.json.decode(output, type=_List).items
     except msgspec.DecodeError as error:
         raise KubectlError(f"kubectl get {resources}", f"expected a list of objects in JSON: {error}") from None
-
-
-def _without_driver_config(obj: Object) -> Object:
-    """Remove the opaque driver parameters from a DRA object. They do not affect scheduling, and may hold secrets."""
-    for path in ("spec", "spec.devices", "spec.spec.devices", "status.allocation.devices"):
-        if isinstance(struct := value_at(obj, path.split(".")), dict):
-            struct.pop("config", None)
-    (obj.get("status") or {}).pop("devices", None)
-    return obj
 
 
 def _skip_reason(error: KubectlError) -> str:

@@ -117,7 +117,11 @@ def group_name(value: Any, context: Context) -> Any:
 def operator_setting(value: Any, context: Context) -> Any:
     """Replace the names in the fields of a custom resource that a profile reads."""
     if isinstance(value, dict):
-        return {field: operator_setting(inner, context) for field, inner in value.items()}
+        return {
+            field: (kind if field == "kind" else operator_setting)(inner, context) for field, inner in value.items()
+        }
+    if isinstance(value, list):
+        return [operator_setting(element, context) for element in value]
     if value is None or context.profiles.is_public_setting(value):
         return value
     return _name_like(str(value), context.profiles.values, context)
