@@ -10,6 +10,7 @@ from gxsim.kube.devices.allocations import explain_unsimulated_claims
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.case import Case
+from gxsim.loader.custom_resources.prometheus_operator import is_generated
 from gxsim.loader.objects.unmodelled_pod_fields import FIELDS
 from gxsim.model.base.notes import NOT_MODELLED, Gap, GapReason, Note, NoteCode
 from gxsim.model.base.object_ref import ObjectRef
@@ -144,11 +145,19 @@ def _eviction_webhook_notes(state: ClusterState) -> Iterator[Note]:
             yield _note(f"webhook {webhook.configuration}", gap, webhook.source)
 
 
+def _is_operator_simulated(case: Case, workload: Workload) -> bool:
+    """Return True if a profile describes *workload*, or if gxsim generated it from a custom resource."""
+    if workload.template.managed or workload.stand_in:
+        return True
+    generated = () if workload.uid else filter(is_generated, case.objects)
+    return any(document.identity == ("apps", *workload.full_key) for document in generated)
+
+
 def _workload_notes(case: Case, state: ClusterState, workload: Workload, *, is_given: bool) -> Iterator[Note]:
     """Yield the gaps of one workload. Unless it *is_given*, it was inferred from its pods."""
     ref, operator = ObjectRef(*workload.full_key), workload.operator_owner
     is_movable = is_given or workload.kind != "DaemonSet"
-    if operator and is_movable and not (workload.template.managed or workload.stand_in):
+    if operator and is_movable and not _is_operator_simulated(case, workload):
         reason = GapReason.OPERATOR_OWNED if is_given else GapReason.UNKNOWN_CONTROLLER
         subject = ref.with_kind if is_given else f"{operator.kind} {workload.namespace}/{operator.name}"
         yield _note(subject, Gap((ref,), reason, operator.kind or operator.name), workload.source)

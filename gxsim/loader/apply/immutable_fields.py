@@ -25,6 +25,7 @@ from gxsim.kube.apiserver.quota import (
 from gxsim.kube.apiserver.validation.updates import resize_violations
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.apply.hooks import recreating_tool
+from gxsim.loader.custom_resources.prometheus_operator import is_generated
 from gxsim.loader.files.documents import Document, describe_document, split_path, value_at
 from gxsim.loader.objects.objects import READ_ERRORS
 from gxsim.loader.objects.precedence import is_live
@@ -65,7 +66,8 @@ def find_rejected_updates(before: Sequence[Document], after: Sequence[Document])
 
 
 def _is_stand_in(update: RejectedUpdate) -> bool:
-    return bool(value_at(update.document.value, ("metadata", "annotations", STAND_IN)))
+    annotation = value_at(update.document.value, ("metadata", "annotations", STAND_IN))
+    return bool(annotation) or is_generated(update.document)  # The Prometheus Operator recreates its StatefulSets.
 
 
 def find_recreated_objects(before: Sequence[Document], after: Sequence[Document]) -> Iterator[tuple[Key, str]]:

@@ -36,6 +36,7 @@ from gxsim.loader.control_plane.flags import (
     with_default_tolerations,
 )
 from gxsim.loader.control_plane.releases import tolerates_extended_resources
+from gxsim.loader.custom_resources.prometheus_operator import find_simulated_servers
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.documents import Document, PodDocument
 from gxsim.loader.files.live_pods import DecodedPod
@@ -162,6 +163,8 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
     for key in [key for key in denials if key[1] == "Pod"]:
         flaws.reject(applied[key][0], [FieldError("", denials[key].problem, FORBIDDEN)])
         del stored[key]
+    for key in find_simulated_servers(documents):
+        stored.pop(key, None)
     objects = [(document, stored[key]) for key, (document, _) in applied.items() if key in stored]
     for index, daemon_set, note in create_service_lb_daemon_sets([obj for _, obj in objects]):
         objects.append((objects[index][0], with_admitted_template(default_and_mutate(daemon_set, context), context)))

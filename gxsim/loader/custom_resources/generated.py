@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from gxsim.loader.custom_resources import cloudnative_pg
+from gxsim.loader.custom_resources import cloudnative_pg, prometheus_operator
 from gxsim.loader.custom_resources.argo_rollouts import with_rollouts_as_deployments
 from gxsim.loader.custom_resources.keda import with_keda_hpas
 from gxsim.loader.custom_resources.managed_secrets import with_managed_secrets
@@ -19,6 +19,7 @@ def with_generated_objects(
     Approximations are added to *notes*.
     """
     documents = with_managed_secrets(with_rollouts_as_deployments(documents, [] if notes is None else notes))
+    documents = prometheus_operator.with_monitoring_servers(documents)
     return with_keda_hpas(cloudnative_pg.with_postgres_clusters(documents, added))
 
 
@@ -29,9 +30,10 @@ def is_stand_in(document: Document) -> bool:
 
 def find_unread_edits(old: Document, new: Document) -> list[str]:
     """Return the fields that differ between two manifests of a custom resource, and that no generated object shows."""
-    if old.is_live != new.is_live or not cloudnative_pg.is_postgres_cluster(new):
+    is_postgres = cloudnative_pg.is_postgres_cluster(new)
+    if old.is_live != new.is_live or not (is_postgres or prometheus_operator.is_server_manifest(new)):
         return []
     specs = (document.value.get("spec") for document in (old, new))
     before, after = (spec if isinstance(spec, dict) else {} for spec in specs)
-    unread = {*before, *after} - cloudnative_pg.READ_FIELDS
+    unread = {*before, *after} - (cloudnative_pg.READ_FIELDS if is_postgres else prometheus_operator.READ_FIELDS)
     return sorted(str(name) for name in unread if before.get(name) != after.get(name))
