@@ -12,6 +12,7 @@ from operator import itemgetter
 from gxsim.analysis.outage.failed_jobs import (
     detect_failed_jobs,
 )
+from gxsim.analysis.outage.failovers import detect_failovers
 from gxsim.analysis.outage.find_impacts import outage_impacts
 from gxsim.analysis.outage.impact import Effect, Impact, object_ref
 from gxsim.analysis.outage.lost_data import empty_dirs_table, host_paths_table
@@ -82,7 +83,7 @@ def detect_lost_dependencies(run: ObservedRun) -> Iterator[Impact]:
         degraded_at_s = times_s[(states == DEGRADED) & (times_s >= run.from_s) & (times_s > 0)]
         chain = causes.chain(service, degraded_at_s[0]) if len(degraded_at_s) else ()
         lacking = [link.dependency.target for link in chain if link.dependency and not is_selector(link.dependency)]
-        if lacking and lacking[0].kind != GROUP:
+        if lacking and lacking[0].kind != GROUP and health.graph.redundant_members.keys().isdisjoint(lacking):
             yield Impact(ObjectRef(*service), Effect.LOSES_DEPENDENCY, dependency=object_ref(lacking[0].key, SERVICE))
 
 
@@ -119,6 +120,7 @@ RUN_DETECTORS: tuple[Callable[[ObservedRun], Iterator[Impact]], ...] = (
     detect_failed_jobs,
     detect_lost_files,
     detect_quorum_damage,
+    detect_failovers,
     detect_lost_dependencies,
     detect_denied_connections,
 )

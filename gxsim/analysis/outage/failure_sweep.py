@@ -21,6 +21,7 @@ from gxsim.analysis.core.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, 
 from gxsim.analysis.outage import simulated_failure
 from gxsim.analysis.outage.damage import Damage, EvaluationMethod
 from gxsim.analysis.outage.detectors import detect_impacts
+from gxsim.analysis.outage.failovers import predict_failovers
 from gxsim.analysis.outage.failure_screen import FailureScreen
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.immediate_failure import record_immediate_failure
@@ -186,6 +187,11 @@ class FailureSweep:
             impacts += (impact for impact in alone.impacts if impact.effect in (Effect.DOWN, Effect.AT_RISK))
         impacts.sort(key=lambda impact: (impact.is_down, impact.observed_s))
         worst = {impact.object: impact for impact in impacts}
+        if failure.kind != FailureKind.NODES and (
+            failovers := [*predict_failovers(self.baseline, failure.nodes, down)]
+        ):
+            for impact in find_impacts(failovers, self.classifier, self.namespace):
+                worst.setdefault(impact.object, impact)
         return Damage(
             failure=failure,
             nodes=self._node_names(failure),

@@ -35,7 +35,8 @@ from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results import ranges
 from gxsim.simulation.results.scope import is_in_scope
 
-ROUTED_EFFECTS = (Effect.DOWN, Effect.DOWN_AS_PLACED, Effect.MAY_GO_DOWN, Effect.AT_RISK)  # pass on to hosts
+# These pass on to hosts.
+ROUTED_EFFECTS = (Effect.DOWN, Effect.DOWN_AS_PLACED, Effect.MAY_GO_DOWN, Effect.AT_RISK, Effect.FAILS_OVER)
 WITHOUT_OUTAGE = (ServiceStatus.UNUSED, ServiceStatus.UNKNOWN, ServiceStatus.PLANNED)
 # What another seed may add to the first run, by measure of the table ``ranges``.
 OTHER_RUN_VERDICTS = {
@@ -55,6 +56,7 @@ def find_impacts(observed: Iterable[Impact], classifier: ImpactClassifier, names
     verdict of the result is ``worst_verdict``, and ``weigh_impacts`` compares two results.
     """
     impacts = _without_hidden_overloads(list(observed), classifier)
+    impacts = list(_judge_as_groups(impacts, classifier))
     impacts += _route_impacts(impacts, classifier)
     impacts += _overloaded_hosts(impacts, classifier)
     in_scope = filter_impacts(impacts, namespace, classifier.model)
@@ -158,6 +160,24 @@ def is_race(impact: Impact) -> bool:
     return isinstance(impact.reason, Reason) and impact.reason.code is ReasonCode.SCHEDULING_ORDER
 
 
+def _judge_as_groups(impacts: Sequence[Impact], classifier: ImpactClassifier) -> Iterator[Impact]:
+    """Yield *impacts*, with the outage of a redundant member as lost redundancy if its groups outlast it.
+
+    A failover is dropped where the object is down for longer anyway.
+    """
+    downtimes_s = {impact.vertex: impact.downtime_s or math.inf for impact in impacts if impact.effect is Effect.DOWN}
+    for impact in impacts:
+        downtime_s = impact.downtime_s or math.inf
+        if impact.effect is Effect.FAILS_OVER and downtimes_s.get(impact.vertex, 0.0) >= downtime_s:
+            continue
+        groups = classifier.groups_covering(impact.vertex)
+        is_outage = impact.effect in (Effect.DOWN, Effect.DOWN_AS_PLACED, Effect.AT_RISK) and not impact.is_preexisting
+        if groups and is_outage and all(downtimes_s.get(group, 0.0) < downtime_s for group in groups):
+            yield replace(impact, effect=Effect.LOSES_MEMBER, dependency=ObjectRef(*groups[0]), severity=None)
+        else:
+            yield impact
+
+
 def _route_impacts(impacts: Sequence[Impact], classifier: ImpactClassifier) -> list[Impact]:
     """Return the worst impact on each host whose proxy or backend is down or may be."""
     by_host = dict[ObjectRef, Impact]()
@@ -234,7 +254,7 @@ def _route_impact(host: ObjectRef, routes: Sequence[Route], down: Mapping[Vertex
     else:
         causes = [cause for cause in causes if not cause.is_preexisting] or causes
     main = max(causes, key=lambda cause: cause.downtime_s or 0.0)
-    if main.effect is Effect.AT_RISK:
+    if main.effect in (Effect.AT_RISK, Effect.FAILS_OVER):
         code = ReasonCode.PROXY_AT_RISK if main.vertex in proxies else ReasonCode.BACKEND_AT_RISK
     else:
         code = ReasonCode.PROXY_DOWN if main.vertex in proxies else ReasonCode.BACKEND_DOWN

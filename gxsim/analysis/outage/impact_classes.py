@@ -77,6 +77,12 @@ class ImpactClassifier:
         """Return True if a pause of *vertex* goes unnoticed."""
         return self.classify(vertex) is ImpactClass.BACKGROUND
 
+    def groups_covering(self, vertex: Vertex) -> list[Vertex]:
+        """List the groups that can do without the member behind the Service *vertex*. Empty if a client needs it."""
+        groups = self.graph.redundant_members.get(vertex, [])
+        is_needed = groups and (self.count_hosts(vertex) or self._configured_class(vertex) is ImpactClass.CRITICAL)
+        return [] if is_needed else groups
+
     def count_hosts(self, vertex: Vertex) -> int:
         """Count the hosts whose proxy or backend is the Service *vertex*."""
         return len(self._hosts_by_service.get(vertex, ()))

@@ -12,7 +12,13 @@ from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.outage.volume_replicas import find_sole_replica_nodes
 from gxsim.kube.datastores.catalog import has_disposable_files
-from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, host_paths, required_paths
+from gxsim.kube.kubelet.node_local_data import (
+    could_restore_data,
+    data_directories,
+    empty_dirs,
+    host_paths,
+    required_paths,
+)
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.columns import ORIGIN_SNAPSHOT
 from gxsim.kube.state.operators import template_of
@@ -174,6 +180,7 @@ def empty_dirs_table(run: ObservedRun) -> Table:
         for pod in run.stopped_pods
         if run.is_in_scope(pod)
         for path in data_directories(state, pod, run.derive(find_cleared_empty_dirs).get(pod, []))
+        if not could_restore_data(run.timeline, pod)
     )
 
 

@@ -2,10 +2,11 @@
 
 from gxsim.analysis.rbac.pod_groups import WorkloadPods
 from gxsim.kube.decode.pods import MIRROR
-from gxsim.model.catalogue.lookup import find_container_software
-from gxsim.model.catalogue.software import Category
+from gxsim.model.catalogue.lookup import find_container_software, find_software
+from gxsim.model.catalogue.software import OPERATOR_PRIVILEGES, Category
 
 NEEDS_HOST_ACCESS = frozenset({Category.NETWORK, Category.LOAD_BALANCER, Category.STORAGE, Category.NODE_AGENT})
+BORROWING_KINDS = ("Job", "CronJob", "Pod")
 NEEDS_API_ACCESS = frozenset({Category.NETWORK, Category.STORAGE, Category.GITOPS})
 
 
@@ -18,7 +19,7 @@ def classify_add_on(group: WorkloadPods) -> Category | None:
     if MIRROR in group.template.annotations:
         return Category.NODE_AGENT
     kind = group.workload[0]
-    if kind in ("Job", "CronJob", "Pod"):
+    if kind in BORROWING_KINDS:
         return None
     for index, container in enumerate(group.template.containers):
         software = find_container_software(container)
@@ -28,6 +29,16 @@ def classify_add_on(group: WorkloadPods) -> Category | None:
         if is_node_agent or software.category in NEEDS_API_ACCESS:
             return software.category
     return None
+
+
+def find_needed_privileges(group: WorkloadPods) -> frozenset[str]:
+    """Return the names of the risky RBAC permissions that the software of *group* needs for its job."""
+    if group.workload[0] in BORROWING_KINDS:
+        return frozenset()
+    if group.template.operator_of:
+        return frozenset(OPERATOR_PRIVILEGES)
+    software = find_software(group.template)
+    return frozenset(software.privileges if software else ())
 
 
 def needs_host_access(group: WorkloadPods) -> bool:

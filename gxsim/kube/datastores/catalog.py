@@ -9,10 +9,12 @@ from gxsim.model.catalogue.datastores import DATASTORES
 from gxsim.model.catalogue.lookup import find_container_software
 from gxsim.model.catalogue.software import Datastore, Quorum
 from gxsim.model.k8s.operator_profile import SERVER, StoredData
-from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.k8s.pod import Container, PodTemplate
 
 UNKNOWN = Datastore(name="unknown", images=(), source="")
 NO_SAVE = re.compile(r"--save\s+(\"\"|''|(?=--)|$)")  # The redis-server option that disables snapshots.
+APPEND_ONLY = re.compile(r"--appendonly\s+[\"']?yes")
+SHIPPED_WITH_OTHERS = [entry for entry in DATASTORES if isinstance(entry, Datastore) and entry.shipped_with]
 STATELESS = Datastore(
     name="stateless",
     images=(),
@@ -34,7 +36,18 @@ def find_datastores(template: PodTemplate, *, has_volume: bool) -> Iterator[Data
         # Agents such as vault-agent use the image of the datastore they call.
         software = None if container.name.endswith("-agent") else find_container_software(container)
         if isinstance(software, Datastore) and (has_volume or not software.has_volume):
-            yield software
+            yield _program_in_image(software, template, container)
+
+
+def _program_in_image(image: Datastore, template: PodTemplate, container: Container) -> Datastore:
+    """Return the program that *container* runs, if it is shipped with the datastore of its *image*, or else that."""
+    for program in SHIPPED_WITH_OTHERS:
+        if program.shipped_with == image.name:
+            words = {word.rpartition("/")[2] for word in command_line(template, container.name).split()}
+            ports = program.quorum.peer_ports if program.quorum else ()
+            if words & {*program.commands} or any(template.container_with_port(port) is container for port in ports):
+                return replace(program, images=image.images)
+    return image
 
 
 def is_voter(quorum: Quorum, template: PodTemplate, *, has_volume: bool) -> bool:
@@ -76,7 +89,7 @@ def identify_datastore(template: PodTemplate) -> Datastore:
 def keeps_data(template: PodTemplate) -> bool:
     """Return True if pods of *template* run a known datastore that is configured to persist data."""
     datastore = identify_datastore(template)
-    return datastore is not UNKNOWN and datastore.at_full != "runs" and not _is_cache(template)
+    return datastore is not UNKNOWN and datastore.at_full != "runs" and not is_cache(template)
 
 
 def has_disposable_files(template: PodTemplate) -> bool:
@@ -87,19 +100,21 @@ def has_disposable_files(template: PodTemplate) -> bool:
     return component.volumes is None or component.volumes.layout == SERVER
 
 
-def _is_cache(template: PodTemplate) -> bool:
+def is_cache(template: PodTemplate) -> bool:
     """Return True if Redis persistence is off, as in Argo CD's ``--save "" --appendonly no`` (redis.conf)."""
-    return bool(NO_SAVE.search(command_line(template)))
+    command = command_line(template)
+    return bool(NO_SAVE.search(command)) and not APPEND_ONLY.search(command)
 
 
 def saves_on_sigterm(template: PodTemplate) -> bool:
     """Return True if the pod is a Redis that saves a snapshot on SIGTERM (finishShutdown in 7.2 server.c)."""
-    return identify_datastore(template).name == "Redis" and not _is_cache(template)
+    return identify_datastore(template).name == "Redis" and not NO_SAVE.search(command_line(template))
 
 
-def command_line(template: PodTemplate) -> str:
-    """Join the commands and arguments of all containers in *template* into one string."""
+def command_line(template: PodTemplate, name: str = "") -> str:
+    """Join the commands and arguments of all containers in *template*, or of the one with this *name*."""
     containers = (template.manifest.get("spec") or {}).get("containers") or ()
+    containers = [container for container in containers if name in ("", container.get("name"))]
     return " ".join(str(word) for c in containers for word in (*(c.get("command") or ()), *(c.get("args") or ())))
 
 

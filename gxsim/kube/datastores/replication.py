@@ -5,8 +5,8 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from gxsim.kube.datastores.catalog import keeps_data
-from gxsim.model.catalogue.lookup import find_container_software
+from gxsim.kube.datastores.catalog import find_datastores, keeps_data
+from gxsim.model.catalogue.lookup import find_container_software, find_software
 from gxsim.model.catalogue.software import Category
 from gxsim.model.k8s.pod import Container, PodTemplate
 
@@ -22,6 +22,8 @@ HINTS = re.compile(
 REPLICATION_TERMS = re.compile(
     r"replicaof|slaveof|replset|replication|basebackup|primary.conninfo|standby", re.IGNORECASE
 )
+REPLICA_OPTIONS = ("--replicaof", "--slaveof")  # of redis-server
+REPLICATION_MODE, REPLICA_MODES = "_REPLICATION_MODE", ("slave", "replica")  # variables of Bitnami's images
 # Images and labels of distributions with their own startup scripts.
 SCRIPTED_DISTRIBUTIONS = re.compile(r"bitnami|operator", re.IGNORECASE)
 CONFIG_VOLUME_TYPES = ("configMap", "secret", "projected")  # Volume types that may hold configuration or scripts.
@@ -55,6 +57,25 @@ def sets_up_replication(template: PodTemplate) -> bool:
     spec = template.manifest.get("spec") or {}
     containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
     return any(REPLICATION_TERMS.search(_settings(container)) for container in containers)
+
+
+def shares_data_with_siblings(template: PodTemplate) -> bool:
+    """Return True if the pods of a StatefulSet with *template* keep copies of each other's data."""
+    software = find_software(template)
+    if (software and software.has_full_copies) or (template.managed and template.managed.component.role):
+        return True
+    has_quorum = any(store.quorum for store in find_datastores(template, has_volume=False))
+    return (has_quorum and not is_standalone_database(template)) or sets_up_replication(template)
+
+
+def is_read_replica(template: PodTemplate) -> bool:
+    """Return True if every pod of *template* copies its data from another server, whatever its ordinal."""
+    for container in (template.manifest.get("spec") or {}).get("containers") or ():
+        words = (*(container.get("command") or ()), *(container.get("args") or ()))
+        modes = (entry.get("value") for entry in container.get("env") or () if entry["name"].endswith(REPLICATION_MODE))
+        if any(str(word).startswith(REPLICA_OPTIONS) for word in words) or any(mode in REPLICA_MODES for mode in modes):
+            return True
+    return False
 
 
 def _settings(container: Mapping[str, Any]) -> str:

@@ -4,8 +4,13 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import PurePosixPath
 from typing import Any
 
-from gxsim.kube.datastores.catalog import keeps_data
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kube.datastores.catalog import is_cache, keeps_data
+from gxsim.kube.datastores.replication import is_read_replica, shares_data_with_siblings
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
+from gxsim.kube.state.timeline import Timeline
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.catalogue.software import Category
 
@@ -115,6 +120,24 @@ def data_directories(state: ClusterState, pod: int, volumes: list[str]) -> list[
     if not any(directories.values()) and keeps_data(template):
         return [IN_CONTAINER]
     return [path for name, path in directories.items() if path and name in volumes]
+
+
+def can_restore_data(state: ClusterState, pod: int, surviving: NDArray[np.bool_]) -> bool:
+    """Return True if *pod* is a cache or a read replica, or if one in the mask *surviving* has a copy of its data."""
+    template, owner = state.templates[state.pod_template[pod]], state.pod_owner[pod]
+    if is_cache(template) or is_read_replica(template):
+        return True
+    if owner == NO_OWNER or not shares_data_with_siblings(template):
+        return False
+    siblings = np.flatnonzero((state.pod_owner == owner) & surviving)
+    return bool((siblings != pod).any())
+
+
+def could_restore_data(timeline: Timeline, pod: int) -> bool:
+    """Return ``can_restore_data`` for the moment at which *pod* last stopped serving in a run."""
+    times_s, serving = timeline.changes("pod_serving").for_row(pod)
+    stopped_s = max(times_s[serving == 0].tolist(), default=0.0)
+    return can_restore_data(timeline.state, pod, timeline.at("pod_serving", stopped_s) > 0)
 
 
 def _data_directory(manifest: Mapping[str, Any], volume: str) -> str:

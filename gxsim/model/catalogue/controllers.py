@@ -3,7 +3,15 @@
 from functools import partial
 
 from gxsim.model.catalogue.infrastructure import KOPS, KUBESPRAY, RKE2
-from gxsim.model.catalogue.software import Category, ChartSetting, Scaling, SecondReplica, Software, redundant
+from gxsim.model.catalogue.software import (
+    OPERATOR_PRIVILEGES,
+    Category,
+    ChartSetting,
+    Scaling,
+    SecondReplica,
+    Software,
+    redundant,
+)
 
 ARGO_CD_HA = "argoproj/argo-helm: charts/argo-cd, README.md 'High Availability' and values.yaml"
 PROMETHEUS_CHARTS = "prometheus-community/helm-charts"
@@ -34,6 +42,20 @@ _CONTROLLERS = (
         scaling=(Scaling(SecondReplica.SEPARATE, "Argo CD manual, 'High Availability': in-memory database", "rundex"),),
         high_availability="run 2 replicas of a standalone Dex with shared storage",
     ),
+    Software(  # Failovers wait for it.
+        name="CloudNativePG operator",
+        category=Category.CONTROLLER,
+        images=("cloudnative-pg",),
+        privileges=OPERATOR_PRIVILEGES,
+        source="cloudnative-pg/charts: charts/cloudnative-pg",
+    ),
+    Software(
+        name="Vault Agent Injector",
+        category=Category.ADMISSION,
+        images=("vault-k8s",),
+        privileges=("exec", "secrets", "webhooks"),
+        source="hashicorp/vault-helm: templates/injector-clusterrole.yaml and injector-role.yaml",
+    ),
     _controller(
         name="Flux",
         category=Category.GITOPS,
@@ -42,21 +64,26 @@ _CONTROLLERS = (
         scaling=(Scaling(SecondReplica.UNSUPPORTED, "fluxcd-community/helm-charts: charts/flux2"),),
     ),
     _controller(name="Argo CD Image Updater", images=("argocd-image-updater",), source="argoproj/argo-helm"),
-    _controller(name="Argo Rollouts", images=("argo-rollouts",), source="argoproj/argo-helm"),
+    _controller(
+        name="Argo Rollouts", images=("argo-rollouts",), privileges=OPERATOR_PRIVILEGES, source="argoproj/argo-helm"
+    ),
     _controller(
         name="Argo Workflows controller",
         images=("argoproj/workflow-controller", "argo-workflow-controller"),
+        privileges=OPERATOR_PRIVILEGES,
         source="argoproj/argo-helm",
     ),
     _controller(
         name="cert-manager",
         images=("cert-manager-controller", "cert-manager-cainjector", "cert-manager", "bitnami*/cainjector"),
+        privileges=("create-pods", "secrets", "webhooks", "tokens"),
         source="cert-manager/cert-manager: deploy/charts/cert-manager",
         scaling=redundant("cert-manager/cert-manager: deploy/charts/cert-manager/values.yaml"),
     ),
     _controller(  # It admits only cert-manager's own resources.
         name="cert-manager webhook",
         images=("cert-manager-webhook",),
+        privileges=("secrets",),
         source="cert-manager/cert-manager: deploy/charts/cert-manager",
         scaling=redundant("cert-manager/cert-manager: deploy/charts/cert-manager/values.yaml"),
     ),
@@ -82,10 +109,16 @@ _CONTROLLERS = (
     _controller(
         name="External Secrets Operator",
         images=("external-secrets",),
+        privileges=("secrets", "tokens", "webhooks"),
         source="external-secrets/external-secrets: deploy/charts/external-secrets",
     ),
     _controller(name="Goldilocks", images=("goldilocks",), source="FairwindsOps/charts: stable/goldilocks"),
-    _controller(name="Grafana operator", images=("grafana-operator",), source="bitnami/charts: grafana-operator"),
+    _controller(
+        name="Grafana operator",
+        images=("grafana-operator",),
+        privileges=OPERATOR_PRIVILEGES,
+        source="bitnami/charts: grafana-operator",
+    ),
     _controller(
         name="Karpenter",
         images=("karpenter", "karpenter/controller", "karpenter-controller"),
@@ -96,6 +129,7 @@ _CONTROLLERS = (
     _controller(
         name="KEDA",
         images=("keda", "keda-metrics-apiserver", "keda-admission-webhooks"),
+        privileges=OPERATOR_PRIVILEGES,
         source="kedacore/charts: keda",
         scaling=redundant("kedacore/charts: keda/values.yaml"),
     ),
@@ -118,16 +152,28 @@ _CONTROLLERS = (
     _controller(
         name="Prometheus Operator",
         images=("prometheus-operator", "prometheus-operator/admission-webhook"),
+        privileges=OPERATOR_PRIVILEGES,
         source=PROMETHEUS_CHARTS,
         scaling=(Scaling(SecondReplica.UNSUPPORTED, f"{PROMETHEUS_CHARTS}: kube-prometheus-stack"),),
     ),
     _controller(
         name="RabbitMQ operators",
         images=("rabbitmq-cluster-operator", "rmq-messaging-topology-operator"),
+        privileges=OPERATOR_PRIVILEGES,
         source="bitnami/charts: rabbitmq-cluster-operator",
     ),
-    _controller(name="Reloader", images=("stakater/reloader",), source="stakater/Reloader: deployments/kubernetes"),
-    _controller(name="Sealed Secrets", images=("sealed-secrets-controller",), source="bitnami/charts: sealed-secrets"),
+    _controller(
+        name="Reloader",
+        images=("stakater/reloader",),
+        privileges=("create-pods", "change-workloads", "secrets"),
+        source="stakater/Reloader: deployments/kubernetes",
+    ),
+    _controller(
+        name="Sealed Secrets",
+        images=("sealed-secrets-controller",),
+        privileges=("secrets",),
+        source="bitnami/charts: sealed-secrets",
+    ),
     _controller(
         name="snapshot-controller",
         images=("snapshot-controller",),
@@ -138,6 +184,7 @@ _CONTROLLERS = (
     _controller(
         name="Vertical Pod Autoscaler",
         images=("vpa-recommender", "vpa-updater", "vpa-admission-controller"),
+        privileges=("webhooks",),
         source="FairwindsOps/charts: stable/vpa",
     ),
 )
@@ -146,6 +193,7 @@ _EXPORTERS = (
     _exporter(
         name="kube-state-metrics",
         images=("kube-state-metrics",),
+        privileges=("secrets",),
         source=PROMETHEUS_CHARTS,
         is_self_contained=True,
     ),
@@ -192,6 +240,7 @@ _MONITORING = (
     _monitoring(
         name="Alertmanager",
         images=("alertmanager",),
+        has_full_copies=True,  # Peers gossip their silences.
         source=PROMETHEUS_CHARTS,
         high_availability="run an Alertmanager cluster of 3",
         chart_settings=(ChartSetting("alertmanager", "replicaCount"),),

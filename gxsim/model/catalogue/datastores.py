@@ -89,6 +89,7 @@ DATASTORES = (
         source="prometheus-community/helm-charts",
         category=Category.MONITORING,
         is_scraper=True,
+        has_full_copies=True,  # Replicas scrape the same targets.
         at_full="drops",
         what="scrapes and compaction fail; queries continue",
         full_disk_source="Prometheus tsdb/head_append.go Commit, scrape/scrape.go: the append's error fails the scrape",
@@ -127,6 +128,8 @@ DATASTORES = (
             effect="reads and writes fail",
             source="etcd FAQ, 'What is failure tolerance?'; Bitnami's readiness probe, etcdctl endpoint health, fails",
             needs_log=True,
+            detection_s=2.0,  # up to twice the default election timeout
+            detection_setting=r"election.timeout[=: ]+(\d{1,9})",
             peer_ports=(2380,),  # DefaultListenPeerURLs in server/embed/config.go
             one_way_is_enough=True,  # It uses the other member's stream or its own pipeline: pick in rafthttp/peer.go.
         ),
@@ -167,6 +170,7 @@ DATASTORES = (
             source="MongoDB manual, 'Replica Set Elections': without a majority of votes the primary steps down",
             has_volume=True,  # Routers (mongos) have no volume.
             peer_ports=(27017,),
+            detection_s=10.0,  # electionTimeoutMillis
         ),
         high_availability="run a replica set of 3",
         chart_settings=(ChartSetting("mongodb", "architecture: replicaset", "bitnami"),),
@@ -242,6 +246,7 @@ DATASTORES = (
         name="Vault",
         images=("vault", "vault-enterprise", "openbao"),
         source="bitnami/charts: vault",
+        privileges=("exec",),  # It labels its active pod: server-discovery-role.yaml in hashicorp/vault-helm.
         has_volume=True,  # Other storage backends need no volume.
         quorum=Quorum(
             effect="reads and writes fail", source="Vault documentation, 'Integrated storage'", peer_ports=(8201,)
@@ -280,7 +285,11 @@ DATASTORES = (
             effect="failover is impossible, so writes fail if the master is down",
             source="Redis documentation, 'High availability with Redis Sentinel': a majority authorises a failover",
             peer_ports=(26379,),
+            detection_s=30.0,  # SENTINEL_DEFAULT_DOWN_AFTER in sentinel.c
+            detection_setting=r"down.after.milliseconds(?:=| +\S+ +)(\d{1,9})",
         ),
+        shipped_with="Redis",
+        commands=("redis-sentinel", "valkey-sentinel", "--sentinel"),
     ),
     Datastore(
         name="MinIO",
@@ -290,6 +299,7 @@ DATASTORES = (
         quorum=Quorum(
             effect="writes fail",
             source="MinIO documentation, 'Erasure Coding': a write needs more than half of a set's drives",
+            detection_s=None,
         ),
         high_availability="run MinIO in distributed mode",
         chart_settings=(ChartSetting("minio", "mode: distributed", "bitnami"),),

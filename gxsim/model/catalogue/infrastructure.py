@@ -73,6 +73,7 @@ _INGRESS = (
         images=("*ingress-nginx/controller*", "*nginx-ingress*/controller*", "*nginx-ingress*"),
         source="kubernetes/ingress-nginx; bitnami/charts: nginx-ingress-controller",
         ingress_class="nginx",
+        privileges=("secrets",),
         scaling=redundant("bitnami/charts: nginx-ingress-controller/values.yaml"),
     ),
     Software(

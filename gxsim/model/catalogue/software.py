@@ -8,6 +8,8 @@ from typing import Literal
 # and writes fail. drops: it keeps running but loses incoming data. runs: it has nothing that it must write.
 AtFull = Literal["ends", "refuses", "drops", "runs"]
 Pairs = tuple[tuple[str, str], ...]
+# What it takes to run pods for custom resources, and to keep the certificate of their webhook current.
+OPERATOR_PRIVILEGES = ("create-pods", "change-workloads", "exec", "secrets", "webhooks", "wildcard")
 
 
 class Category(Enum):
@@ -96,6 +98,10 @@ class Software:
         For a node autoscaler, its value of ``Scaler``.
     client_port
         For a datastore, its default port, by which an image of another name is suspected to contain it.
+    privileges
+        The risky RBAC permissions that its job takes, named as in the table ``powers``.
+    has_full_copies
+        Each pod of its StatefulSet holds all the data, without any setting for replication.
     scaling
         What a second replica does; the first match applies. Without one, only leader election allows it.
     high_availability, chart_settings
@@ -116,6 +122,8 @@ class Software:
     ingress_class: str = ""
     scaler: str = ""
     client_port: int | None = None
+    privileges: tuple[str, ...] = ()
+    has_full_copies: bool = False
     scaling: tuple[Scaling, ...] = ()
     high_availability: str = ""
     chart_settings: tuple[ChartSetting, ...] = ()
@@ -171,6 +179,9 @@ class Quorum:
 
     Members connect on all ``peer_ports``, the documented defaults, or on ``operator_peer_port`` if they declare it.
     With ``one_way_is_enough``, two members communicate as long as either can connect to the other.
+
+    They notice a dead leader within ``detection_s``, which is None if they have no leader. ``detection_setting`` is a
+    regular expression that finds a configured value, in milliseconds.
     """
 
     effect: str
@@ -184,6 +195,8 @@ class Quorum:
     peer_ports: tuple[int, ...] = ()
     operator_peer_port: int | None = None
     one_way_is_enough: bool = False
+    detection_s: float | None = 30.0  # assumed: as slow as Redis Sentinel
+    detection_setting: str = ""
 
     @property
     def stops_all(self) -> bool:
@@ -195,7 +208,8 @@ class Quorum:
 class Datastore(Software):
     """A program that stores data, even incidentally, with its reaction to ENOSPC and its quorum rules, if any.
 
-    With ``has_volume``, pods without a PVC only share its image.
+    With ``has_volume``, pods without a PVC only share its image. It may itself be ``shipped_with`` the images of
+    another entry. A container then runs it if it declares a peer port, or has one of the ``commands`` as a word.
     """
 
     category: Category = Category.DATASTORE
@@ -205,3 +219,5 @@ class Datastore(Software):
     what: str = "an application with a volume is assumed to exit on its first failed write"
     full_disk_source: str = "assumed from the behaviour of most databases"
     quorum: Quorum | None = None
+    shipped_with: str = ""
+    commands: tuple[str, ...] = ()

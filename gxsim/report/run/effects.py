@@ -114,6 +114,10 @@ def _quorums(impact: Impact, reason: str) -> Wording | None:
             return Wording("kept", f"{details['up']} of {details['voters']} members up{pause}")
         case Effect.LOSES_VOTER:
             return Wording("loses a voter", f"{details['pod']}: {reason}", f"{NAMES} loses a voter permanently")
+        case Effect.LOSES_MEMBER:
+            return Wording("member down", f"{impact.dependency} carries on", f"redundancy is lost without {NAMES}")
+        case Effect.FAILS_OVER:
+            return Wording("fails over", reason)
         case Effect.SLOW_WRITES:
             cause = f"a write takes up to {duration(details['write_s'])}"
             return Wording("slow", cause, "etcd delays API writes and leases")

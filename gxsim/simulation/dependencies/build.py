@@ -53,6 +53,11 @@ from gxsim.simulation.dependencies.graph import (
     group_vertex,
     service_vertex,
 )
+from gxsim.simulation.dependencies.group_members import (
+    find_member_services,
+    find_redundant_members,
+    with_members_as_alternatives,
+)
 from gxsim.simulation.dependencies.inferred import inferred_dependencies, is_self_contained
 from gxsim.simulation.dependencies.meshes import mesh_dependencies
 from gxsim.simulation.dependencies.nfs_servers import nfs_dependencies
@@ -200,6 +205,8 @@ def _build(
         _make_fatal(d) if d.source.kind in BATCH_KINDS and d.kind == ANSWER and d.is_certain else d for d in app_edges
     ]
     app_edges = [dependency for dependency in app_edges if dependency not in removed]
+    members = find_member_services(state.cluster.services, workloads.backends, group_edges)
+    app_edges = with_members_as_alternatives(app_edges, members)
     databases = list(find_database_candidates(state, model))
     dependencies = [
         *add_data_pod_dependencies(app_edges, databases),
@@ -233,6 +240,7 @@ def _build(
     )
     graph.unreplicated = find_unreplicated_pods(databases, graph)
     graph.internal = find_internal_vertices(workloads)
+    graph.redundant_members = find_redundant_members(graph, model, members)
     return graph
 
 

@@ -246,6 +246,8 @@ class Graph:
         For each Service, the names of the pods that hold the only copy of their data.
     internal
         The workloads and Services of an operator whose failure is no outage in itself.
+    redundant_members
+        The consensus groups and channels of each Service that stands for one member, which no client needs alone.
     """
 
     def __init__(
@@ -266,6 +268,7 @@ class Graph:
         self.notes, self.restrictions = tuple(notes), restrictions or PolicyRestrictions({}, (), frozenset())
         self.unreplicated: Mapping[Vertex, tuple[str, ...]] = {}
         self.internal: frozenset[Vertex] = frozenset()
+        self.redundant_members: Mapping[Vertex, list[Vertex]] = {}
         self._outgoing = defaultdict[Vertex, list[Dependency]](list)
         self._dependents = defaultdict[Vertex, list[Vertex]](list)
         for dependency in self.dependencies:

@@ -225,6 +225,7 @@ class ReasonCode(Enum):
     ONLY_POD_AFFECTED = "its only {noun} runs {place}"
     LAST_STANDBY_PROMOTED = "its last standby is promoted"
     FAILS_OVER = "leader fails over to {object}"
+    ELECTS_LEADER = "{object} may have to elect a new leader"
     FAILOVER_WAITS_FOR_OPERATOR = "failover waits for {object}"
     FAILOVER_WAITS_FOR_API = "failover waits for the API server"
     BOTH_PODS_AFFECTED = "both {noun}s run {place}"

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby
 
-from gxsim.analysis.rbac.add_ons import NEEDS_API_ACCESS, NEEDS_HOST_ACCESS, classify_add_on
+from gxsim.analysis.rbac.add_ons import NEEDS_API_ACCESS, NEEDS_HOST_ACCESS, classify_add_on, find_needed_privileges
 from gxsim.analysis.rbac.authorizer import Grant
 from gxsim.analysis.rbac.escalation import EscalationPath, EscalationStep
 from gxsim.analysis.rbac.pod_groups import WorkloadPods
@@ -84,10 +84,22 @@ def privilege_findings(inspection: Inspection) -> Iterator[Finding]:
         if not add_ons and all(_is_gitops_binding(inspection, grant.binding) for grant in grants):
             add_ons = {Category.GITOPS}  # Flux also binds the ServiceAccounts of controllers that are not installed
         needs_access = bool(add_ons) and add_ons <= NEEDS_API_ACCESS
+        needs_access = needs_access or _holds_only_needed(
+            inspection, subject, inspection.account_users.get(subject, ())
+        )
         for finding in grant_findings(inspection, subject, grants):
             is_cluster_admin = finding.severity == ERROR
             is_expected = add_ons == {Category.GITOPS} if is_cluster_admin else needs_access
             yield replace(finding, severity=INFO) if is_expected else finding
+
+
+def _holds_only_needed(inspection: Inspection, subject: RbacSubject, users: Iterable[WorkloadPods]) -> bool:
+    """Return True if each of *users* is known software that needs all the risky permissions of *subject*."""
+    needs = [find_needed_privileges(group) for group in users]
+    if not (needs and all(needs)):
+        return False
+    held = {holding.privilege.name for holding in GrantIndex(inspection.own_grants.get(subject, ())).privileges()}
+    return all(held <= needed for needed in needs)
 
 
 def _is_gitops_binding(inspection: Inspection, binding: Binding) -> bool:
@@ -103,8 +115,10 @@ def escalation_findings(inspection: Inspection) -> Iterator[Finding]:
     for path in sorted(paths, key=lambda path: len(path.visible_steps)):
         finding = inspection.with_location(escalation_finding(path), _path_locations(path))
         add_on = classify_add_on(path.group)
-        uses_token = isinstance(path.visible_steps[0].target, RbacSubject)
-        is_expected = add_on in (NEEDS_API_ACCESS if uses_token else NEEDS_HOST_ACCESS)
+        if isinstance(account := path.visible_steps[0].target, RbacSubject):
+            is_expected = add_on in NEEDS_API_ACCESS or _holds_only_needed(inspection, account, [path.group])
+        else:
+            is_expected = add_on in NEEDS_HOST_ACCESS
         yield replace(finding, severity=INFO) if is_expected else finding
 
 

@@ -1,0 +1,105 @@
+"""Find the Services that stand for one member of a replicated store or of a Fabric channel.
+
+Such a Service only gives its member a stable address. While the group carries on, its outage is lost redundancy, unless
+a client depends on that member alone.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from gxsim.model.k8s.cluster import Service
+from gxsim.model.spec.dependencies import ANSWER
+from gxsim.model.spec.model import Model
+from gxsim.simulation.dependencies.graph import (
+    CHANNEL,
+    GROUP,
+    INFERRED,
+    SERVICE,
+    Dependency,
+    Graph,
+    Vertex,
+    service_vertex,
+)
+
+# The labels by which a Service selects one pod: those of the StatefulSet controller, and Strimzi's.
+POD_IDENTITY_LABELS = ("statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index", "strimzi.io/pod-name")
+MIN_VOTERS = 3  # a smaller group needs each of them
+EXTERNAL_TYPES = ("LoadBalancer", "NodePort")
+
+Backends = Mapping[Vertex, tuple[Vertex, ...]]
+
+
+def find_member_services(
+    services: Iterable[Service], backends: Backends, group_edges: Iterable[Dependency]
+) -> dict[Vertex, Vertex]:
+    """Map each Service that selects one pod, or one of several workloads, of a consensus group to that group.
+
+    If only one member has an external address, its clients are assumed to depend on it, and it is left out.
+    """
+    groups = {edge.source: edge.target for edge in group_edges if edge.target.kind == GROUP and edge.is_direct}
+    served = {workload for selected in backends.values() for workload in selected} if groups else set()
+    sizes = Counter(group for workload, group in groups.items() if workload in served)
+    members, external = {}, defaultdict[Vertex, list[Vertex]](list)
+    for service in services if groups else ():
+        vertex = service_vertex(service.key)
+        selected = backends[vertex]
+        if service.selector is None or len(selected) != 1 or selected[0] not in groups:
+            continue
+        group = groups[selected[0]]
+        names_pod = any(requirement.key in POD_IDENTITY_LABELS for requirement in service.selector.requirements)
+        if names_pod or sizes[group] >= MIN_VOTERS:
+            members[vertex] = group
+            if service.type in EXTERNAL_TYPES:
+                external[group].append(vertex)
+    only_entries = {vertices[0] for vertices in external.values() if len(vertices) == 1}
+    return {vertex: group for vertex, group in members.items() if vertex not in only_entries}
+
+
+def with_members_as_alternatives(edges: Sequence[Dependency], members: Mapping[Vertex, Vertex]) -> list[Dependency]:
+    """Return *edges*, where a client whose settings name several *members* of one group needs any one of them."""
+    calls = defaultdict[tuple[Vertex, Vertex], list[Dependency]](list)
+    for edge in edges:
+        if edge.target in members and edge.origin == INFERRED and edge.kind == ANSWER and not edge.group:
+            calls[edge.source, members[edge.target]].append(edge)
+    grouped = {}
+    for (_, group), alternatives in calls.items():
+        if len({edge.target for edge in alternatives}) > 1:
+            grouped |= {edge: replace(edge, group=f"members of {group.key}") for edge in alternatives}
+    return [grouped.get(edge, edge) for edge in edges] if grouped else list(edges)
+
+
+def find_redundant_members(graph: Graph, model: Model, members: Mapping[Vertex, Vertex]) -> dict[Vertex, list[Vertex]]:
+    """Map each member's Service on which no client depends alone to its consensus groups and channels."""
+    groups = {service: [group] for service, group in members.items()}
+    for service, channel in _channel_members(graph, model):
+        groups.setdefault(service, []).append(channel)
+    groups_by_workload = {workload: set(groups[service]) for service in groups for workload in graph.backends[service]}
+
+    def is_sole_dependency(edge: Dependency) -> bool:
+        return edge.as_serving_dependency().kind == ANSWER and not edge.group
+
+    called_alone = [
+        edge.target
+        for edge in (graph.dependencies if groups else ())
+        if edge.target in groups
+        and is_sole_dependency(edge)
+        and groups_by_workload.get(edge.source, set()).isdisjoint(groups[edge.target])
+    ]
+    # A member that is needed passes that on, as a peer does to its state database.
+    needed = set(
+        graph.with_dependencies(
+            called_alone, lambda edge: edge.source.kind == SERVICE or (edge.is_certain and is_sole_dependency(edge))
+        )
+    )
+    return {service: its_groups for service, its_groups in groups.items() if service not in needed}
+
+
+def _channel_members(graph: Graph, model: Model) -> Iterator[tuple[Vertex, Vertex]]:
+    """Yield each Service of one peer or of its state database, headless twins included, with the channel."""
+    for ledger in model.ledgers:
+        for key in (*ledger.peers, *ledger.state_databases.values()):
+            selected = graph.backends.get(service_vertex(key), ())
+            for service in graph.services_selecting(selected[0]) if selected else ():
+                if graph.backends[service] == selected:
+                    yield service, Vertex(CHANNEL, "", ledger.name)
