@@ -91,7 +91,8 @@ def with_monitoring_servers(documents: Sequence[Document]) -> list[Document]:
 
 def is_server_manifest(document: Document) -> bool:
     """Return True for the manifest of a Prometheus or an Alertmanager."""
-    identity = document.identity if document.kind in SERVERS and not document.is_live else None
+    is_candidate = document.kind in SERVERS and not document.is_live and "spec" in document.value
+    identity = document.identity if is_candidate else None
     return identity is not None and identity[0] == OPERATOR_GROUP and bool(identity[3])
 
 

@@ -221,5 +221,5 @@ def test_a_run_does_not_call_unmodelled_what_its_dashboards_read(tmp_path):
     result = gxsim.run(tmp_path / "scenario.json")
     notes = {note.subject: note for note in result.beginning.notes}
     assert {notes[name].category for name in ("PodMonitor shop/cart", "PrometheusRule shop/own")} == {"without effect"}
-    assert {one.kind for one in result.case.cluster.unmodelled} == {"Prometheus", "Alertmanager", "Probe"}
+    assert {one.kind for one in result.case.cluster.unmodelled} == {"Probe"}
     assert [name for name, note in notes.items() if note.reason == KIND_NOT_MODELLED] == ["Probe other"]

@@ -10,6 +10,7 @@ from gxsim.model.prometheus.alertmanager import TimeInterval
 from gxsim.model.prometheus.labels import Matcher
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.report.sections.alerts import alert_remarks
+from tests.support.builders import node
 
 OPERATED = {"name": "alertmanager-operated", "port": "web"}
 KEY = {"name": "chat", "key": "url"}
@@ -29,7 +30,7 @@ def written(folder, config, *, entries=(OPERATED,), prometheus=None, alertmanage
     rule = {"alert": "Always", "expr": "vector(1)", "labels": {"namespace": "monitoring"}}
     alerting = {"alerting": {"alertmanagers": list(entries)}} if entries else {}
     objects = [
-        {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}, "status": {"allocatable": {"pods": "9"}}},
+        node("a"),
         of_kind("Prometheus", {"ruleSelector": {}, **alerting, **(prometheus or {})}),
         of_kind("Alertmanager", {"alertmanagerConfigSelector": {}, **(alertmanager or {})}),
         of_kind("PrometheusRule", {"groups": [{"name": "own", "rules": [rule]}]}),
