@@ -32,7 +32,14 @@ from gxsim.analysis.remediation.safety import check_edit
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.operators.pdb_release import find_last_copies
 from gxsim.kube.datastores.catalog import has_disposable_files
-from gxsim.kube.kubelet.node_local_data import IN_CONTAINER, data_directories, empty_dirs, host_paths, required_paths
+from gxsim.kube.kubelet.node_local_data import (
+    IN_CONTAINER,
+    can_restore_data,
+    data_directories,
+    empty_dirs,
+    host_paths,
+    required_paths,
+)
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.operators import template_of
@@ -392,6 +399,8 @@ def find_pod_obstacle(
         if missing := required_paths(state, pod):
             why = Reason(ReasonCode.HOST_PATH_REQUIRED, details={"paths": missing})
     elif paths := data_directories(state, pod, empty_dirs(state, pod)):
+        if can_restore_data(state, pod, state.pod_active & state.pod_ready & ~np.isin(state.pod_node, drained_nodes)):
+            return None
         cause, why = LOCAL_DATA, Reason(ReasonCode.EMPTY_DIR_DELETED, details={"paths": paths})
         if IN_CONTAINER in paths:
             why = Reason(ReasonCode.CONTAINER_DATA_DELETED)

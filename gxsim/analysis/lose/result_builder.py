@@ -116,7 +116,9 @@ class ResultBuilder:
 
     def with_impacts(self, result: LossAnswer) -> LossAnswer:
         """Return *result* with its impacts. Call it again after adding the tables ``races`` or ``ranges``."""
-        return with_impacts(result, self._observed, self.classifier)
+        result = with_impacts(result, self._observed, self.classifier)
+        members = {impact.vertex for impact in result.impacts if impact.effect is Effect.LOSES_MEMBER}
+        return replace(result, outages=tuple(outage for outage in result.outages if outage.vertex not in members))
 
     @cached_property
     def _observed(self) -> list[Impact]:

@@ -97,7 +97,7 @@ def test_an_assumed_job_that_doubles_series_is_noted(file_with):
 
 def test_the_monitors_of_the_operator_find_each_program_at_its_own_path():
     assert served(seen(OPERATOR)[1]) == [
-        ("alertmanager-main", "Alertmanager"),
+        *[("alertmanager-main", "Alertmanager")] * 3,
         ("kube-scheduler",),
         ("kube-scheduler", "kube-scheduler"),
         ("kube-state-metrics", "kube-state-metrics"),
@@ -107,13 +107,19 @@ def test_the_monitors_of_the_operator_find_each_program_at_its_own_path():
 
 
 def test_a_pod_that_the_operator_would_create_has_its_labels():
-    (labels,) = labels_in(seen(OPERATOR)[1], "alertmanager-main")
+    labels, _, _ = labels_in(seen(OPERATOR)[1], "alertmanager-main")
     assert (labels["pod"], labels["container"], labels["endpoint"]) == ("alertmanager-main-0", "alertmanager", "web")
 
 
 @pytest.mark.parametrize("subject", ["Prometheus monitoring/k8s", "Alertmanager monitoring/main"])
-def test_the_note_on_lacking_pods_says_what_is_not_seen(subject):
-    assert "always up" in seen(OPERATOR)[2][subject]
+def test_the_note_on_lacking_pods_says_what_is_not_seen(file_with, subject):
+    exported = (
+        OPERATOR.read_text()
+        .replace("{name: k8s,", "{uid: a, name: k8s,")
+        .replace("{name: main,", "{uid: b, name: main,")
+    )
+    assert "always up" in seen(file_with(exported))[2][subject]
+    assert subject not in seen(OPERATOR)[2]
 
 
 @pytest.mark.parametrize("version", ["v1.33.5+k3s1", "v1.33.5-eks-113cf36"])
