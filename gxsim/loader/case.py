@@ -23,6 +23,7 @@ from gxsim.loader.apply.missing_pvcs import with_missing_storage
 from gxsim.loader.apply.pod_security import drop_rejected_pods, with_pod_security
 from gxsim.loader.apply.required_objects import with_required_objects
 from gxsim.loader.apply.storage_classes import notes_on_unprovisionable_pvcs
+from gxsim.loader.canonical_order import in_canonical_order
 from gxsim.loader.control_plane.defaults import configured_field_names, with_cluster_defaults
 from gxsim.loader.control_plane.nodes import with_control_plane_nodes
 from gxsim.loader.control_plane.version_concerns import RuleContext
@@ -38,7 +39,6 @@ from gxsim.loader.nodes.csi_nodes import notes_on_missing_drivers
 from gxsim.loader.nodes.node_shape import build_nodes_from_shapes
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.loader.objects.announcements import with_announcements
-from gxsim.loader.objects.canonical_order import in_canonical_order
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.hpa import with_autoscaled_replicas, with_called_workloads_awake
 from gxsim.loader.objects.ingresses import with_registry_routes, with_routed_ports

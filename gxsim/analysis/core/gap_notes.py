@@ -10,7 +10,7 @@ from gxsim.kube.devices.allocations import explain_unsimulated_claims
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.loader.case import Case
-from gxsim.loader.custom_resources.prometheus_operator import is_generated
+from gxsim.loader.files.monitoring_files import is_generated
 from gxsim.loader.objects.unmodelled_pod_fields import FIELDS
 from gxsim.model.base.notes import NOT_MODELLED, Gap, GapReason, Note, NoteCode
 from gxsim.model.base.object_ref import ObjectRef

@@ -15,13 +15,13 @@ from gxsim.loader.apply.missing_pvcs import with_missing_storage
 from gxsim.loader.apply.pod_security import ClusterBeforeEdit, drop_rejected_pods, with_pod_security
 from gxsim.loader.apply.required_objects import with_required_objects
 from gxsim.loader.apply.service_lb import service_of_lb_pod
+from gxsim.loader.canonical_order import in_canonical_order
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.node_pools.offerings import SOURCE as POOL_SOURCE
 from gxsim.loader.node_pools.pools import with_node_pools
 from gxsim.loader.nodes.cloned_nodes import documents_by_name
 from gxsim.loader.nodes.node_shape import SOURCE
 from gxsim.loader.nodes.typed_nodes import notes_on_types, notes_on_zones
-from gxsim.loader.objects.canonical_order import in_canonical_order
 from gxsim.loader.objects.hpa import KIND
 from gxsim.loader.objects.precedence import in_apply_order
 from gxsim.loader.objects.priorities import notes_on_unknown_priorities

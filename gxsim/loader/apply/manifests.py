@@ -36,10 +36,10 @@ from gxsim.loader.control_plane.flags import (
     with_default_tolerations,
 )
 from gxsim.loader.control_plane.releases import tolerates_extended_resources
-from gxsim.loader.custom_resources.prometheus_operator import find_simulated_servers
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.documents import Document, PodDocument
 from gxsim.loader.files.live_pods import DecodedPod
+from gxsim.loader.files.monitoring_files import find_simulated_servers
 from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.files.size_limits import check_size
 from gxsim.loader.objects.hpa import parse_hpas

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.loader.files.documents import Document, value_at
-from gxsim.loader.files.monitoring_files import OPERATOR_GROUP
+from gxsim.loader.files.monitoring_files import GENERATED, OPERATOR_GROUP, is_generated
 from gxsim.loader.scenario.strategic_patch import PatchedDocument
 from gxsim.util.nested_fields import list_at, mapping_at
 
@@ -37,7 +37,6 @@ ALERTMANAGER = Server(
     {"memory": "200Mi"},
 )
 SERVERS = {"Prometheus": PROMETHEUS, "Alertmanager": ALERTMANAGER}
-GENERATED = "gxsim/generated"  # annotation that tells these objects from the user's
 MAX_SHARDS = 1000
 RELOADER_IMAGE = "quay.io/prometheus-operator/prometheus-config-reloader"
 RELOADER_PORT = 8080
@@ -94,22 +93,6 @@ def is_server_manifest(document: Document) -> bool:
     is_candidate = document.kind in SERVERS and not document.is_live and "spec" in document.value
     identity = document.identity if is_candidate else None
     return identity is not None and identity[0] == OPERATOR_GROUP and bool(identity[3])
-
-
-def is_generated(document: Document) -> bool:
-    """Return True if ``with_monitoring_servers`` added *document*."""
-    is_candidate = document.kind in ("StatefulSet", "Service")
-    return is_candidate and bool(value_at(document.value, ("metadata", "annotations", GENERATED)))
-
-
-def find_simulated_servers(documents: Sequence[Document]) -> set[tuple[str, str, str, str]]:
-    """Return the identities of the resources for which *documents* have generated objects."""
-    values = (document.value for document in documents if is_generated(document))
-    return {
-        (OPERATOR_GROUP, owner["kind"], object_namespace(value), owner["name"])
-        for value in values
-        for owner in list_at(value, "metadata", "ownerReferences")
-    }
 
 
 def _reloader_resources(documents: Sequence[Document]) -> Object:

@@ -2,17 +2,20 @@
 
 import glob
 import posixpath
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.loader.files.bundled_files import read_bundled
-from gxsim.loader.files.documents import Document
+from gxsim.loader.files.documents import Document, value_at
 from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.util.nested_fields import list_at
 
 RULES, PROMETHEUS, ALERTMANAGER = "rule file", "configuration of Prometheus", "configuration of Alertmanager"
 ONLY_FOR_ALERTS = "used only by gxsim alerts and run dashboards"
 OPERATOR_GROUP = "monitoring.coreos.com"
+GENERATED = "gxsim/generated"  # annotation on the objects that gxsim adds for a Prometheus or an Alertmanager
 OPERATOR_KINDS = (
     *("Prometheus", "PrometheusRule", "ServiceMonitor", "PodMonitor", "Probe", "ScrapeConfig"),
     *("Alertmanager", "AlertmanagerConfig"),
@@ -93,3 +96,19 @@ def is_operator_object(document: Document) -> bool:
 def note_on_monitoring_file(document: Document) -> Note:
     """Build the note that a monitoring file has no effect in commands that evaluate no alerts."""
     return Note(category=NO_EFFECT, subject=document.file, reason=ONLY_FOR_ALERTS, files=(document.file,))
+
+
+def is_generated(document: Document) -> bool:
+    """Return True if gxsim added *document* in place of the Prometheus Operator."""
+    is_candidate = document.kind in ("StatefulSet", "Service")
+    return is_candidate and bool(value_at(document.value, ("metadata", "annotations", GENERATED)))
+
+
+def find_simulated_servers(documents: Sequence[Document]) -> set[tuple[str, str, str, str]]:
+    """Return the identities of the resources for which *documents* have generated objects."""
+    values = (document.value for document in documents if is_generated(document))
+    return {
+        (OPERATOR_GROUP, owner["kind"], object_namespace(value), owner["name"])
+        for value in values
+        for owner in list_at(value, "metadata", "ownerReferences")
+    }
