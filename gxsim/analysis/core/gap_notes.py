@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 import numpy as np
 
 from gxsim.analysis.core.gaps import MIN_QUORUM_MEMBERS, node_refs, workload_refs
+from gxsim.analysis.core.usage_gaps import find_usage_notes
 from gxsim.kube.devices.allocations import explain_unsimulated_claims
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.kube.state.selection import namespaces_with_known_pods
@@ -44,6 +45,7 @@ def find_gap_notes(case: Case, state: ClusterState, databases: Iterable[Separate
     for node in sorted(node_refs(state, find_unconfirmed_nodes(state, case.model))):
         yield _note(node.with_kind, Gap((node,), GapReason.UNKNOWN_CONTROL_PLANE))
     yield from find_scheduling_notes(state)
+    yield from find_usage_notes(state, case.model)
     given = {workload.full_key for workload in state.cluster.workloads}
     for owner in state.owners:
         if owner.parent == NO_OWNER and not owner.deleted:
