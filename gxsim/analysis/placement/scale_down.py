@@ -48,6 +48,8 @@ PHRASES = {
     KeepCause.LOCAL_STORAGE: "{pods} with an emptyDir or hostPath",
     KeepCause.PDB: "{pods} blocked by a PDB",
     KeepCause.NO_FIT: "no other node for {pods}",
+    KeepCause.PREFERENCE: "{pods} with a preferred affinity or spread",
+    KeepCause.RELAUNCHED: "its evicted pods would need a new node again",
     KeepCause.NO_CHEAPER_NODE: "no cheaper node holds its pods",
     KeepCause.SPOT_TO_SPOT: "its pods need a node, and Spot does not replace Spot",
     KeepCause.UNKNOWN_SETTINGS: "the pool's {setting} is unknown",

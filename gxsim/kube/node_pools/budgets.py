@@ -36,12 +36,17 @@ def allowed_disruptions(budgets: Iterable[NodeBudget], reason: str, nodes: int, 
     return allowed
 
 
-def remaining_disruptions(state: ClusterState, pool: NodePool, reason: str, now_unix_s: float | None) -> float:
-    """Return how many nodes of *pool* may be disrupted for *reason*. Nodes that are not Ready use up the budget."""
+def remaining_disruptions(
+    state: ClusterState, pool: NodePool, reason: str, now_unix_s: float | None, deleting: int = 0
+) -> float:
+    """Return how many nodes of *pool* may be disrupted for *reason*.
+
+    Nodes that are not Ready use up the budget, and so do *deleting* further nodes that *state* no longer has.
+    """
     members = pool_members(state, pool)
     budgets = pool.disruption.budgets if pool.disruption else ()
     unready = int(np.count_nonzero(state.node_ready[members] != READY))
-    return max(0, allowed_disruptions(budgets, reason, len(members), now_unix_s) - unready)
+    return max(0, allowed_disruptions(budgets, reason, len(members) + deleting, now_unix_s) - unready - deleting)
 
 
 def _is_active(budget: NodeBudget, now_unix_s: float | None) -> bool:

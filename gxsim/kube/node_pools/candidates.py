@@ -1,68 +1,84 @@
-"""Screen the nodes of a pool by requests alone, so that few of them need a scheduling trial before their removal."""
+"""Screen nodes by requests alone, so that few of them need a scheduling trial before their removal."""
 
 import math
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Sequence
 from operator import add, ge, itemgetter, sub
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
-from gxsim.kube.node_pools.capacity import pool_members
-from gxsim.kube.node_pools.consolidation import instance_type
 from gxsim.kube.node_pools.disruption import pods_to_move
 from gxsim.kube.state import CPU, MEMORY, READY, ClusterState
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import NodePool, is_spot
 
+INSTANCE_TYPE = "node.kubernetes.io/instance-type"
+PRICE_TOLERANCE = 1e-9  # so that two nodes do not cost more than one of twice the size through rounding
 Amounts = list[int]  # by resource column
 Shape = tuple[int, int]  # allocatable millicores and bytes
 
 
-def find_candidates(state: ClusterState, pool: NodePool, replacing: "CheaperShapes") -> Iterator[int]:
-    """Yield the healthy nodes of *pool* whose pods fit on other nodes by their requests alone.
+class PriceList:
+    """The offerings of *pools*, as replacements for nodes."""
 
-    One node of the shapes *replacing* may take the rest.
-    """
-    is_usable = state.node_exists & (state.node_ready == READY) & (state.node_down == 0) & ~state.unschedulable
-    members, usable = [row for row in pool_members(state, pool) if is_usable[row]], np.flatnonzero(is_usable)
-    pods = np.array(pods_to_move(state, members), np.intp)
-    requests, hosts = state.template_requests[state.pod_template[pods]], state.pod_node[pods]
-    free, moving = np.maximum(state.allocatable - state.requested, 0), np.zeros_like(state.requested)
-    np.add.at(moving, hosts, requests)
-    daemons = (state.requested - moving)[members].tolist()
-    excess = np.maximum(moving + free - free[usable].sum(axis=0), 0)[members].tolist()
-    for row, total, least, staying in zip(members, moving[members].tolist(), excess, daemons, strict=True):
-        new_node = _NewNode(replacing.for_node(state.nodes[row]), staying)
-        if new_node.can_hold(total) or (
-            new_node.can_hold(least)
-            and _can_pack(requests[hosts == row].tolist(), free[usable[usable != row]].tolist(), new_node)
-        ):
-            yield row
+    def __init__(self, pools: Sequence[NodePool]):
+        self._offerings = [offering for pool in pools for offering in pool.offerings]
+        self.by_type = {instance_type(offering.node): offering for offering in self._offerings}
+        self._shapes: dict[tuple[tuple[str, bool], ...], list[Shape]] = {}
+
+    def find_price(self, node: Node) -> float | None:
+        """Return the hourly on-demand price of the instance type of *node*, or None if it is unknown."""
+        offering = self.by_type.get(instance_type(node))
+        return offering.price_per_hour if offering else None
+
+    def find_cheaper_shapes(self, nodes: Sequence[Node]) -> list[Shape]:
+        """Return the shapes that may cost less than *nodes*, without those that another exceeds in CPU and memory."""
+        key = tuple(sorted((instance_type(node), is_spot(node)) for node in nodes))
+        if key not in self._shapes:
+            types, are_spot = {name for name, _ in key}, all(map(is_spot, nodes))
+            price = sum(self.find_price(node) or math.inf for node in nodes) - PRICE_TOLERANCE
+            shapes = set()
+            for offering in self._offerings:
+                is_cheaper = instance_type(offering.node) not in types and (offering.price_per_hour or 0.0) < price
+                if is_cheaper or (is_spot(offering.node) and not are_spot):
+                    shapes.add((offering.node.allocatable.get("cpu", 0), offering.node.allocatable.get("memory", 0)))
+            self._shapes[key] = _keep_largest(shapes)
+        return self._shapes[key]
 
 
-@dataclass(slots=True)
-class CheaperShapes:
-    """The shapes of the offerings of *pools* that could replace a node."""
+class RemovalPrecheck:
+    """Cheap test that the pods of some nodes may fit elsewhere. Valid until the state changes."""
 
-    pools: Sequence[NodePool]
-    _by_name: dict[str, list[Shape]] = field(default_factory=dict)
-    _by_type: dict[tuple[str, bool], list[Shape]] = field(default_factory=dict)
+    def __init__(self, state: ClusterState):
+        self.is_usable = find_usable_nodes(state)
+        self._usable = sorted(np.flatnonzero(self.is_usable).tolist(), key=lambda row: state.nodes[row].name)
+        pods = np.array(pods_to_move(state, self._usable), np.intp)
+        self._requests, self._hosts = state.template_requests[state.pod_template[pods]], state.pod_node[pods]
+        self._free, self._moving = np.maximum(state.allocatable - state.requested, 0), np.zeros_like(state.requested)
+        np.add.at(self._moving, self._hosts, self._requests)
+        self._daemons = state.requested - self._moving
+        self._total_free = self._free[self._usable].sum(axis=0)
 
-    def for_node(self, node: Node) -> list[Shape]:
-        """Return the shapes that may cost less than *node*, without those that another exceeds in CPU and memory."""
-        if node.name not in self._by_name:
-            key = instance_type(node), is_spot(node)
-            if key not in self._by_type:
-                self._by_type[key] = _keep_largest(_list_cheaper_shapes(self.pools, node))
-            self._by_name[node.name] = self._by_type[key]
-        return self._by_name[node.name]
+    def may_fit(self, nodes: list[int], shapes: Sequence[Shape] = ()) -> bool:
+        """Return True if the other healthy nodes, plus one of *shapes*, hold the requests of the healthy *nodes*."""
+        if not self.is_usable[nodes].all():
+            return False
+        new_node = _NewNode(shapes, self._daemons[nodes].min(axis=0).tolist())
+        moving = self._moving[nodes].sum(axis=0)
+        if new_node.can_hold(moving.tolist()):
+            return True
+        excess = np.maximum(moving + self._free[nodes].sum(axis=0) - self._total_free, 0)
+        if not new_node.can_hold(excess.tolist()):
+            return False
+        requests = [request for node in nodes for request in self._requests[self._hosts == node].tolist()]
+        return _can_pack(requests, self._free[[row for row in self._usable if row not in nodes]].tolist(), new_node)
 
 
 class _NewNode(NamedTuple):
     """A replacement in one of ``shapes``. It also runs the DaemonSet pods, which request ``daemons``."""
 
-    shapes: list[Shape]
+    shapes: Sequence[Shape]
     daemons: Amounts
 
     def can_hold(self, requests: Amounts) -> bool:
@@ -74,7 +90,7 @@ class _NewNode(NamedTuple):
 def _can_pack(requests: list[Amounts], free: list[Amounts], new_node: _NewNode) -> bool:
     """Return True if *new_node* holds the *requests* that first-fit decreasing leaves over in *free*."""
     left = [0] * len(new_node.daemons)
-    for request in sorted(requests, key=itemgetter(CPU), reverse=True):
+    for request in sorted(requests, key=itemgetter(CPU, MEMORY), reverse=True):
         for host in free:
             if host[CPU] >= request[CPU] and all(map(ge, host, request)):
                 host[:] = map(sub, host, request)
@@ -94,14 +110,10 @@ def _keep_largest(shapes: set[Shape]) -> list[Shape]:
     return largest
 
 
-def _list_cheaper_shapes(pools: Sequence[NodePool], node: Node) -> set[Shape]:
-    """Return the allocatable CPU and memory of each offering of *pools* that may cost less than *node*."""
-    offerings = [offering for pool in pools for offering in pool.offerings]
-    same = (offering for offering in offerings if instance_type(offering.node) == instance_type(node))
-    price = next((offering.price_per_hour for offering in same), None) or math.inf
-    shapes = set()
-    for offering in offerings:
-        is_cheaper = instance_type(offering.node) != instance_type(node) and (offering.price_per_hour or 0.0) < price
-        if is_cheaper or (is_spot(offering.node) and not is_spot(node)):
-            shapes.add((offering.node.allocatable.get("cpu", 0), offering.node.allocatable.get("memory", 0)))
-    return shapes
+def find_usable_nodes(state: ClusterState) -> NDArray[np.bool_]:
+    """Return a mask of the nodes that are healthy and not cordoned."""
+    return state.node_exists & (state.node_ready == READY) & (state.node_down == 0) & ~state.unschedulable
+
+
+def instance_type(node: Node) -> str:
+    return node.labels.get(INSTANCE_TYPE, "")

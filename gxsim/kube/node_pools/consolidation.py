@@ -1,80 +1,55 @@
 """Karpenter's consolidation: it removes nodes whose pods fit on the others, plus at most one cheaper node.
 
-Sources, in karpenter pkg/controllers: disruption/consolidation.go, disruption/multinodeconsolidation.go, and
-ValidatePodsDisruptable in state/statenode.go. The waits of ``consolidateAfter`` are taken to have passed.
+``Consolidator`` chooses one command at a time. ``settling`` carries commands out without a clock, and ``removal``
+during a replay.
+
+Sources, in karpenter pkg/controllers: consolidation.go, multinodeconsolidation.go and singlenodeconsolidation.go in
+disruption, and ValidatePodsDisruptable in state/statenode.go.
 """
 
 import math
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections import Counter
+from collections.abc import Container, Iterator, Mapping, Sequence
+from functools import cached_property
+from itertools import zip_longest
+from typing import NamedTuple
 
+from gxsim.kube.controllers.common.deletion import deletion_cost
 from gxsim.kube.controllers.disruption.eviction import check_eviction
 from gxsim.kube.controllers.disruption.pdb import PDBStatuses
 from gxsim.kube.node_pools.budgets import EMPTY, UNDERUTILIZED, remaining_disruptions
-from gxsim.kube.node_pools.capacity import pool_members
+from gxsim.kube.node_pools.candidates import PRICE_TOLERANCE, PriceList, RemovalPrecheck, instance_type
 from gxsim.kube.node_pools.disruption import (
     Blocker,
     KeepCause,
-    NodeDecision,
-    Scope,
-    evacuate,
     is_older_than,
     pods_on,
     pods_to_move,
     snapshot_pod,
 )
-from gxsim.kube.node_pools.scale_up import plan_scale_up
-from gxsim.kube.node_pools.trial import lacks_capacity
+from gxsim.kube.node_pools.scale_up import PlannedNode, plan_scale_up
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.node import Node, Taint
-from gxsim.model.k8s.node_pool import NodePool, Offering, is_spot
-from gxsim.model.k8s.pod import is_tolerated
+from gxsim.model.k8s.node_pool import NodePool, Offering, Scaler, has_one_currency, is_spot
+from gxsim.model.k8s.pod import PodTemplate, is_tolerated
 from gxsim.util.units import duration_s
 
 DO_NOT_DISRUPT = "karpenter.sh/do-not-disrupt"  # apis/v1/labels.go
 DISRUPTED = Taint("karpenter.sh/disrupted", "", "NoSchedule")  # Pods that tolerate it are not evicted.
 SPOT_TO_SPOT_GATE, MIN_CHEAPER_SPOT_TYPES = "SpotToSpotConsolidation", 15
-INSTANCE_TYPE = "node.kubernetes.io/instance-type"
-PRICE_TOLERANCE = 1e-9  # so that two nodes do not cost more than one of twice the size through rounding
+MAX_MERGED_NODES = 100
 
 
-def decide(
-    state: ClusterState, pools: Sequence[NodePool], profile: SchedulerProfile, scope: Scope
-) -> Iterator[NodeDecision]:
-    """Yield the decision on each node of *pools* in *scope*, trying the emptiest candidates one after another."""
-    candidates: dict[int, NodePool] = {}
-    for pool in pools:
-        for node in pool_members(state, pool):
-            if node not in scope.nodes:
-                continue
-            if blockers := (
-                *_find_pool_blockers(state, pool, node, scope.now_unix_s),
-                *find_eviction_blockers(state, node),
-            ):
-                yield NodeDecision(node=node, pool=pool, blockers=blockers)
-            else:
-                candidates[node] = pool
-    order = sorted(candidates, key=lambda node: (len(pods_to_move(state, [node])), state.nodes[node].name))
-    for node in order[scope.max_trials :]:
-        yield NodeDecision(node=node, pool=candidates[node], blockers=(Blocker(KeepCause.NOT_CHECKED),))
-    tried = {node: candidates[node] for node in order[: scope.max_trials]}
-    yield from _Consolidation(state, pools, profile, tried, scope.now_unix_s).run()
+class Command(NamedTuple):
+    """The rows of the ``nodes`` that Karpenter deletes in one step, and the ``replacement`` that it launches first.
 
+    It expects their pods on the ``nominated`` nodes.
+    """
 
-def _find_pool_blockers(state: ClusterState, pool: NodePool, node: int, now_unix_s: float | None) -> Iterator[Blocker]:
-    """Yield the settings of *pool* that keep *node*."""
-    settings, is_empty = pool.disruption, not pods_to_move(state, [node])
-    if settings is None or pool.limits is None:
-        yield Blocker(KeepCause.UNKNOWN_SETTINGS, setting="NodePool")
-    elif math.isinf(settings.consolidate_after_s):
-        yield Blocker(KeepCause.DISABLED, setting="consolidateAfter: Never")
-    elif settings.consolidation_policy == "WhenEmpty" and not is_empty:
-        yield Blocker(KeepCause.NOT_EMPTY)
-    elif not remaining_disruptions(state, pool, EMPTY if is_empty else UNDERUTILIZED, now_unix_s):
-        yield Blocker(KeepCause.NODE_BUDGET)
-    elif settings.consolidation_policy == "Balanced" and not is_empty:
-        yield Blocker(KeepCause.UNKNOWN_SETTINGS, setting="score under the policy Balanced")
+    nodes: tuple[int, ...]
+    replacement: PlannedNode | None = None
+    nominated: frozenset[int] = frozenset()
 
 
 def find_eviction_blockers(state: ClusterState, node: int) -> Iterator[Blocker]:
@@ -108,94 +83,176 @@ def forbids_disruption(state: ClusterState, pod: int) -> bool:
     return protected_s > 0 and not (given and is_older_than(state, given.start_s, protected_s))
 
 
-class _Consolidation:
-    """Consolidates the *candidates*, which map node rows to their pools and are given emptiest first."""
+class Consolidator:
+    """Chooses Karpenter's next command among *candidates*, which map node rows to their pools.
+
+    It is valid until the state changes. ``blockers`` collects what keeps the nodes that it has looked at. Unless it
+    *checks_evictions*, the caller has ruled out ``find_eviction_blockers``. *deleting* has the pool name of each node
+    that is gone from *state*, but still counts towards the budgets.
+    """
 
     def __init__(
         self,
         state: ClusterState,
-        pools: Sequence[NodePool],
+        candidates: Mapping[int, NodePool],
         profile: SchedulerProfile,
-        candidates: dict[int, NodePool],
+        prices: PriceList,
         now_unix_s: float | None,
+        *,
+        checks_evictions: bool = True,
+        deleting: Sequence[str] = (),
     ):
-        self._initial, self._state, self._pools, self._profile = state, state, pools, profile
-        self._candidates, self._order, self._now_unix_s = candidates, [*candidates], now_unix_s
-        offerings = (offering for pool in pools for offering in pool.offerings)
-        self._prices = {instance_type(offering.node): offering.price_per_hour for offering in offerings}
+        self._state, self._candidates, self._profile, self._prices = state, candidates, profile, prices
+        self._now_unix_s, self._checks_evictions = now_unix_s, checks_evictions
+        self.blockers: dict[int, tuple[Blocker, ...]] = {}
+        self.trial_count = 0
+        self._deleting = Counter(deleting)
+        self._budgets: dict[tuple[str, str], float] = {}  # by pool and reason
+        self._eligible: dict[int, bool] = {}
+        self._pods: dict[int, list[int]] = {node: [] for node in candidates}
+        for pod in pods_to_move(state, candidates):
+            self._pods[state.pod_node.item(pod)].append(pod)
 
-    def run(self) -> Iterator[NodeDecision]:
-        """Remove nodes, then merge several into one, and then replace single ones."""
-        left = []
-        for node in self._order:
-            pods = pods_to_move(self._state, [node])
-            if lacks_capacity(self._state, pods, [node], self._profile):
-                left.append(node)
-                continue
-            after = evacuate(self._state, [node], pods, self._profile, self._order)
-            if after.left:
-                left.append(node)
-            else:
-                self._state = after.state
-                yield NodeDecision(node=node, pool=self._candidates[node])
-        # Each decision is yielded before it is committed, because a replay stops at the first one.
-        while merged := self._merge(left):
-            yield from merged
-            self._commit(left[: len(merged)])
-            left = left[len(merged) :]
-        for node in left:
-            decision = self._decide(self._state, [node])
-            if decision.blockers and self._state is not self._initial:
-                alone = self._decide(self._initial, [node])
-                decision = alone if alone.blockers else replace(decision, is_left_over=True)
-            yield decision
-            if not decision.blockers:
-                self._commit([node])
+    def find_command(self, skipped: Container[int] = ()) -> Command | None:
+        """Return the first command that works: delete empty nodes, else consolidate several, else a single one.
 
-    def _merge(self, nodes: Sequence[int]) -> list[NodeDecision]:
-        """Decide on the longest prefix of *nodes* that one cheaper node can stand in for, found by bisection."""
-        low, high, best = 2, self._count_within_budgets(nodes), None
+        The nodes *skipped* are not tried singly.
+        """
+        if command := self.delete_empty() or self._merge():
+            return command
+        singles = (node for node in self.single_order if node not in skipped and self.may_fit([node]))
+        return next(filter(None, map(self.try_single, singles)), None)
+
+    def delete_empty(self) -> Command | None:
+        """Return the command that deletes as many empty nodes as the budgets allow, if any."""
+        empty = self._take_within_budgets([node for node, pods in self._pods.items() if not pods], EMPTY)
+        return Command(tuple(empty)) if empty else None
+
+    @property
+    def single_order(self) -> list[int]:
+        """The candidates that have pods, by disruption cost, with the pools taking turns (shuffleCandidates)."""
+        by_pool: dict[str, list[int]] = {}
+        for node in self._by_cost:
+            by_pool.setdefault(self._candidates[node].name, []).append(node)
+        return [node for turn in zip_longest(*by_pool.values()) for node in turn if node is not None]
+
+    def try_single(self, node: int) -> Command | None:
+        """Return the command that deletes or replaces *node* alone, or else note its blockers."""
+        if not self.is_eligible(node) or node in self.blockers:
+            return None
+        outcome = self._simulate([node])
+        if isinstance(outcome, Command):
+            return outcome
+        self.blockers[node] = (Blocker(outcome),)
+        return None
+
+    def is_eligible(self, node: int) -> bool:
+        """Return True if no setting, annotation or PDB keeps *node*. Otherwise note its blockers."""
+        if node not in self._eligible:
+            blockers = [*self._find_pool_blockers(node)]
+            if self._checks_evictions:
+                blockers += find_eviction_blockers(self._state, node)
+            if blockers:
+                self.blockers[node] = tuple(blockers)
+            self._eligible[node] = not blockers
+        return self._eligible[node]
+
+    def _find_pool_blockers(self, node: int) -> Iterator[Blocker]:
+        pool, is_empty = self._candidates[node], not self._pods[node]
+        settings = pool.disruption
+        if settings is None or pool.limits is None:
+            yield Blocker(KeepCause.UNKNOWN_SETTINGS, setting="NodePool")
+        elif math.isinf(settings.consolidate_after_s):
+            yield Blocker(KeepCause.DISABLED, setting="consolidateAfter: Never")
+        elif settings.consolidation_policy == "WhenEmpty" and not is_empty:
+            yield Blocker(KeepCause.NOT_EMPTY)
+        elif not self._get_budget(pool, EMPTY if is_empty else UNDERUTILIZED):
+            yield Blocker(KeepCause.NODE_BUDGET)
+        elif settings.consolidation_policy == "Balanced" and not is_empty:
+            yield Blocker(KeepCause.UNKNOWN_SETTINGS, setting="score under the policy Balanced")
+
+    def _get_budget(self, pool: NodePool, reason: str) -> float:
+        if (pool.name, reason) not in self._budgets:
+            self._budgets[pool.name, reason] = remaining_disruptions(
+                self._state, pool, reason, self._now_unix_s, self._deleting[pool.name]
+            )
+        return self._budgets[pool.name, reason]
+
+    def _take_within_budgets(self, nodes: Sequence[int], reason: str) -> list[int]:
+        """Return the first eligible *nodes* of each pool that may be disrupted at the same time."""
+        taken, counts = [], Counter[str]()
+        for node in nodes:
+            pool = self._candidates[node]
+            is_used_up = 0 < self._get_budget(pool, reason) <= counts[pool.name]
+            if not is_used_up and self.is_eligible(node):
+                taken.append(node)
+                counts[pool.name] += 1
+        return taken
+
+    @cached_property
+    def _by_cost(self) -> list[int]:
+        occupied = [node for node, pods in self._pods.items() if pods]
+        return sorted(occupied, key=lambda node: (self._disruption_cost(node), self._state.nodes[node].name))
+
+    def _disruption_cost(self, node: int) -> float:
+        """Return the eviction cost of the pods of *node*, times the share of its lifetime that is left.
+
+        Source: karpenter pkg/utils/disruption/disruption.go. A node's age is counted from when it became Ready.
+        """
+        state, settings = self._state, self._candidates[node].disruption
+        cost = sum(_eviction_cost(state.templates[row]) for row in state.pod_template[self._pods[node]].tolist())
+        since_unix_s, taken_unix_s = state.nodes[node].condition_since_unix_s, state.cluster.taken_unix_s
+        if since_unix_s is None or taken_unix_s is None or not (settings and settings.expire_after_s):
+            return cost
+        return cost * min(max(1 - (taken_unix_s - since_unix_s) / settings.expire_after_s, 0.0), 1.0)
+
+    @cached_property
+    def _precheck(self) -> RemovalPrecheck:
+        return RemovalPrecheck(self._state)
+
+    def may_fit(self, nodes: list[int]) -> bool:
+        """Return True if the pods of *nodes* fit on the others and one cheaper node, by their requests alone."""
+        shapes = self._prices.find_cheaper_shapes([self._state.nodes[node] for node in nodes])
+        return self._precheck.may_fit(nodes, shapes)
+
+    def _merge(self) -> Command | None:
+        """Find by bisection how many of the cheapest candidates to disrupt can go together, if at least two."""
+        nodes = self._take_within_budgets(self._by_cost, UNDERUTILIZED)[:MAX_MERGED_NODES]
+        low, high, best = 2, len(nodes), None
         while low <= high:
             middle = (low + high) // 2
-            decision = self._decide(self._state, nodes[:middle])
-            if decision.blockers:
-                high = middle - 1
+            outcome = self._simulate(nodes[:middle]) if self.may_fit(nodes[:middle]) else KeepCause.NO_FIT
+            if isinstance(outcome, Command) and not self._relaunches_a_node(outcome):
+                low, best = middle + 1, outcome
             else:
-                low, best = middle + 1, replace(decision, merged=tuple(nodes[:middle]))
-        if best is None:
-            return []
-        return [replace(best, node=node, pool=self._candidates[node]) for node in best.merged]
+                high = middle - 1
+        return best
 
-    def _count_within_budgets(self, nodes: Sequence[int]) -> int:
-        """Return how many of the first *nodes* may be disrupted at the same time."""
-        allowed = {
-            pool.name: remaining_disruptions(self._state, pool, UNDERUTILIZED, self._now_unix_s) for pool in self._pools
-        }
-        for count, node in enumerate(nodes):
-            allowed[self._candidates[node].name] -= 1
-            if allowed[self._candidates[node].name] < 0:
-                return count
-        return len(nodes)
+    def _relaunches_a_node(self, command: Command) -> bool:
+        """Return True if an old node would do as the replacement, at no higher price (filterOutSameInstanceType)."""
+        if (new := command.replacement) is None:
+            return False
+        options = {instance_type(offering.node) for offering in new.options}
+        old = [self._state.nodes[node] for node in command.nodes]
+        same = [node for node in old if instance_type(node) in options and is_spot(node) == is_spot(new.node)]
+        return any((self._prices.find_price(node) or 0.0) <= (new.offering.price_per_hour or 0.0) for node in same)
 
-    def _commit(self, nodes: Sequence[int]) -> None:
-        """Remove *nodes*. Their replacement and its pods take no further part."""
-        self._state = evacuate(self._state, nodes, pods_to_move(self._state, nodes), self._profile, self._order).state
-
-    def _decide(self, state: ClusterState, nodes: Sequence[int]) -> NodeDecision:
-        """Decide whether *nodes* can be removed from *state*, or replaced by one cheaper node."""
-        decision = NodeDecision(node=nodes[0], pool=self._candidates[nodes[0]])
-        pods = pods_to_move(state, nodes)
-        plan = plan_scale_up(state, pods, self._profile, pools=self._pools, leaving=nodes, max_nodes=1)
+    def _simulate(self, nodes: Sequence[int]) -> Command | KeepCause:
+        """Let the solver place the pods of *nodes*. Return the command if they need at most one cheaper node."""
+        self.trial_count += 1
+        state = self._state
+        pools = [pool for pool in state.cluster.node_pools if pool.scaler is Scaler.KARPENTER]
+        pods = [pod for node in nodes for pod in self._pods[node]]
+        plan = plan_scale_up(state, pods, self._profile, pools=pools, leaving=nodes, max_nodes=1)
         if plan.is_uncertain:
-            return replace(decision, blockers=(Blocker(KeepCause.UNKNOWN_PRICE),))
+            return KeepCause.UNKNOWN_PRICE
         if plan.refusals or len(plan.nodes) > 1:
-            return replace(decision, blockers=(Blocker(KeepCause.NO_FIT),))
+            return KeepCause.NO_FIT
         if not plan.nodes:
-            return decision
+            return Command(tuple(nodes), None, plan.hosts)
         new = plan.nodes[0]
-        if cause := self._compare_prices([state.nodes[node] for node in nodes], new.pool, new.offering):
-            return replace(decision, blockers=(Blocker(cause),))
-        return replace(decision, replacement=new.offering)
+        cause = self._compare_prices([state.nodes[node] for node in nodes], new.pool, new.offering)
+        return cause or Command(tuple(nodes), new, plan.hosts)
 
     def _compare_prices(self, old: Sequence[Node], pool: NodePool, new: Offering) -> KeepCause | None:
         """Return why the offering *new* of *pool* does not replace the *old* nodes, or None if it is cheaper.
@@ -207,10 +264,10 @@ class _Consolidation:
             types = {instance_type(offering.node) for offering in pool.offerings}
             has_choice = len(old) > 1 or pool.has_unknown_offerings or len(types) >= MIN_CHEAPER_SPOT_TYPES
             return KeepCause.UNKNOWN_PRICE if is_enabled and has_choice else KeepCause.SPOT_TO_SPOT
-        prices = [self._prices.get(instance_type(node)) for node in old]
+        prices = [self._prices.find_price(node) for node in old]
         if len(old) == 1 and instance_type(old[0]) == instance_type(new.node):
             saving = 0.0
-        elif None in prices or new.price_per_hour is None:
+        elif None in prices or new.price_per_hour is None or not has_one_currency(self._prices.by_type.values()):
             return KeepCause.UNKNOWN_PRICE
         else:
             saving = sum(filter(None, prices)) - new.price_per_hour
@@ -220,5 +277,7 @@ class _Consolidation:
         return KeepCause.UNKNOWN_PRICE if is_uncertain else KeepCause.NO_CHEAPER_NODE
 
 
-def instance_type(node: Node) -> str:
-    return node.labels.get(INSTANCE_TYPE, "")
+def _eviction_cost(template: PodTemplate) -> float:
+    """Source: EvictionCost in karpenter pkg/utils/disruption/disruption.go."""
+    cost = 1.0 + deletion_cost(template.annotations) / 2**27 + template.priority / 2**25
+    return min(max(cost, -10.0), 10.0)

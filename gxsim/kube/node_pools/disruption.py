@@ -44,6 +44,8 @@ class KeepCause(StrEnum):
     LOCAL_STORAGE = "local-storage"
     PDB = "pdb"
     NO_FIT = "no-fit"
+    PREFERENCE = "preference"
+    RELAUNCHED = "relaunched"
     NO_CHEAPER_NODE = "no-cheaper-node"
     SPOT_TO_SPOT = "spot-to-spot"
     UNKNOWN_SETTINGS = "unknown-settings"
@@ -54,6 +56,9 @@ class KeepCause(StrEnum):
     def is_unknown(self) -> bool:
         """True if the autoscaler may well remove the node, but the input does not show it."""
         return self in (self.UNKNOWN_SETTINGS, self.UNKNOWN_PRICE, self.NOT_CHECKED)
+
+
+FAILED_TRIAL = (KeepCause.NO_FIT, KeepCause.NO_CHEAPER_NODE, KeepCause.SPOT_TO_SPOT, KeepCause.UNKNOWN_PRICE)
 
 
 class Blocker(NamedTuple):

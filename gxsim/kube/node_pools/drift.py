@@ -7,7 +7,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from gxsim.kube.node_pools.budgets import DRIFTED, remaining_disruptions
-from gxsim.kube.node_pools.consolidation import INSTANCE_TYPE, find_eviction_blockers
+from gxsim.kube.node_pools.candidates import INSTANCE_TYPE
+from gxsim.kube.node_pools.consolidation import find_eviction_blockers
 from gxsim.kube.node_pools.disruption import Blocker, KeepCause, pods_to_move
 from gxsim.kube.node_pools.scale_up import is_running, plan_scale_up
 from gxsim.kube.scheduler import SchedulerProfile

@@ -5,32 +5,36 @@ nodes whose pods could fit elsewhere by their requests. It starts no removal whi
 """
 
 import math
-from collections import Counter
 from collections.abc import Iterator, Sequence
 
 import numpy as np
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S
 from gxsim.kube.controllers.disruption.eviction import Eviction
-from gxsim.kube.node_pools.budgets import EMPTY, UNDERUTILIZED, remaining_disruptions
-from gxsim.kube.node_pools.candidates import CheaperShapes, find_candidates
-from gxsim.kube.node_pools.disruption import Action, KeepCause, NodeDecision, Scope, pods_on, pods_to_move
+from gxsim.kube.node_pools.candidates import PriceList, RemovalPrecheck, find_usable_nodes
+from gxsim.kube.node_pools.capacity import pool_members
+from gxsim.kube.node_pools.consolidation import Command, Consolidator
+from gxsim.kube.node_pools.disruption import FAILED_TRIAL, Action, KeepCause, NodeDecision, Scope, pods_on, pods_to_move
 from gxsim.kube.node_pools.instances import retire
 from gxsim.kube.node_pools.scale_down import POLICIES
 from gxsim.kube.node_pools.scale_up import is_running, record_launch
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import CPU, ClusterState, Event
 from gxsim.kube.state.node_pools import PoolActivity, Removal, ScaleDownActivity
-from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Scaler, find_pool
+from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Scaler
 
-VALIDATION_S = 15.0  # consolidationTTL in karpenter pkg/controllers/disruption/consolidation.go
+POLLING_S, VALIDATION_S = 10.0, 15.0  # pollingPeriod and commandValidationDelay in karpenter pkg/controllers/disruption
+# Karpenter can disrupt a busy cluster without end. To bound the work of a replay, each look, trial and eviction uses up
+# simulated time. Once that is more than WORK_ALLOWANCE_S ahead of the clock, only empty nodes are removed.
+LOOK_WORK_S, TRIAL_WORK_S, EVICTION_WORK_S, WORK_ALLOWANCE_S = 10.0, 120.0, 120.0, 12 * 3600.0
+# These four apply to cluster-autoscaler.
 IDLE_S = 300.0  # assumed: after a look that finds nothing, changes are collected for this long
 MIN_BACK_OFF_S = 900.0  # assumed: a node whose trial fails waits this long, doubled each time until requests fall
 MIN_PAUSE_S = 1800.0  # assumed: the first pause after a drain that led to a new node
 RESUME_SHARE = 0.95  # assumed: pauses and back-offs end once CPU requests fall to this share of their peak
+
 MAX_DRAIN_S = 900.0  # assumed: a removal that takes longer is given up, and the node is uncordoned
 NODE_REMOVED = "ScaleDown"  # reason of the Event
-FAILED_TRIAL = (KeepCause.NO_FIT, KeepCause.NO_CHEAPER_NODE, KeepCause.SPOT_TO_SPOT, KeepCause.UNKNOWN_PRICE)
 TRANSIENT_CAUSES = (KeepCause.PDB, KeepCause.NODE_BUDGET, KeepCause.TOO_MANY_UNREADY)
 
 
@@ -44,7 +48,7 @@ class NodeRemover:
         self._launches = state.records.get_or_create(PoolActivity)
         self._start_unix_s = state.cluster.measured.replay_start_unix_s or 0.0
         self._seen = -1, -1
-        self._replacements = CheaperShapes([pool for pool in self._pools if pool.scaler is Scaler.KARPENTER])
+        self._prices = PriceList([pool for pool in self._pools if pool.scaler is Scaler.KARPENTER])
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Advance the removals that are under way, or start new ones. Return True if a node changed."""
@@ -92,7 +96,7 @@ class NodeRemover:
         """Start the removals that each running autoscaler decides on."""
         activity = self._activity
         activity.look_s, activity.awaits_change = math.inf, False
-        self._pause_futile_drains(state, now)
+        activity.idle_until_s = now + IDLE_S
         for scaler in POLICIES:
             pools = [pool for pool in self._pools if pool.scaler is scaler]
             if not pools or pools[0].autoscaler is None or activity.removing:
@@ -105,7 +109,7 @@ class NodeRemover:
                 self._scale_down_groups(state, pools, pools[0].autoscaler.flags, now)
         if activity.removing:
             self._wake_at(now + VALIDATION_S)
-        activity.idle_until_s = now if activity.removing else now + IDLE_S
+            activity.idle_until_s = now
 
     def _pause_futile_drains(self, state: ClusterState, now: float) -> None:
         """Pause drains if the last one led to a new node, for twice as long each time until requests fall.
@@ -126,7 +130,7 @@ class NodeRemover:
     def _decide(
         self, state: ClusterState, pools: Sequence[NodePool], nodes: Sequence[int], now: float
     ) -> Iterator[NodeDecision]:
-        """Yield the decisions to remove or replace some of *nodes*, and note what keeps the others."""
+        """Yield cluster-autoscaler's decisions to remove some of *nodes*, and note what keeps the others."""
         if not nodes:
             return
         back_offs, due = self._activity.back_offs, set[int]()
@@ -144,47 +148,57 @@ class NodeRemover:
                 _, last_s = back_offs.get(decision.node, (now, 0.0))
                 length_s = max(2 * last_s, MIN_BACK_OFF_S)
                 back_offs[decision.node] = now + length_s, length_s
-            if not causes:
+            if causes:
+                self._note_blockers(decision, now)
+            else:
                 yield decision
-            elif decision.action is Action.UNKNOWN and decision.pool:
-                self._activity.undecided.add(decision.pool.name)
-            elif causes.issubset(TRANSIENT_CAUSES):
-                self._activity.awaits_change = True
-                if KeepCause.NODE_BUDGET in causes and decision.pool and _has_scheduled_budget(decision.pool):
-                    self._wake_at(now + IDLE_S)
+
+    def _note_blockers(self, decision: NodeDecision, now: float) -> None:
+        """Record if a node stays only for lack of input, or arrange another look if its blockers may pass."""
+        causes = {blocker.cause for blocker in decision.blockers}
+        if decision.action is Action.UNKNOWN and decision.pool:
+            self._activity.undecided.add(decision.pool.name)
+        elif causes.issubset(TRANSIENT_CAUSES):
+            self._activity.awaits_change = True
+            if KeepCause.NODE_BUDGET in causes and decision.pool and _has_scheduled_budget(decision.pool):
+                self._wake_at(now + IDLE_S)
 
     def _consolidate(self, state: ClusterState, pools: Sequence[NodePool], now: float) -> None:
-        """Let Karpenter disrupt the nodes whose ``consolidateAfter`` has passed, within the budgets.
-
-        Empty nodes go together. Otherwise it carries out one decision and then looks again.
-        """
-        settled = []
+        """Begin Karpenter's next command on the healthy nodes whose ``consolidateAfter`` has passed."""
+        activity, candidates = self._activity, {}
+        resume_s = activity.work_until_s - WORK_ALLOWANCE_S
+        is_throttled = resume_s > now + TOLERANCE_S
+        is_usable = find_usable_nodes(state)
         for pool in pools:
             wait_s = (pool.disruption.consolidate_after_s if pool.disruption else 0.0) + VALIDATION_S
-            for node in find_candidates(state, pool, self._replacements):
-                ready_s = self._activity.pod_event_s[node] + wait_s
+            for node in filter(is_usable.item, pool_members(state, pool)):
+                ready_s = activity.pod_event_s[node] + wait_s
                 if ready_s <= now + TOLERANCE_S:
-                    settled.append(node)
-                else:
-                    self._wake_at(ready_s)
-        started, unix_s = Counter[str](), self._start_unix_s + now
-        for decision in self._decide(state, pools, settled, now):
-            assert decision.pool is not None
-            reason = UNDERUTILIZED if pods_to_move(state, [decision.node]) else EMPTY
-            allowed = remaining_disruptions(state, decision.pool, reason, unix_s)
-            if started and (reason != EMPTY or started[decision.pool.name] >= allowed):
-                break
-            started[decision.pool.name] += 1
-            self._begin(state, decision, now)
-            if reason != EMPTY or started[decision.pool.name] >= allowed:
-                break
+                    candidates[node] = pool
+                elif not is_throttled:
+                    self._wake_at(max(ready_s, now + POLLING_S))
+        look = Consolidator(state, candidates, self._profile, self._prices, self._start_unix_s + now)
+        if is_throttled:
+            command, activity.was_throttled = look.delete_empty(), True
+            self._wake_at(resume_s)
+        else:
+            command, activity.idle_until_s = look.find_command(), now
+            evictions = len(pods_to_move(state, command.nodes)) if command else 0
+            work_s = LOOK_WORK_S + TRIAL_WORK_S * look.trial_count + EVICTION_WORK_S * evictions
+            activity.work_until_s = max(activity.work_until_s, now) + work_s
+        for node, blockers in look.blockers.items():
+            self._note_blockers(NodeDecision(node=node, pool=candidates[node], blockers=blockers), now)
+        if command:
+            self._begin(state, command, now)
 
     def _scale_down_groups(
         self, state: ClusterState, pools: Sequence[NodePool], flags: AutoscalerFlags, now: float
     ) -> None:
         """Let cluster-autoscaler remove the nodes that have been unneeded for long enough since its last scale-up."""
         activity = self._activity
-        nodes = [node for pool in pools for node in find_candidates(state, pool, CheaperShapes(()))]
+        self._pause_futile_drains(state, now)
+        precheck = RemovalPrecheck(state)
+        nodes = [node for pool in pools for node in pool_members(state, pool) if precheck.may_fit([node])]
         unneeded = list(self._decide(state, pools, nodes, now))
         activity.unneeded_s = {decision.node: activity.unneeded_s.get(decision.node, now) for decision in unneeded}
         names = {pool.name for pool in pools}
@@ -201,19 +215,17 @@ class NodeRemover:
             drains += bool(pods_to_move(state, [decision.node]))
             if drains > flags.max_drain_parallelism or len(activity.removing) >= flags.max_scale_down_parallelism:
                 break
-            self._begin(state, decision, now)
+            self._begin(state, Command((decision.node,)), now)
 
     # ---- one removal
 
-    def _begin(self, state: ClusterState, decision: NodeDecision, now: float) -> None:
-        """Cordon the nodes of *decision*, and launch their replacement or else drain them."""
+    def _begin(self, state: ClusterState, command: Command, now: float) -> None:
+        """Cordon the nodes of *command*, and launch their replacement or else drain them."""
         awaits = ""
-        if offering := decision.replacement:
-            pool = find_pool(state.cluster.node_pools, offering.node) or decision.pool
-            assert pool is not None
-            record_launch(state, pool, offering, now)
+        if new := command.replacement:
+            record_launch(state, new.pool, new.offering, now)
             awaits = self._launches.starting[-1].node.name
-        for node in decision.merged or [decision.node]:
+        for node in command.nodes:
             state.cordon(node)
             retire(state, node)
             self._activity.removing[node] = Removal(now, awaits)

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from gxsim.kube.node_pools import consolidation, group_scale_down
+from gxsim.kube.node_pools import consolidation, group_scale_down, settling
 from gxsim.kube.node_pools.capacity import pool_members
 from gxsim.kube.node_pools.disruption import Blocker, KeepCause, NodeDecision, Scope
 from gxsim.kube.node_pools.scale_up import is_running
@@ -12,7 +12,7 @@ from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.node_pool import NodeAutoscaler, Scaler, find_pool
 
-POLICIES = {Scaler.KARPENTER: consolidation.decide, Scaler.CLUSTER_AUTOSCALER: group_scale_down.decide}
+POLICIES = {Scaler.KARPENTER: settling.decide, Scaler.CLUSTER_AUTOSCALER: group_scale_down.decide}
 MAX_TRIALS = 64  # nodes per autoscaler whose pods are tried on other nodes
 # The last version in which system pods keep their node however old they are.
 _DEFAULT_AUTOSCALER = NodeAutoscaler(scaler=Scaler.CLUSTER_AUTOSCALER, version=(1, 32))

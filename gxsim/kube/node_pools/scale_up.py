@@ -32,7 +32,8 @@ PROVISION_TIMEOUT_S = 900.0
 class PlannedNode:
     """A node that *pool* would launch for the pod rows ``pods``.
 
-    ``delay_s`` is the wait for its turn, because cluster-autoscaler grows one group per scan.
+    ``delay_s`` is the wait for its turn, because cluster-autoscaler grows one group per scan, and Karpenter plans in
+    rounds near a limit. ``options`` are all offerings that would hold the pods.
     """
 
     pool: NodePool
@@ -40,17 +41,19 @@ class PlannedNode:
     node: Node
     pods: tuple[int, ...]
     delay_s: float = 0.0
+    options: tuple[Offering, ...] = field(default=(), repr=False)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ScaleUpPlan:
     """The new ``nodes``, and every pool's refusal for each pod row that stays Pending.
 
-    A pod that is in neither fits on a node that exists or is starting.
+    A pod that is in neither fits on a node that is starting, or on one of the existing ``hosts``.
     """
 
     nodes: tuple[PlannedNode, ...] = ()
     refusals: Mapping[int, tuple[PoolRefusal, ...]] = field(default_factory=dict)
+    hosts: frozenset[int] = field(default=frozenset(), compare=False)
 
     @property
     def is_uncertain(self) -> bool:
@@ -114,10 +117,14 @@ def plan_scale_up(
             node=trial.offering_of(node).build_node(name_new_node(state, node.pool, number + position)),
             pods=tuple(originals[pod] for pod in node.pods),
             delay_s=node.delay_s,
+            options=tuple(trial.offerings[probe] for probe in node.probes.tolist()),
         )
         for position, node in enumerate(trial.new_nodes, 1)
     )
-    return ScaleUpPlan(nodes=tuple(nodes), refusals={originals[pod]: refusals[pod] for pod in sorted(refusals)})
+    hosts = frozenset(row for row in trial.state.pod_node[[*originals]].tolist() if 0 <= row < len(state.nodes))
+    return ScaleUpPlan(
+        nodes=tuple(nodes), refusals={originals[pod]: refusals[pod] for pod in sorted(refusals)}, hosts=hosts
+    )
 
 
 def can_trigger_scale_up(state: ClusterState, pod: int) -> bool:

@@ -68,6 +68,7 @@ class NewNode:
     requested: NDArray[np.int64]
     pods: list[int]
     delay_s: float = 0.0
+    has_fixed_site: bool = False  # True once its probes differ only in their instance type
 
 
 @dataclass(slots=True)
@@ -109,6 +110,9 @@ class Trial:
         self.offerings: dict[int, Offering] = {}  # by probe row
         self.probes: dict[str, NDArray[np.intp]] = {}  # rows by pool name
         self._spare_rows = defaultdict[int, list[int]](list)  # by probe row
+        self.evicted: set[int] = set()  # the replacements of pods on the nodes that are leaving
+        self._leaving = leaving
+        self.joined_count = len(state.nodes)
         self.host_count = len(state.nodes) + len(activity.starting)
         templates = [state.templates[row] for row in dict.fromkeys(state.pod_template[list(pods)].tolist())]
         added = [(launch.node, launch.offering) for launch in activity.starting]
@@ -170,11 +174,15 @@ class Trial:
 
     def unbind(self, pod: int) -> int:
         """Return *pod* if it is Pending. Otherwise delete it, and return the row of a Pending replacement."""
+        node = int(self.state.pod_node[pod])
         if self.state.pod_exists[pod]:
-            if self.state.pod_node[pod] == PENDING:
+            if node == PENDING:
                 return pod
             self.state.delete(pod)
-        return self.create_like(pod, self.template_of(pod))
+        replacement = self.create_like(pod, self.template_of(pod))
+        if node in self._leaving:
+            self.evicted.add(replacement)
+        return replacement
 
     def create_like(self, pod: int, template: PodTemplate) -> int:
         """Create a Pending pod with the name and owner of *pod* from *template*, and return its row."""
@@ -277,25 +285,6 @@ class Trial:
 
     def offering_of(self, node: NewNode) -> Offering:
         return self.offerings[int(node.probes[0])]
-
-
-def lacks_capacity(
-    state: ClusterState, pods: Sequence[int], leaving: Collection[int], profile: SchedulerProfile
-) -> bool:
-    """Return True if the requests alone show that the nodes other than *leaving* cannot take all *pods*.
-
-    False is inconclusive.
-    """
-    is_filtered = profile.filters is None or NodeResourcesFit.name in profile.filters
-    if not is_filtered or profile.ignored_resources or profile.ignored_resource_groups:
-        return False
-    is_host = state.node_exists.copy()
-    is_host[list(leaving)] = False
-    free = np.maximum(state.allocatable[is_host] - state.requested[is_host], 0)
-    requests = state.template_requests[state.pod_template[list(pods)]]
-    if (requests.sum(axis=0) > free.sum(axis=0)).any():
-        return True
-    return not (requests[:, np.newaxis] <= free).all(axis=2).any(axis=1).all()
 
 
 def add_offered_nodes(state: ClusterState, nodes: Sequence[tuple[Node, Offering]]) -> range:

@@ -63,6 +63,7 @@ class NodeTemplates:
         return Offering(
             node=node,
             price_per_hour=price.per_hour if price else None,
+            currency=price.currency if price else "",
             attach_limits=limits if attach_limit is None else dict.fromkeys(limits, attach_limit),
             topology_keys=csi_node.topology_keys if csi_node else {},
         )

@@ -1,7 +1,7 @@
 """Node pools: the nodes that Karpenter, cluster-autoscaler or the cloud can add, replace and remove."""
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
 from typing import NamedTuple
@@ -135,6 +135,7 @@ class Offering:
 
     node: Node
     price_per_hour: float | None = None
+    currency: str = ""
     attach_limits: Mapping[str, int] = field(default_factory=dict)
     topology_keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
@@ -273,6 +274,11 @@ class PoolRefusal(NamedTuple):
 def is_spot(node: Node) -> bool:
     """Return True for a Spot or preemptible instance of any provider."""
     return any(node.labels.get(key, "").lower() == value for key, value in SPOT_LABELS.items())
+
+
+def has_one_currency(offerings: Iterable[Offering]) -> bool:
+    """Return True if the prices of *offerings* can be compared. A price without a currency has that of the others."""
+    return len({offering.currency for offering in offerings} - {""}) <= 1
 
 
 def is_instance_label(key: str) -> bool:

@@ -283,7 +283,7 @@ class ReplayResults:
         price = checked_price(self.state.nodes[0])
         return {
             "hours": horizon_s / 3600,
-            "cost": None if cost is None else round(cost, 2),
+            "cost": None if cost is None else round(cost, 4),
             "cost_per_month": None
             if cost is None or horizon_s < DAY_S
             else round(cost * HOURS_PER_MONTH * 3600 / horizon_s, 2),
