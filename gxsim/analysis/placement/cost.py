@@ -6,17 +6,25 @@ from typing import Any
 from gxsim.loader.nodes.prices import checked_price, monthly_cost
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.node_pool import is_spot
 
 BEFORE, ADDED, REMOVED, AFTER = "before", "added", "removed", "after"
+SETTLED = "settled"
 COST = TableSchema(
     "cost",
     "What the nodes cost, by their own prices or the list prices of their machine types",
     (
-        Column("which", str, "The nodes before the change, those that it adds or removes, and those after it", "Nodes"),
+        Column(
+            "which",
+            str,
+            "The nodes before the change, those that it adds or removes, and those after it; settled: after scale-down",
+            "Nodes",
+        ),
         Column("nodes", int, "How many these are", "Number"),
         Column("without_price", int, "How many of them have no price", "Without a price"),
         Column("cost_per_month", float, "What they cost; empty: unknown, or in several currencies", "Cost/month"),
         Column("currency", str, "Currency of the cost; empty: the prices name none"),
+        Column("spot_on_demand", int, "How many of them are Spot nodes that are counted at the on-demand list price"),
     ),
     given_by=("gxsim diff", "gxsim whatif"),
 )
@@ -30,7 +38,22 @@ def cost_table(old: Sequence[Node], new: Sequence[Node]) -> Table:
     before, after = ({node.name for node in nodes} for nodes in (old, new))
     added, removed = [node for node in new if node.name not in before], [node for node in old if node.name not in after]
     parts = {BEFORE: old, ADDED: added, REMOVED: removed, AFTER: new}
-    return COST.table({"which": which, **summarise_cost(nodes)} for which, nodes in parts.items())
+    return COST.table(_build_row(which, nodes) for which, nodes in parts.items())
+
+
+def add_settled_cost(cost: Table, nodes: Sequence[Node]) -> Table:
+    """Add a row to the table *cost* for the *nodes* that are left once the autoscalers have scaled down."""
+    return COST.table([*cost.rows(), _build_row(SETTLED, nodes)])
+
+
+def _build_row(which: str, nodes: Sequence[Node]) -> dict[str, Any]:
+    return {"which": which, **summarise_cost(nodes), "spot_on_demand": sum(map(is_spot_at_list_price, nodes))}
+
+
+def is_spot_at_list_price(node: Node) -> bool:
+    """Return True for a Spot node without a price of its own, which counts at the higher on-demand price."""
+    price = checked_price(node)
+    return is_spot(node) and price is not None and bool(price.listed)
 
 
 def summarise_cost(nodes: Sequence[Node]) -> dict[str, Any]:

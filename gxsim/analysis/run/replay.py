@@ -15,12 +15,13 @@ from gxsim.analysis.outage.find_impacts import find_impacts, judge_preexisting, 
 from gxsim.analysis.outage.impact import Effect, Impact, impacts_table, object_ref, worst_verdict
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.overloads import judge_overload
+from gxsim.analysis.placement.cost import is_spot_at_list_price
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.scenario.simulate import LazyRun
 from gxsim.kube.node_pools.scale_up import PROVISION_TIMEOUT_S
+from gxsim.kube.state.node_pools import ScaleDownActivity
 from gxsim.loader.case import Case
 from gxsim.model.base.table import SOONEST_S, Table
-from gxsim.model.k8s.node_pool import is_spot
 from gxsim.simulation.dependencies.outages import find_outages
 from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.replay import ReplayResults
@@ -44,6 +45,8 @@ class Replay(CommandResult):
         The pools that kept a node only because a setting or a price is unknown.
     missed_faults : tuple of str
         The faults that hit no node, such as one on a node that its autoscaler had removed.
+    is_throttled : bool
+        Whether drains were delayed to bound the work of the replay.
     """
 
     case: Case
@@ -55,6 +58,7 @@ class Replay(CommandResult):
     undecided_pools: tuple[str, ...]
     missed_faults: tuple[str, ...]
     has_spot_nodes: bool
+    is_throttled: bool = False
 
     @property
     def totals(self) -> dict[str, Any]:
@@ -99,7 +103,8 @@ def replay(case: Input, *, seed: int | None = None, namespace: str = "") -> Repl
         unfollowed_hpas=results.unfollowed_hpas,
         undecided_pools=results.undecided_pools,
         missed_faults=results.missed_faults,
-        has_spot_nodes=any(map(is_spot, state.nodes)),
+        has_spot_nodes=any(map(is_spot_at_list_price, state.nodes)),
+        is_throttled=state.records.read(ScaleDownActivity).was_throttled,
     )
 
 

@@ -32,6 +32,7 @@ from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import combine_steps
 from gxsim.analysis.headroom.quality import measure_quality
 from gxsim.analysis.headroom.requested_increment import median_pod
+from gxsim.analysis.placement.cost import add_settled_cost
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
@@ -39,7 +40,7 @@ from gxsim.analysis.placement.scale_down import build_scale_down_table, describe
 from gxsim.analysis.review.diff import DiffResult, diff_revisions
 from gxsim.analysis.review.findings import has_failing_finding
 from gxsim.kube.node_pools.disruption import NodeDecision
-from gxsim.kube.node_pools.scale_down import plan_scale_down
+from gxsim.kube.node_pools.scale_down import list_settled_nodes, plan_scale_down
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
@@ -146,6 +147,13 @@ class WhatIf(CommandResult):
         return build_scale_down_table(self.after.state, self._decisions) if self._decisions else None
 
     @cached_property
+    def cost(self) -> Table:
+        """The cost of the nodes before and after the changes, and once any autoscalers have scaled down."""
+        if not self._decisions:
+            return self.difference.cost
+        return add_settled_cost(self.difference.cost, list_settled_nodes(self.after.state, self._decisions))
+
+    @cached_property
     def _decisions(self) -> list[NodeDecision]:
         state = self.after.state
         is_scaled = any(pool.autoscaler and any(map(pool.has, state.nodes)) for pool in state.cluster.node_pools)
@@ -191,7 +199,7 @@ class WhatIf(CommandResult):
             **tables_by_name(self.figures, self.steps),
             **self.difference.tables,
             **tables_by_name(self.emptying, self.findings, self.races),
-            **(tables_by_name(self.scale_down) if self.scale_down else {}),
+            **(tables_by_name(self.scale_down, self.cost) if self.scale_down else {}),
         }
 
     def more_waiting(self, namespace: str = "") -> int:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from gxsim.cli.common.advice import Advise, Changes
+from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables, echo
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.errors import ScenarioError
@@ -28,6 +29,7 @@ REPLAY_HELP = "Follow the usage series in the input with HPAs and node autoscale
 
 
 @with_view()
+@with_edits
 def run(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -50,16 +52,18 @@ def run(
     changes: Changes = None,
     advise: Advise = None,
     *,
+    edits: Edits,
     view: View,
 ) -> None:
     """Simulate a scenario and check its expectations.
 
-    The status word rates the impact on the cluster, whether or not the scenario expects it.
+    The status word rates the impact on the cluster, whether or not the scenario expects it. The options that
+    change the cluster, such as --set and --remove-node, apply to a replay.
 
     Exits with 1 if an expectation fails in any run. With -n, only that namespace and cluster-wide objects count.
     """
     from gxsim.analysis.run.run import run as run_scenario
-    from gxsim.cli.common.output import case_from
+    from gxsim.cli.common.output import case_from, variables_of
     from gxsim.report.page import files
     from gxsim.util.atomic_write import check_folder
 
@@ -74,7 +78,10 @@ def run(
         }
         if option := next((name for name, is_given in others.items() if is_given), None):
             raise ScenarioError(option, "does not apply to a replay; vary its settings with gxsim sweep")
+        case = edits.made_to(case, view, variables_of(set_var), strict=strict)
         raise typer.Exit(0 if _run_replay(case, view, seed, out, has_page=report) else 1)
+    if option := next((flag for flag, texts in edits.options.items() if texts), None):
+        raise ScenarioError(option, "applies only to a replay; add --replay, or change the scenario's input")
     if case.document is None:
         raise _missing_scenario(case, [*filter(None, [scenario]), *map(str, filename or ())])
     name = f"{case.scenario.name}-changed" if changes else case.scenario.name

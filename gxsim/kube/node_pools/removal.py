@@ -124,7 +124,7 @@ class NodeRemover:
             activity.back_offs.clear()
         elif self._launches.launch_count > activity.launches_at_drain:
             activity.pause_s = max(2 * activity.pause_s, MIN_PAUSE_S)
-            activity.paused_until_s = now + activity.pause_s
+            activity.paused_until_s, activity.was_throttled = now + activity.pause_s, True
         activity.launches_at_drain = math.inf
 
     def _decide(

@@ -1,6 +1,6 @@
 """Predict which nodes the autoscalers remove if nothing else changes, and why they keep the others."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 
@@ -10,6 +10,7 @@ from gxsim.kube.node_pools.disruption import Blocker, KeepCause, NodeDecision, S
 from gxsim.kube.node_pools.scale_up import is_running
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.kube.state import ClusterState
+from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import NodeAutoscaler, Scaler, find_pool
 
 POLICIES = {Scaler.KARPENTER: settling.decide, Scaler.CLUSTER_AUTOSCALER: group_scale_down.decide}
@@ -35,6 +36,15 @@ def plan_scale_down(state: ClusterState, profile: SchedulerProfile = DEFAULT_PRO
         decisions.get(node) or NodeDecision(node=node, pool=find_pool(pools, state.nodes[node]), blockers=unmanaged)
         for node in np.flatnonzero(state.node_exists).tolist()
     ]
+
+
+def list_settled_nodes(state: ClusterState, decisions: Sequence[NodeDecision]) -> list[Node]:
+    """List the nodes that *decisions* keep, and the replacements of the others."""
+    kept = [state.nodes[decision.node] for decision in decisions if decision.blockers]
+    new = {
+        decision.merged or decision.node: decision.replacement.node for decision in decisions if decision.replacement
+    }
+    return [*kept, *new.values()]
 
 
 def find_eviction_blockers(state: ClusterState, node: int) -> Iterator[Blocker]:

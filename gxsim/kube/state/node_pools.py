@@ -54,7 +54,7 @@ class ScaleDownActivity:
     paused_until_s: float = 0.0
     peak_requested_milli: int = 0  # The most requested CPU since a pause was last lifted.
     work_until_s: float = 0.0  # The simulated time that Karpenter's looks have used up.
-    was_throttled: bool = False  # Consolidation was delayed to bound the work.
+    was_throttled: bool = False  # Drains were delayed to bound the work.
     removing: dict[int, Removal] = field(default_factory=dict)
     evicted: list[int] = field(default_factory=list)
     removed: list[int] = field(default_factory=list)

@@ -9,6 +9,7 @@ from gxsim.kube.node_pools.disruption import Action, KeepCause
 from gxsim.kube.node_pools.drift import DELETED
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names, join_nodes
+from gxsim.report.common.cost import settled_cost_lines
 from gxsim.report.text.formatting import approximate_duration, counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 
@@ -70,6 +71,19 @@ def scale_down_facts(scale_down: Table) -> Iterator[str]:
     leaving = (node for node in scale_down.rows() if node["action"] == Action.REMOVE and node["to_move"])
     if node := next(leaving, None):
         yield f"See what a removal interrupts with --remove-node {node['node']}."
+
+
+def settled_facts(scale_down: Table, cost: Table) -> list[str]:
+    """Give the nodes and the cost that are left after the scale-down."""
+    return settled_cost_lines(cost, may_be_lower=Action.UNKNOWN in scale_down.columns["action"])
+
+
+def keeping_facts(scale_down: Table) -> Iterator[str]:
+    """Yield what keeps the first node that stays for the sake of certain pods."""
+    kept = [node for node in scale_down.rows() if node["action"] == Action.KEEP and node["workloads"]]
+    if kept:
+        others = f"; {len(kept) - 1} more: -v" if kept[1:] else "."
+        yield f"{kept[0]['node']} stays: {_with_workloads(kept[0])}{others}"
 
 
 def drift_facts(drifted: Table | None) -> Iterator[str]:

@@ -8,6 +8,7 @@ from gxsim.analysis.run.replay import Replay
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.report.common.answer import Answer
+from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.impacts import full_title
 from gxsim.report.text.grid import Grid, Heading, headings, row
@@ -97,12 +98,12 @@ def _describe_unknowns(result: Replay) -> Iterator[str]:
 
 
 def _caveats(result: Replay) -> Iterator[str]:
-    if result.totals["evictions"]:
-        yield "Drains pause after one that leads to a new node, so a real autoscaler may evict more pods."
+    if result.is_throttled:
+        yield "Scale-down was slowed to bound the work, so a real autoscaler may evict more pods."
     if result.totals["cost"] is None:
         yield "The cost is unknown. Give each node a price in one currency, with the annotation gxsim/price."
     elif result.has_spot_nodes:
-        yield "Spot nodes are counted at on-demand prices."
+        yield SPOT_ON_DEMAND
 
 
 def _minutes(minutes: float) -> str:

@@ -20,9 +20,11 @@ from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
 from gxsim.report.capacity.scale_down import (
     drift_facts,
     drift_grids,
+    keeping_facts,
     scale_down_facts,
     scale_down_grid,
     scale_down_headline,
+    settled_facts,
 )
 from gxsim.report.capacity.whatif import (
     effects_grid,
@@ -68,7 +70,11 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
             answer,
             headline=scale_down_headline(result.scale_down),
             table=scale_down_grid(result.scale_down),
-            facts=[*scale_down_facts(result.scale_down), NO_CHANGE_HINT],
+            facts=[
+                *settled_facts(result.scale_down, result.cost),
+                *scale_down_facts(result.scale_down),
+                NO_CHANGE_HINT,
+            ],
             details=lambda: [emptying_grid(result)],
         )
     if not len(result.steps):
@@ -93,7 +99,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
             *pool_facts(difference.new_nodes, difference.pool_refusals, with_price=False),
             *_outage_facts(difference),
             *_capacity_facts(result, review),
-            *cost_lines(difference.cost, unknown=False),
+            *_cost_facts(result),
         ],
         fixes=[*_fixes(review, difference), *race_fixes(races)],
         next_command=_next_command(review, difference),
@@ -106,6 +112,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
             *race_grids(races),
             *drift_grids(difference.drifted_nodes),
             *pool_grids(difference.new_nodes, difference.pool_refusals),
+            *([scale_down_grid(result.scale_down)] if result.scale_down else ()),
             *_details(result, review),
         ],
     )
@@ -197,6 +204,14 @@ def _rounded_summary(finding: Finding, difference: Difference) -> str:
         if outage["service"] == finding.object and (downtime_s := outage["none_s"]):
             summary = summary.replace(f" {duration(downtime_s)} ", f" {approximate_duration(downtime_s)} ")
     return summary
+
+
+def _cost_facts(result: WhatIf) -> list[str]:
+    """Give the cost right after the change, and once any autoscalers have scaled down."""
+    facts = cost_lines(result.difference.cost, unknown=False)
+    if result.scale_down:
+        facts += [*settled_facts(result.scale_down, result.cost), *keeping_facts(result.scale_down)]
+    return list(dict.fromkeys(facts))
 
 
 def _cause_facts(difference: Difference) -> Iterator[str]:

@@ -1,13 +1,15 @@
 """Describe how a change of nodes affects the monthly cost."""
 
-from gxsim.analysis.placement.cost import ADDED, AFTER, BEFORE, REMOVED
+from gxsim.analysis.placement.cost import ADDED, AFTER, BEFORE, REMOVED, SETTLED
 from gxsim.loader.nodes.prices import PRICE, format_money
 from gxsim.model.base.table import Table
 from gxsim.util.units import counted
 
+SPOT_ON_DEMAND = "Spot nodes are counted at on-demand prices."
+
 
 def cost_lines(cost: Table, *, unknown: bool = True) -> list[str]:
-    """Summarise the monthly cost before and after in one line. The list is empty if no node is added or removed.
+    """Summarise the monthly cost before and after. The list is empty if no node is added or removed.
 
     If none of the added or removed nodes has a price, the line is returned only when *unknown* is True.
     """
@@ -20,4 +22,20 @@ def cost_lines(cost: Table, *, unknown: bool = True) -> list[str]:
         return [f"Cost is unknown. Set an hourly price with price= or the {PRICE} annotation."]
     amounts = {which: format_money(row["cost_per_month"], row["currency"]) for which, row in rows.items()}
     changes = "; ".join(f"{counted(rows[which]['nodes'], 'node')} {which}: {amounts[which]}" for which in changed)
-    return [f"Monthly cost: {amounts[BEFORE]} → {amounts[AFTER]} ({changes})."]
+    return [f"Monthly cost: {amounts[BEFORE]} → {amounts[AFTER]} ({changes}).", *_spot_lines(cost)]
+
+
+def settled_cost_lines(cost: Table, *, may_be_lower: bool) -> list[str]:
+    """Say how many nodes are left once the autoscalers have scaled down, and what they cost."""
+    rows = {row["which"]: row for row in cost.rows()}
+    before, settled = rows[BEFORE], rows[SETTLED]
+    nodes = f"Once scale-down settles: {counted(settled['nodes'], 'node')}"
+    if settled["cost_per_month"] is None:
+        return [f"{nodes}."]
+    old, new = (format_money(row["cost_per_month"], row["currency"]) for row in (before, settled))
+    bound = "at most " if may_be_lower else ""
+    return [f"{nodes} for {bound}{new} a month (today: {old}).", *_spot_lines(cost)]
+
+
+def _spot_lines(cost: Table) -> list[str]:
+    return [SPOT_ON_DEMAND] if any(cost.columns["spot_on_demand"]) else []

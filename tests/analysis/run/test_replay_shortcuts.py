@@ -7,12 +7,9 @@ import gxsim
 from benchmarks.production import write_cluster, write_usage_series
 from gxsim.analysis.run.replay import replay
 from gxsim.kube.controllers.hpa import controller as hpa
-from gxsim.kube.node_pools import consolidation, removal, scale_up, trial
-from gxsim.kube.node_pools.candidates import CheaperShapes, _list_cheaper_shapes, find_candidates
-from gxsim.kube.node_pools.capacity import pool_members
-from gxsim.kube.node_pools.disruption import evacuate, pods_to_move
+from gxsim.kube.node_pools import consolidation, scale_up, trial
+from gxsim.kube.node_pools.candidates import PriceList, RemovalPrecheck
 from gxsim.kube.scheduler import DEFAULT_PROFILE
-from gxsim.kube.state import CPU, MEMORY, READY
 from gxsim.kube.state.autoscaling import replica_changes
 from tests.support.node_pools import app, karpenter_node, node_pool
 from tests.support.replays import ON_DEMAND, karpenter_cluster, square_wave, write_input
@@ -21,25 +18,6 @@ from tests.support.sampling import examples, slow_except
 
 def scan_for_first_outside(rates, is_outside):
     return next((index for index, rate in enumerate(rates.tolist()) if is_outside(rate)), len(rates))
-
-
-def pack_each_node(state, pool, replacing):
-    """Yield the candidates without bounds, by packing the pods of every node."""
-    is_usable = state.node_exists & (state.node_ready == READY) & (state.node_down == 0) & ~state.unschedulable
-    for row in filter(is_usable.item, pool_members(state, pool)):
-        others = [other for other in np.flatnonzero(is_usable) if other != row]
-        free = np.maximum(state.allocatable[others] - state.requested[others], 0)
-        requests = state.template_requests[state.pod_template[pods_to_move(state, [row])]]
-        left = np.zeros_like(state.requested[row])
-        for request in requests[np.argsort(-requests[:, CPU], kind="stable")]:
-            if len(hosts := np.flatnonzero((free >= request).all(axis=1))):
-                free[hosts[0]] -= request
-            else:
-                left += request
-        needed = (left + state.requested[row] - requests.sum(axis=0))[[CPU, MEMORY]]
-        shapes = _list_cheaper_shapes(replacing.pools, state.nodes[row])
-        if not left.any() or any((needed <= shape).all() for shape in shapes):
-            yield row
 
 
 def wake_all_hpas(controller, state, find_affected=hpa.HorizontalAutoscaler._find_affected, **options):
@@ -64,15 +42,14 @@ def random_state(folder, seed):
 
 
 @pytest.mark.parametrize("seed", slow_except([0, 1], range(examples(45))))
-def test_bounds_on_requests_agree_with_packing_and_with_the_scheduler(tmp_path, seed):
+def test_precheck_on_requests_agrees_with_the_solver(tmp_path, seed):
     state = random_state(tmp_path, seed)
-    pools = state.cluster.node_pools
-    for replacing in (CheaperShapes(pools), CheaperShapes(())):
-        assert [*find_candidates(state, pools[0], replacing)] == [*pack_each_node(state, pools[0], replacing)]
-    for node in range(len(state.nodes)):
-        pods = pods_to_move(state, [node])
-        if trial.lacks_capacity(state, pods, [node], DEFAULT_PROFILE):
-            assert evacuate(state, [node], pods, DEFAULT_PROFILE, ()).left
+    pools, nodes = state.cluster.node_pools, range(len(state.nodes))
+    look = consolidation.Consolidator(state, dict.fromkeys(nodes, pools[0]), DEFAULT_PROFILE, PriceList(pools), None)
+    for node in nodes:
+        command = look.try_single(node)
+        assert look.may_fit([node]) == (command is not None)
+        assert RemovalPrecheck(state).may_fit([node]) == (command is not None and command.replacement is None)
 
 
 def test_bisection_finds_the_first_rate_outside_an_interval():
@@ -119,8 +96,6 @@ def test_replay_equals_one_without_shortcuts(tmp_path, monkeypatch, seed):
     provision, copy = scale_up.karpenter.provision, trial.trial_state
     monkeypatch.setattr(scale_up.karpenter, "provision", lambda *arguments: provision(*arguments[:3]))
     monkeypatch.setattr(trial, "trial_state", lambda state, **_: copy(state))
-    monkeypatch.setattr(consolidation, "lacks_capacity", lambda *_: False)
-    monkeypatch.setattr(removal, "find_candidates", pack_each_node)
     monkeypatch.setattr(hpa, "find_first_outside", scan_for_first_outside)
     monkeypatch.setattr(hpa.HorizontalAutoscaler, "keep_for_new_nodes", lambda *_: None)
     monkeypatch.setattr(hpa.HorizontalAutoscaler, "due", lambda self, _, now: self._find_next_sync_s(now))
