@@ -205,6 +205,10 @@ def headroom(
     answer = compute_headroom(
         placed.state, increment, placed.case.model, search, label=by, offers=offers, usage=usage, load_scope=scope
     )
+    if answer.load:
+        from gxsim.analysis.headroom.confirmation import confirm_load_limits  # start-up time
+
+        answer = replace(answer, load=confirm_load_limits(placed, answer.load))
     if answer.load and answer.is_about_load:
         notes = (*notes, *answer.load.notes)
     notes = (*notes, *skipped_failure_notes(answer.skipped_nodes))

@@ -1,0 +1,127 @@
+"""Confirm the load limits under failures with the evaluator, and lower those that it contradicts.
+
+``load_limits`` places pods without a clock. In a run, HPAs add them in steps, so they can land on other nodes.
+"""
+
+from bisect import bisect_right
+from dataclasses import replace
+
+from gxsim.analysis.core.case import with_settled_hpas
+from gxsim.analysis.core.failures import Failure, FailureKind, fail_nodes, zone_failures
+from gxsim.analysis.core.reschedule import choose_node_sets
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.core.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, estimate_work
+from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.headroom.load_limits import (
+    FACTORS,
+    N_MINUS_1,
+    NOW,
+    TODAY,
+    LoadLimit,
+    LoadLimits,
+    OverloadedWorkload,
+)
+from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.placement.place import Placed
+from gxsim.kube.controllers.hpa.steady_state import find_steady_states
+from gxsim.kube.demand.workloads import get_demand
+from gxsim.kube.state import ClusterState
+from gxsim.simulation.results.overloads import Overload
+
+RUNS_PER_FACTOR = 3  # the change of load, the baseline and the failure
+
+
+def confirm_load_limits(placed: Placed, load: LoadLimits, budget: WorkBudget | None = None) -> LoadLimits:
+    """Simulate the limiting failure of each situation at its factors, as ``lose --load`` does, and keep the lower."""
+    if placed.state.cluster.has_placeholder_nodes:
+        return load
+    budget = budget or WorkBudget()
+    runs, limits = _LoadedRuns(placed, load.scope, budget), dict(load.limits)
+    for situation, limit in load.limits.items():
+        if situation == NOW or limit.is_lower_bound:
+            continue
+        failure = limit.failure or _find_largest_failure(placed.state, situation)
+        confirmed = runs.confirm(limit, failure, is_sustained=False)
+        sustained = runs.confirm(limit.sustained, limit.sustained.failure or failure, is_sustained=True)
+        lower = min(confirmed, sustained, key=lambda entry: entry.factor)
+        limits[situation] = replace(
+            limit,
+            factor=lower.factor,
+            overloaded=lower.overloaded,
+            failure=lower.failure,
+            recovered=sustained if sustained.factor > lower.factor else None,
+        )
+    return replace(load, limits=limits, notes=(*load.notes, *budget.notes[:1]))
+
+
+def _find_largest_failure(state: ClusterState, situation: str) -> Failure:
+    if situation == N_MINUS_1:
+        return fail_nodes(state, choose_node_sets(state, 1, 1)[0])
+    return max(zone_failures(state), key=lambda zone: len(zone.nodes))
+
+
+class _LoadedRuns:
+    """Simulates failures under a factor on the load in *scope*. Factors are given by their index in ``FACTORS``."""
+
+    def __init__(self, placed: Placed, scope: LoadScope, budget: WorkBudget):
+        self._placed, self._scope, self._budget = placed, scope, budget
+        self._demand = get_demand(placed.state, placed.case.model.usage)
+        self._sweeps: dict[int, FailureSweep] = {}
+        doubled = scope.times(2.0)
+        self._following = {
+            entry.workload.key
+            for entry in self._demand.entries
+            if doubled.factor(entry.workload.key, follows_load=entry.follows_load) > 1
+        }
+
+    def confirm(self, limit: LoadLimit, failure: Failure, *, is_sustained: bool) -> LoadLimit:
+        """Lower *limit* until *failure* causes no overload. If it *is_sustained*, only a permanent one counts."""
+        index = FACTORS.index(limit.factor)
+        if not index or limit.is_lower_bound:
+            return limit
+        if not self._budget.can_afford(self._estimate_work(index, failure)):
+            remedy = f"it is calculated; simulate it with gxsim lose {failure.name} --load {self._load_text(index)}"
+            self._budget.note_skipped(f"the load factor with {failure.name} down", remedy)
+            return limit
+        while index and (overloads := self._find_overloads(index, failure, is_sustained=is_sustained)):
+            # Next, try the load that the same pods would just carry, but at least half.
+            saturation = max(overload.saturation for overload in overloads)
+            carried = bisect_right(FACTORS, FACTORS[index] / min(saturation, 2.0)) - 1
+            index = max(min(carried, index - 1), TODAY if index > TODAY else 0)
+            overloaded = [OverloadedWorkload(overload.workload, overload.cause) for overload in overloads]
+            limit = LoadLimit(factor=FACTORS[index], overloaded=overloaded, failure=failure)
+        return limit
+
+    def _find_overloads(self, index: int, failure: Failure, *, is_sustained: bool) -> list[Overload]:
+        self._budget.charge(self._estimate_work(index, failure))
+        if index not in self._sweeps:
+            case = apply_changes(self._placed.case, {} if index == TODAY else {"load": self._load_text(index)})
+            self._sweeps[index] = FailureSweep(SimulationStart(with_settled_hpas(case)))
+        sweep = self._sweeps[index]
+        return [
+            impact.details["overload"]
+            for impact in sweep.evaluate(self._translate(failure, sweep.start.state)).impacts
+            if impact.is_overload and impact.name in self._following and (impact.is_permanent or not is_sustained)
+        ]
+
+    def _translate(self, failure: Failure, state: ClusterState) -> Failure:
+        """Return *failure* for *state*, in which node pools may have added nodes."""
+        if failure.kind is FailureKind.ZONE:
+            return next(zone for zone in zone_failures(state) if zone.name == failure.name)
+        return fail_nodes(state, tuple(state.node_index[self._placed.state.nodes[row].name] for row in failure.nodes))
+
+    def _load_text(self, index: int) -> str:
+        name = self._scope.workload or self._scope.namespace
+        return f"{name}={FACTORS[index]:g}x" if name else f"{FACTORS[index]:g}x"
+
+    def _estimate_work(self, index: int, failure: Failure) -> int:
+        state, sweep = self._placed.state, self._sweeps.get(index)
+        if sweep is not None:
+            failure = self._translate(failure, sweep.start.state)
+            return 0 if failure in sweep.simulated else sweep.estimate_work(failure)
+        loaded = self._demand.with_load(self._scope.times(FACTORS[index]))
+        hpas = find_steady_states(state.cluster, loaded, self._placed.case.model.control_plane)
+        pods = sum(steady.replicas for steady in hpas.values())
+        pods += int(state.pod_active.sum()) * len(failure.nodes) // len(state.nodes)
+        return RUNS_PER_FACTOR * estimate_work(state) + WORK_PER_DISPLACED_POD * pods
