@@ -2,6 +2,7 @@
 
 import math
 import random
+from dataclasses import replace
 
 import pytest
 
@@ -9,7 +10,9 @@ import gxsim
 from gxsim.analysis.core.failures import node_failures, zone_failures
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.headroom.confirmation import confirm_load_limits
 from gxsim.analysis.headroom.load_limits import FACTORS, N_MINUS_1, NOW, ZONE_DOWN
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.model.base.notes import GapReason
@@ -41,6 +44,16 @@ def test_fixed_replicas_are_limited_by_their_cpu_limit(tmp_path, request):
     assert [row["workload"] for row in result.tables["load"].rows()] == ["shop/web"] * 3
     assert_fits_screen(screen(result))
     assert_transcript(request, "headroom-load", screen(result))
+
+
+def test_a_factor_that_the_simulation_contradicts_is_lowered(tmp_path):
+    case = load_cluster(tmp_path, *web(400, pod_spec=EVICTABLE))
+    load, placed = gxsim.headroom(case).load, gxsim.place(case)
+    hopeful = replace(load, limits={N_MINUS_1: replace(load.limits[N_MINUS_1], factor=2.4)})
+    limit = confirm_load_limits(placed, hopeful).limits[N_MINUS_1]
+    assert (limit.factor, limit.sustained.factor) == (2.05, 2.5)
+    unconfirmed = confirm_load_limits(placed, hopeful, WorkBudget(0))
+    assert (unconfirmed.limits[N_MINUS_1].factor, len(unconfirmed.notes)) == (2.4, len(load.notes) + 1)
 
 
 @pytest.mark.parametrize(

@@ -1,10 +1,10 @@
 """The back-offs of node removal in a replay."""
 
 import gxsim
-from gxsim.kube.node_pools.removal import MAX_DRAIN_S, MIN_BACK_OFF_S, MIN_PAUSE_S, NodeRemover
+from gxsim.kube.node_pools.removal import MAX_DRAIN_S, MIN_BACK_OFF_S, MIN_PAUSE_S, WORK_ALLOWANCE_S, NodeRemover
 from gxsim.kube.scheduler import DEFAULT_PROFILE
 from gxsim.kube.state.node_pools import PoolActivity, ScaleDownActivity
-from tests.support.node_pools import app, karpenter_node, node_pool
+from tests.support.node_pools import app, autoscaler_status, eks_node, karpenter_node, node_pool
 from tests.support.replays import ON_DEMAND, write_input
 
 START_S = 60.0  # after the validation period
@@ -26,11 +26,12 @@ class StuckEvictions:
 class Autoscaler:
     """A NodeRemover on two nodes with one small pod each. If *is_pinned*, each pod fits only on its own node."""
 
-    def __init__(self, folder, *, is_pinned=False):
-        objects = [node_pool("general", ON_DEMAND)]
+    def __init__(self, folder, *, is_pinned=False, is_karpenter=False):
+        objects = [node_pool("general", ON_DEMAND) if is_karpenter else autoscaler_status(workers=(0, 2, 9))]
+        build_node = karpenter_node if is_karpenter else eks_node
         for name in ("web", "cart"):
             pod_spec = {"nodeSelector": {"runs": name}} if is_pinned else {}
-            objects += [karpenter_node(name, labels={"runs": name}), *app(name, [name], "500m", pod_spec=pod_spec)]
+            objects += [build_node(name, labels={"runs": name}), *app(name, [name], "500m", pod_spec=pod_spec)]
         snapshot, _ = write_input(folder, objects, {})
         scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"horizon": "1s"}}
         self.state, self.evictions = gxsim.simulate([snapshot, scenario]).state, StuckEvictions()
@@ -41,6 +42,7 @@ class Autoscaler:
     def look(self, now):
         """Let the autoscaler look at *now*, as after a change, and return True if it began a removal."""
         self.activity.look_s = now
+        self.activity.unneeded_s = dict.fromkeys((0, 1), -3600.0)
         return self.remover.reconcile(self.state, now)
 
     def drain_in_vain(self, now):
@@ -88,6 +90,20 @@ def test_pause_ends_when_requests_fall(tmp_path):
     assert not autoscaler.look(now)
     autoscaler.let_requests_fall()
     assert autoscaler.look(now + 1)
+
+
+def test_karpenter_does_not_pause_after_a_drain_that_led_to_a_new_node(tmp_path):
+    autoscaler = Autoscaler(tmp_path, is_karpenter=True)
+    assert autoscaler.look(autoscaler.drain_in_vain(START_S))
+    assert not autoscaler.activity.was_throttled
+
+
+def test_karpenter_waits_once_its_work_is_used_up(tmp_path):
+    autoscaler = Autoscaler(tmp_path, is_karpenter=True)
+    autoscaler.activity.work_until_s = WORK_ALLOWANCE_S + 500
+    assert not autoscaler.look(START_S)
+    assert (autoscaler.activity.was_throttled, autoscaler.remover.due(autoscaler.state, START_S)) == (True, 500)
+    assert autoscaler.look(500)
 
 
 def test_stuck_drain_is_given_up_without_a_pause(tmp_path):

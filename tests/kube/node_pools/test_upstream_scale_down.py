@@ -286,7 +286,7 @@ def test_a_dearer_node_is_no_replacement(tmp_path):
 
 @pytest.mark.parametrize(
     ("machine", "expected"),
-    [("dear", ["remove", "remove", "replace by cheap"]), ("cheap", ["remove", "remove", LAST_NODE])],
+    [("dear", 3 * ["replace by cheap"]), ("cheap", ["remove", "remove", LAST_NODE])],
     ids=["can merge 3 nodes into 1", "won't merge nodes into 1 of the same type"],
 )
 def test_several_nodes_become_one(tmp_path, machine, expected):
