@@ -53,7 +53,7 @@ class DriftReplacement(RollingUpgrade):
         busy = Counter(self.drifts[node].pool.name for node in self._active)
         for node in waiting:
             drift = self.drifts[node]
-            if drift.is_deleted:
+            if drift.is_forceful:
                 return node
             if busy[drift.pool.name] < max(budgets[drift.pool.name], 1):
                 self.blockers[node] = (
@@ -68,10 +68,10 @@ class DriftReplacement(RollingUpgrade):
         drift, turn = self.drifts[node], NodeUpgrade(node, self._now)
         activity = self.run.state.records.get_or_create(PoolActivity)
         self.turns.append(turn)
-        if not drift.is_deleted:
+        if not drift.is_forceful:
             activity.draining.add(node)  # The pool controller then launches nodes for its pods.
         self._apply_node_fault("node-cordon", [node])
-        if not drift.is_deleted and drift.pool.autoscaler:
+        if not drift.is_forceful and drift.pool.autoscaler:
             yield self.run.env.timeout(drift.pool.autoscaler.batch_idle_s + POLL_INTERVAL_S)
             yield from self._wait(lambda: activity.plan_s == math.inf)
             launches = {launch.node.name for launch in activity.starting}
@@ -112,3 +112,25 @@ class DriftReplacement(RollingUpgrade):
         run.settle()
         yield from self._wait(lambda: not state.pod_exists[list(turn.pods)].any())
         return True
+
+
+@dataclass(slots=True, kw_only=True)
+class ExpiryReplacement(DriftReplacement):
+    """Drains each node when it expires, at the intervals at which the nodes were created (*created_s*, by row).
+
+    Source: "Automated Forceful Methods" in Karpenter's documentation of disruption. An interval is cut to
+    ``timeout_s``, by when the cluster has settled.
+    """
+
+    created_s: Mapping[int, float]
+
+    def _execute(self, at_s: float) -> Process:
+        env, drains, previous_s = self.run.env, [], min(self.created_s.values())
+        yield env.timeout(at_s)
+        for node in sorted(self.drifts, key=self.created_s.__getitem__):
+            yield env.timeout(min(self.created_s[node] - previous_s, self.timeout_s))
+            previous_s = self.created_s[node]
+            self._active.add(node)
+            drains.append(env.process(self._replace_node(node)))
+        yield env.all_of(drains)
+        self.over_s = self._now

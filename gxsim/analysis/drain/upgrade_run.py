@@ -84,7 +84,7 @@ def plan_upgrade_order(start: SimulationStart, surge: int) -> UpgradeOrder:
     replaced = [node for node in ready if node not in in_place]
     surges = (tuple(replaced[first : first + surge]) for first in range(0, len(replaced), surge or 1))
     return UpgradeOrder(
-        start=_with_replacements(start, [state.nodes[node] for node in replaced]) if replaced else start,
+        start=with_replacements(start, [state.nodes[node] for node in replaced]) if replaced else start,
         batches=(*((node,) for node in in_place), *surges),
         control_plane_nodes=tuple(control_plane),
         skipped=tuple(node for node in rows if not state.nodes[node].ready),
@@ -92,7 +92,7 @@ def plan_upgrade_order(start: SimulationStart, surge: int) -> UpgradeOrder:
     )
 
 
-def _with_replacements(start: SimulationStart, nodes: Sequence[Node]) -> SimulationStart:
+def with_replacements(start: SimulationStart, nodes: Sequence[Node]) -> SimulationStart:
     """Return *start* with a clone of each of *nodes* appended. The clones have not joined the cluster yet."""
     larger = with_cloned_nodes(start.case.cluster, nodes)
     return SimulationStart(

@@ -34,6 +34,7 @@ from gxsim.analysis.review.check_rules import (
     manifest_rules,
     network_rules,
     node_failure_rules,
+    node_replacement_rules,
     pod_security_rules,
     quota_rules,
     reference_rules,
@@ -105,6 +106,7 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     single_point_rules.single_point_findings,
     quota_rules.quota_findings,
     drain_rules.drain_findings,
+    node_replacement_rules.node_replacement_findings,
 ]
 # These rules need scheduled pods. Without nodes in the input they run on assumed ones, which the others never see.
 RESILIENCE_RULES = (
@@ -295,6 +297,7 @@ def check(
         *access_rules.access_notes(inspection),
         *selector_rules.selector_notes(inspection),
         *restart_rules.restart_notes(inspection),
+        *inspection.notes,
         *exceptions.notes,
         *_skipped_failure_notes(inspection, findings),
     ]

@@ -5,10 +5,12 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
+from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
+from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.reasons import Reason, ReasonCode
 
 ERROR, WARNING, INFO, ACCEPTED = "error", "warning", "info", "accepted"
@@ -181,7 +183,8 @@ CATALOGUE = {
         "Run gxsim drain for the fixes that let {name} be drained",
         commands=(CHECK, DIFF),
         error="A PDB allows no eviction, or the drain of a removed node is blocked or causes an outage or data loss.",
-        warning="A PDB blocks drains only at times, or the drain of a removed node causes a lesser disruption.",
+        warning="A PDB blocks drains only at times, the drain of a removed node causes a lesser disruption, or (in "
+        "check) a pool's next AMI, node expiry or upgrade takes down a replicated workload.",
     ),
     UNRENDERED: Rule(
         "A chart, HelmRelease, Kustomization or Application could not be rendered, so its pods are unknown",
@@ -461,6 +464,8 @@ class Finding:
         The error might not occur if the scheduler broke ties between nodes differently.
     is_symptom
         The finding describes an outage, for which another finding on the same workloads may name the cause.
+    impacts, failure
+        What the finding reports of a failure, and the kind of that failure. Recovery targets apply to these.
     """
 
     object: str
@@ -489,6 +494,8 @@ class Finding:
     target_namespace: str | None = None
     depends_on_placement: bool = False
     is_symptom: bool = False
+    impacts: tuple[Impact, ...] = ()
+    failure: Disruption | None = None
 
     @classmethod
     def on(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> "Finding":

@@ -16,7 +16,7 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.node_pool import NodePool, is_instance_label
 
-DELETED = "NodePool deleted"
+DELETED, EXPIRED = "NodePool deleted", "expired"
 
 
 class Drift(NamedTuple):
@@ -28,8 +28,13 @@ class Drift(NamedTuple):
 
     @property
     def is_deleted(self) -> bool:
-        """True if the NodePool is gone. Its nodes are then drained at once, without waiting for replacements."""
+        """True if the NodePool is gone."""
         return self.fields == (DELETED,)
+
+    @property
+    def is_forceful(self) -> bool:
+        """True if the node is drained at once, without waiting for budgets or for a replacement."""
+        return self.is_deleted or self.fields == (EXPIRED,)
 
 
 def find_drift(old_pools: Sequence[NodePool], new_pools: Sequence[NodePool], nodes: Sequence[Node]) -> list[Drift]:

@@ -32,13 +32,14 @@ def changed_nodes_grid(difference: Difference) -> Grid:
     for node in difference.nodes.rows():
         failure = failures.get(node["node"], {})
         old, new = failure.get("old_pending"), failure.get("new_pending")
+        is_removed = node["new_pods"] is None  # The pods that its removal leaves Pending are counted among the moves.
         rows.append(
             row(
                 node["node"],
                 _change(node["old_pods"], node["new_pods"]),
                 _change(_share(node, "old", "cpu_milli"), _share(node, "new", "cpu_milli")),
                 _change(_share(node, "old", "memory_bytes"), _share(node, "new", "memory_bytes")),
-                Cell(_change(old, new), change_tone((old or 0) - (new or 0))),
+                Cell("removed") if is_removed else Cell(_change(old, new), change_tone((old or 0) - (new or 0))),
             )
         )
     columns = (

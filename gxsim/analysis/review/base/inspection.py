@@ -32,6 +32,7 @@ from gxsim.loader.control_plane.releases import detect_release
 from gxsim.loader.files.documents import Document
 from gxsim.loader.snapshot.missing_nodes import rebind_to_placeholders
 from gxsim.loader.source_locations import ObjectField
+from gxsim.model.base.notes import Note
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.rbac import ACCOUNT, RbacSubject
@@ -62,6 +63,7 @@ class Inspection:
         self.minor = detect_release(self.case.model, self.cluster.nodes).release.minor
         self._lines: dict[ObjectField, tuple[str, int | None]] = {}
         self._computed: dict[object, object] = {}
+        self.notes: list[Note] = []  # on what a rule has left out
         self.skipped_nodes: set[int] = set()  # whose failure a rule has neither simulated nor proven harmless
 
     @cached_property
