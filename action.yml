@@ -41,7 +41,10 @@ inputs:
     description: Token used to write the comment.
     default: ${{ github.token }}
   suite:
-    description: BenchSuite file. Its expectations and exceptions apply to the change, and its cases are measured.
+    description: Suite or BenchSuite file. Its targets and exceptions apply to the change, and its cases are measured. A Suite within paths applies anyway.
+    default: ""
+  max-downtime:
+    description: Recovery target after a node failure wherever the suite has none, such as 2m.
     default: ""
   baseline:
     description: Baseline metrics, as written by `gxsim bench --update`.
@@ -119,6 +122,7 @@ runs:
         EXCLUDE: ${{ inputs.exclude }}
         ALLOW_UNRENDERED: ${{ inputs.allow-unrendered }}
         SUITE: ${{ inputs.suite }}
+        MAX_DOWNTIME: ${{ inputs.max-downtime }}
         OLD: ${{ inputs.old }}
         NEW: ${{ inputs.new }}
         FAIL_ON: ${{ inputs.fail-on }}
@@ -128,6 +132,7 @@ runs:
       run: |
         words=(--fail-on "${FAIL_ON:-error}" ${SUITE:+--suite "$SUITE"} ${API_VERSIONS:+--api-versions "$API_VERSIONS"})
         words+=(${DESTINATION:+--destination "$DESTINATION"} ${RENDER_COMMAND:+--render-command "$RENDER_COMMAND"})
+        words+=(${MAX_DOWNTIME:+--max-downtime "$MAX_DOWNTIME"})
         if [ "$ALLOW_UNRENDERED" = true ]; then words+=(--allow-unrendered); fi
         if [ "$FETCH_CHARTS" = true ]; then
           words+=(--fetch-charts)

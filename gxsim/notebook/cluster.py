@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from gxsim.analysis.core.result import Size
+    from gxsim.analysis.targets.suite import SuiteInput
     from gxsim.notebook.explorer import Explorer
 
 
@@ -433,13 +434,15 @@ class Cluster(ClusterCommands):
         step = Step(python, change, texts)
         return Cluster(self._source.with_step(step), self._source.apply(self._revision, step))
 
-    def diff(self, other: Cluster) -> Reply:
+    def diff(self, other: Cluster, *, suite: SuiteInput = None, max_downtime: float | str | None = None) -> Reply:
         """Check whether the change from this cluster to another is safe.
 
         Parameters
         ----------
         other
             The cluster after the change.
+        suite, max_downtime
+            As for ``gxsim.diff``.
 
         Examples
         --------
@@ -451,7 +454,8 @@ class Cluster(ClusterCommands):
 
         if not isinstance(other, Cluster):
             raise ScenarioError("diff", f"expected another cluster, such as c.scale(…), got {type(other).__name__}")
-        return Reply(diff_revisions(self._revision, other._revision), sides=(self._placed, other._placed))
+        review = diff_revisions(self._revision, other._revision, suite, max_downtime)
+        return Reply(review, sides=(self._placed, other._placed))
 
     def __getattr__(self, name: str) -> Any:
         raise attribute_error("a cluster", name, dir(type(self)))

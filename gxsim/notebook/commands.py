@@ -276,12 +276,14 @@ class ClusterCommands:
         add_node: Names = (),
         remove_node: Names = (),
         sets: Names = (),
+        suite: SuiteInput = None,
+        max_downtime: float | str | None = None,
     ) -> Reply:
         """Preview changes. Without any, review the changes that produced this cluster.
 
         Parameters
         ----------
-        apply, set, scale, grow, load, add_node, remove_node, sets
+        apply, set, scale, grow, load, add_node, remove_node, sets, suite, max_downtime
             As for ``gxsim.whatif``. *scale* may also be a mapping, such as ``{"shop/web": 6}``.
 
         Examples
@@ -299,7 +301,7 @@ class ClusterCommands:
         edits = parse_edits(changes, self._source.variables)
         with mounted(*source.in_memory):
             after = self._revision.apply_edits(edits)
-        return Reply(compare_revisions(self._revision if edits else self._revision.origin, after))
+        return Reply(compare_revisions(self._revision if edits else self._revision.origin, after, suite, max_downtime))
 
     @checks_keywords
     def survive(
@@ -657,7 +659,8 @@ class ClusterCommands:
         *,
         namespace: str = "",
         fail_on: str = "error",
-        suite: Document | None = None,
+        suite: SuiteInput = None,
+        max_downtime: float | str | None = None,
         fetch_charts: bool = False,
         allow_unrendered: bool = False,
         autoscaling: bool = True,
@@ -666,7 +669,7 @@ class ClusterCommands:
 
         Parameters
         ----------
-        namespace, fail_on, suite, fetch_charts, allow_unrendered, autoscaling
+        namespace, fail_on, suite, max_downtime, fetch_charts, allow_unrendered, autoscaling
             As for ``gxsim.check``.
 
         Examples
@@ -680,7 +683,8 @@ class ClusterCommands:
             self.case,
             namespace=namespace,
             fail_on=fail_on,
-            suite=suite,  # type: ignore[arg-type]
+            suite=suite,
+            max_downtime=max_downtime,
             fetch_charts=fetch_charts,
             allow_unrendered=allow_unrendered,
             autoscaling=autoscaling,

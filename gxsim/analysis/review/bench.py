@@ -14,19 +14,21 @@ from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.verdict import Verdict, qualify_verdict
 from gxsim.analysis.review.bench_baseline import format_node_counts, read_baseline, reference_pods
 from gxsim.analysis.review.bench_measurement import QUORUM, CaseMeasurement, PodSize, PodsPerNode, measure
-from gxsim.analysis.review.suite.expectations import RULE, rank_observations
+from gxsim.analysis.review.findings import EXPECTATION
+from gxsim.analysis.review.suite.downtimes import Observation
+from gxsim.analysis.review.suite.expectations import rank_observations
 from gxsim.analysis.review.suite.suite import locate_case_errors
 from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionTracker
-from gxsim.analysis.targets.suite import resolve_suite
+from gxsim.analysis.targets.suite import merge_suites, resolve_suite
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.files.reader import read_one
-from gxsim.loader.scenario.suites import parse_suite
+from gxsim.loader.scenario.suites import SuiteFile, parse_suite
 from gxsim.model.base.notes import Gap, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.placement_metrics import HIGHER, LOWER, NEITHER, SIMULATED_METRICS
-from gxsim.model.spec.suite import ALL_FIGURES, SCORE, BenchSuite, with_current_names
+from gxsim.model.spec.suite import ALL_FIGURES, SCORE, Accepted, BenchSuite, with_current_names
 
 # With ``failOn: outcomes``, only these metrics and the quorums can fail. The last ones are measured on request.
 OUTCOME_METRICS = ("pending", "refused", "pending_n1", "lost_n1", *SIMULATED_METRICS, SCORE)
@@ -151,7 +153,7 @@ def bench(
     Parameters
     ----------
     suite : str or Path
-        A BenchSuite file.
+        A Suite or BenchSuite file with cases.
     baseline : str or Path, optional
         A baseline written by ``gxsim bench --update``. Without one, only the suite's expectations are checked.
         Headroom is counted in pods of the size that the baseline stores.
@@ -199,7 +201,8 @@ def judge_suite(
     """Measure *suite* with the reference *pods* of its cases, and compare it with the baseline *before*, if any."""
     parsed_suite, measured = run_suite(suite, only=only, speed=speed, pods=pods)
     findings = compare(parsed_suite, before, measured) if before is not None else None
-    exceptions = ExceptionTracker(resolve_suite(None, suite), RULE)
+    policy = resolve_suite(None, suite)
+    exceptions = ExceptionTracker(policy, "" if policy.relaxes else EXPECTATION)
     if verdicts := [verdict for case in measured for verdict in _check_expectations(case, exceptions)]:
         findings = _worst_first([*verdicts, *(findings or ())])
     measured = [
@@ -233,11 +236,14 @@ def run_suite(
     folder = Path(path).parent
     cases = [case for case in suite.cases if not only or case.name in only]
     available = [case for case in cases if not (case.optional and case.first_missing_file(folder))]
+    measured = []
     with locate_case_errors(document, suite):
-        measured = [
-            measure(case, folder, speed=speed, expect=suite.expectations, reference_pod=(pods or {}).get(case.name))
-            for case in available
-        ]
+        for case in available:
+            policy = merge_suites([SuiteFile(replace(suite, expect=(*suite.expect, *case.expect)), document)])
+            pod = (pods or {}).get(case.name)
+            measured.append(
+                measure(case, folder, speed=speed, expect=suite.expectations, suite=policy, reference_pod=pod)
+            )
     if not suite.cases:
         raise document.error(("spec",), "the field 'cases' is missing; list the cases to measure")
     for position, expectation in enumerate(suite.expectations if len(available) == len(suite.cases) else ()):
@@ -323,11 +329,19 @@ def _check_expectations(case: CaseMeasurement, exceptions: ExceptionTracker) -> 
         for name, observation in failing or ordered[:1]:
             verdict: MetricVerdict = "broken" if failing else "holds"
             detail = f"{name}: {observation.text}"
-            if failing and (exception := exceptions.find(name, RULE)):
+            if failing and (exception := _find_exception(name, observation, exceptions)):
                 verdict = "accepted"
                 detail += f"; exception until {exception.last_day}: {exception.reason}"
             value = observation.value if math.isfinite(observation.value) else None
             yield MetricComparison(case=case.name, figure=expectation.text, now=value, verdict=verdict, detail=detail)
+
+
+def _find_exception(name: str, observation: Observation, exceptions: ExceptionTracker) -> Accepted | None:
+    judgement = observation.judgement
+    if judgement and judgement.exception:
+        exceptions.used.add(judgement.exception)
+        return judgement.exception
+    return None if judgement and judgement.loses_data else exceptions.find(name, EXPECTATION)
 
 
 def has_failure(findings: Sequence[MetricComparison]) -> bool:

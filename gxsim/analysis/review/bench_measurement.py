@@ -16,12 +16,14 @@ from gxsim.analysis.optimise.optimality_gap import measure_optimality_gap
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.review.base.change import ClusterView
-from gxsim.analysis.review.diff_rules.failures import FailureSimulations
+from gxsim.analysis.review.suite.acceptance import create_judge
 from gxsim.analysis.review.suite.calibration import relative_duration
-from gxsim.analysis.review.suite.expectations import ExpectationEvaluator, Observation
+from gxsim.analysis.review.suite.downtimes import Observation
+from gxsim.analysis.review.suite.expectations import ExpectationEvaluator
 from gxsim.analysis.review.suite.suite import BenchCaseError, load_case
 from gxsim.analysis.survive.measures import measure_failure
 from gxsim.analysis.survive.survive import HORIZON_S, WARM_UP_S, list_domains
+from gxsim.analysis.targets.suite import Suite
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Action
 from gxsim.model.spec.expectation import Expectation
@@ -72,12 +74,13 @@ def measure(
     *,
     speed: bool = True,
     expect: Sequence[Expectation] = (),
+    suite: Suite | None = None,
     reference_pod: PodSize | None = None,
 ) -> CaseMeasurement:
     """Place one case and measure its metrics, its own expectations and the suite's in *expect*.
 
     The speed covers the placement only, not loading or measuring. Headroom is counted in *reference_pod*, by default
-    of the median size.
+    of the median size. *suite* holds the targets among all these expectations, and the exceptions.
     """
     loaded = load_case(case, folder)
     placed = place_case(loaded)
@@ -87,9 +90,8 @@ def measure(
     placement_quality = measure_quality(placed, pod_of_size(placed.state, *reference_pod), max_failures=case.losses)
     recovery_metrics = _recovery_metrics(loaded, case.losses) if case.clock else {}
     repeats = REPEATS if placement_quality.metrics["pods"] <= MAX_REPEATED_PODS else 2
-    observer = ExpectationEvaluator(
-        FailureSimulations(ClusterView(placed)), known=placement_quality, max_failures=case.losses
-    )
+    side = ClusterView(placed)
+    observer = ExpectationEvaluator(side, create_judge(suite or Suite(), side), known=placement_quality)
     case_expectations = [*map(read_expectation, case.expect)]
     if unmatched := next(
         (expectation for expectation in case_expectations if not observer.matching_objects(expectation)), None
@@ -107,7 +109,7 @@ def measure(
         quorum=placement_quality.quorum,
         places=count_pods_per_node(placed),
         speed=round(relative_duration(lambda: place_case(loaded), repeats), 3) if speed else None,
-        beginning=placed.beginning.with_notes(observer.notes).touching(Action.COUNT),
+        beginning=placed.beginning.touching(Action.COUNT),
         observed=observed,
         reference_pod=reference_pod,
     )

@@ -47,8 +47,11 @@ from gxsim.analysis.review.check_rules import (
     workload_rules,
 )
 from gxsim.analysis.review.findings import (
+    CATALOGUE,
+    CHECK,
     CONNECTION,
     ERROR,
+    EXPECTATION,
     NO_ENDPOINT,
     NOT_JUDGED,
     NOT_READY,
@@ -62,9 +65,10 @@ from gxsim.analysis.review.findings import (
     has_failing_finding,
     worst_verdict,
 )
-from gxsim.analysis.review.suite.expectation_rules import apply_exceptions
-from gxsim.analysis.targets.exceptions import ExceptionTracker
-from gxsim.analysis.targets.suite import resolve_suite
+from gxsim.analysis.review.suite.acceptance import Acceptance
+from gxsim.analysis.review.suite.expectation_rules import check_expectations
+from gxsim.analysis.targets.exceptions import USED
+from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
@@ -72,11 +76,13 @@ from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.snapshot.missing_nodes import MISSING_NODES, MissingNodes
+from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.notes import ASSUMED, Action, GapReason, Note
 from gxsim.model.base.table import Table
 from gxsim.model.catalogue.software import Category
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.names import namespace_in
+from gxsim.model.spec.suite import DATA_LOSS, Disruption
 from gxsim.simulation.results.scope import unknown_namespace
 from gxsim.util.gc_tuning import collector_paused
 
@@ -90,6 +96,7 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     network_rules.network_findings,
     workload_rules.workload_findings,
     node_failure_rules.node_failure_findings,
+    node_failure_rules.side_effect_findings,
     node_failure_rules.spare_capacity_findings,
     database_rules.database_findings,
     network_rules.denied_dependency_findings,
@@ -113,6 +120,8 @@ RESILIENCE_RULES = (
     health_rules.health_findings,
     workload_rules.workload_findings,
     single_point_rules.single_point_findings,
+    node_failure_rules.node_failure_findings,
+    node_failure_rules.side_effect_findings,
 )
 # Order within one severity and verdict: what is broken, single points of failure, latent faults, security, hygiene.
 RULE_ORDER = (
@@ -125,8 +134,12 @@ RULE_ORDER = (
     NOT_READY,
     *warning_sign_rules.NAMES,
     STARTUP_CYCLE,
+    DATA_LOSS,
+    EXPECTATION,
     single_point_rules.RULE,
     node_failure_rules.NODE_LOSS,
+    "zone-loss",
+    "overload",
     node_failure_rules.CAPACITY,
     restart_rules.RULE,
     access_rules.OPEN_GRANT,
@@ -189,11 +202,17 @@ class CheckResult(CommandResult):
     is_unseen: bool = False
     is_capacity_judged: bool = True
     has_assumed_nodes: bool = False
+    suite: Suite = field(default_factory=Suite, repr=False)
     all_findings: tuple[Finding, ...] = field(default=(), repr=False)  # in the order of the table
 
     @property
     def fails(self) -> bool:
-        """True if a finding fails under ``fail_on``, or too few releases could be rendered. UNKNOWN is a warning."""
+        """True if a finding fails under ``fail_on``, or too few releases could be rendered.
+
+        UNKNOWN is a warning, unless it leaves recovery targets undecided.
+        """
+        if self.suite.relaxes and self.verdict is Verdict.UNKNOWN and self.fail_on != "never":
+            return True
         return has_failing_finding(self.findings, self.fail_on) or fails_as_unknown(self.verdict, self.fail_on)
 
 
@@ -208,7 +227,8 @@ def check(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     fail_on: str = "error",
-    suite: str | Path | None = None,
+    suite: SuiteInput = None,
+    max_downtime: float | str | None = None,
     fetch_charts: bool = False,
     allow_unrendered: bool = False,
     autoscaling: bool = True,
@@ -232,8 +252,11 @@ def check(
         Raise an error for invalid input that would otherwise be skipped, as for ``place``.
     fail_on : {"error", "warning", "never"}, default "error"
         The lowest severity that sets ``fails``.
-    suite : str or Path, optional
-        A BenchSuite file whose exceptions accept findings.
+    suite : path, dict or list of these, optional
+        Suites with expectations and exceptions, besides those in *paths*. A missed recovery target is an error, and
+        an outage that meets the target of a Suite is no warning.
+    max_downtime : float or str, optional
+        The recovery target after a node failure wherever no suite has one, such as ``"2m"``.
     fetch_charts : bool, default False
         Download the remote charts that the chart cache lacks.
     allow_unrendered : bool, default False
@@ -261,7 +284,6 @@ def check(
     False
     """
     check_fail_on(fail_on)
-    exceptions = ExceptionTracker(resolve_suite(None, suite))
     with use_render_options(fetch_charts=fetch_charts):
         case = resolve_case(
             paths,
@@ -281,14 +303,17 @@ def check(
     def is_in_scope(name: str) -> bool:
         return not namespace or namespace_in(name) in ("", namespace)
 
+    suite = resolve_suite(case, suite, max_downtime)
     inspection = Inspection(place_case(case), case.objects)
     [assumed] = on_assumed_nodes(case)
     scheduled = inspection if assumed is case else Inspection(place_case(assumed), case.objects)
-    findings = [finding for rule in RULES for finding in rule(scheduled if rule in RESILIENCE_RULES else inspection)]
+    acceptance = Acceptance(suite, (scheduled.on_placeholder_nodes or scheduled).side)
+    findings = _expectation_findings(scheduled, acceptance)  # first, so that the rules see the simulated downtimes
+    findings += [finding for rule in RULES for finding in rule(scheduled if rule in RESILIENCE_RULES else inspection)]
     unrendered = _unrendered_in(inspection, namespace)
     is_unseen = bool(unrendered) and _is_mostly_unseen(inspection, unrendered, namespace)
     findings += unrendered_findings(unrendered) if is_unseen and not allow_unrendered else ()
-    findings = [apply_exceptions(finding, exceptions) for finding in findings]
+    findings = [*map(acceptance.apply, findings)]
     findings = _limit_to_namespace(findings, scheduled, namespace) if namespace else findings
     findings.sort(key=lambda finding: (SEVERITIES.index(finding.severity), -finding.verdict, _sort_key(finding)))
     user_workloads = {group.workload for group in inspection.groups if not group.is_shipped and is_in_scope(group.name)}
@@ -297,9 +322,9 @@ def check(
         *access_rules.access_notes(inspection),
         *selector_rules.selector_notes(inspection),
         *restart_rules.restart_notes(inspection),
-        *inspection.notes,
-        *exceptions.notes,
-        *_skipped_failure_notes(inspection, findings),
+        *scheduled.notes,
+        *suite.notes,
+        *_skipped_failure_notes(scheduled, findings),
     ]
     beginning = _summarise_input(inspection, findings).with_notes(notes)
     beginning = beginning.with_node_failures(scheduled.state, namespace)
@@ -308,6 +333,7 @@ def check(
     if allow_unrendered:
         kept = (note for note in beginning.notes if not (note.gap and note.gap.reason is GapReason.UNRENDERED))
         beginning = replace(beginning, notes=tuple(kept))
+    beginning = acceptance.close_gaps(beginning)
     return CheckResult(
         verdict=qualify_verdict(
             max(worst_verdict(findings), Verdict.UNKNOWN if is_unseen else Verdict.OK), beginning.gaps
@@ -320,7 +346,7 @@ def check(
         single_points=single_point_rules.single_points_table(scheduled).where(lambda row: is_in_scope(row["object"])),
         not_restartable=build_not_restartable_table(case, inspection.state, inspection.restarts, namespace),
         restart_unknown=build_restart_unknown_table(inspection.state, inspection.restarts, namespace),
-        exceptions=exceptions.table().where(lambda row: any(fnmatchcase(rule, row["rule"]) for rule in RULE_ORDER)),
+        exceptions=acceptance.exceptions_table().where(_concerns_check),
         best_cut=_best_cut(inspection, findings),
         workloads=len(user_workloads),
         lone_replicas=tuple(filter(is_in_scope, single_point_rules.find_single_replicas(inspection))),
@@ -339,9 +365,28 @@ def check(
         has_assumed_nodes=assumed is not case,
         is_capacity_judged=inspection.has_all_nodes,
         fail_on=fail_on,
+        suite=suite,
         namespace=namespace,
         beginning=beginning if assumed is case else replace(beginning, notes=with_assumption(beginning.notes)),
     )
+
+
+def _expectation_findings(inspection: Inspection, acceptance: Acceptance) -> list[Finding]:
+    """Report the expectations that fail, each at the workload or object that fails it."""
+    if not acceptance.suite:
+        return []
+    findings, _, notes = check_expectations((inspection.on_placeholder_nodes or inspection).side, acceptance.judge)
+    inspection.notes += notes
+    return [
+        inspection.with_location(finding, map(ObjectField, filter(None, (*finding.workloads, finding.cause))))
+        for finding in findings
+    ]
+
+
+def _concerns_check(exception: Mapping[str, str]) -> bool:
+    """Return True unless the *exception* is only for findings of ``diff`` or ``bench``."""
+    rules = (name for name, rule in CATALOGUE.items() if CHECK in rule.commands)
+    return exception["state"] == USED or any(fnmatchcase(rule, exception["rule"]) for rule in rules)
 
 
 def _limit_to_namespace(findings: Sequence[Finding], inspection: Inspection, namespace: str) -> list[Finding]:
@@ -409,7 +454,8 @@ def _affected_workloads(state: ClusterState, findings: Sequence[Finding]) -> lis
 
 def _skipped_failure_notes(inspection: Inspection, findings: Sequence[Finding]) -> list[Note]:
     """Report skipped node failures: as a gap, unless *findings* already show that a node failure causes an outage."""
-    if inspection.skipped_nodes and any(finding.failed_node for finding in findings):
+    has_outage = any(finding.failure is Disruption.NODE and finding.verdict > Verdict.OK for finding in findings)
+    if inspection.skipped_nodes and has_outage:
         reason = "gxsim survive simulates more of them"
         return [Note(category=ASSUMED, subject="node failures evict no other pods", reason=reason, first=True)]
     return skipped_failure_notes(node_refs(inspection.state, inspection.skipped_nodes))

@@ -42,7 +42,8 @@ from gxsim.analysis.review.diff_rules.capacity import (
 )
 from gxsim.analysis.review.diff_rules.connection_table import CONNECTION_CHANGES, filter_by_namespace
 from gxsim.analysis.review.diff_rules.cost import cost_findings
-from gxsim.analysis.review.diff_rules.failures import FailureSimulations, failure_findings
+from gxsim.analysis.review.diff_rules.failure_domains import ChangeScope
+from gxsim.analysis.review.diff_rules.failures import failure_findings
 from gxsim.analysis.review.diff_rules.ignored_edits import demote_unedited_hooks, duplicate_findings, schema_findings
 from gxsim.analysis.review.diff_rules.image_availability import lost_image_findings
 from gxsim.analysis.review.diff_rules.overload import overload_findings
@@ -62,6 +63,7 @@ from gxsim.analysis.review.diff_rules.unchecked_edits import describe_missing_in
 from gxsim.analysis.review.diff_rules.workload import workload_findings
 from gxsim.analysis.review.diff_rules.workloads_without_pods import unchecked_workload_findings
 from gxsim.analysis.review.findings import (
+    ERROR,
     FINDINGS,
     Finding,
     Key,
@@ -76,18 +78,20 @@ from gxsim.analysis.review.source.drift import Drift, drop_duplicate_notes
 from gxsim.analysis.review.source.render_command import RenderCommand
 from gxsim.analysis.review.source.sides import ChangeInputs, Sides, open_sides
 from gxsim.analysis.review.source.skipped_input import notes_on_ignored
+from gxsim.analysis.review.suite.acceptance import Acceptance
 from gxsim.analysis.review.suite.detection import has_policy, is_suite
-from gxsim.analysis.review.suite.expectation_rules import EXPECTED, apply_exceptions, check_expectations
-from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionTracker
-from gxsim.analysis.targets.suite import merge_suites
+from gxsim.analysis.review.suite.expectation_rules import EXPECTED, compare_expectations
+from gxsim.analysis.review.suite.loosening import loosening_findings
+from gxsim.analysis.targets.exceptions import EXCEPTIONS
+from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
+from gxsim.errors import ScenarioError
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import accepts_in_memory
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.unrendered import Unrendered
-from gxsim.loader.scenario.suites import SuiteFile, read_suite_file
-from gxsim.model.base.notes import NO_EFFECT, Note, NoteCode
+from gxsim.model.base.notes import NO_EFFECT, GapReason, Note, NoteCode
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import namespace_in, split_key
 from gxsim.util.gc_tuning import collector_paused
@@ -100,7 +104,7 @@ class DiffResult(Difference):
     ``replaced`` are the workloads whose pods get a new template, which takes ``rollout_s``. ``has_effect`` is False if
     the cluster ends up as after a plain restart of those. ``unjudged`` are edited objects whose kind or fields gxsim
     does not model. ``lacking`` are objects that an edit depends on and the input lacks. ``expected`` and
-    ``exceptions`` come from ``suite_file``. ``unrendered`` are the releases whose pods are unknown, and
+    ``exceptions`` come from ``suite``. ``unrendered`` are the releases whose pods are unknown, and
     ``changed_unrendered`` those of them that the change touches. With ``has_assumed_nodes``, the input has no nodes,
     and the tables on capacity and cost are empty.
     """
@@ -121,6 +125,7 @@ class DiffResult(Difference):
     changed_unrendered: tuple[Unrendered, ...] = ()
     has_assumed_nodes: bool = False
     suite_file: str = ""
+    suite: Suite = field(default_factory=Suite, repr=False)
     all_findings: tuple[Finding, ...] = field(default=(), repr=False)  # in the order of the table
     object_changes: tuple[ObjectChange, ...] = field(default=(), repr=False)
     downtime_fixes: tuple[Proposal, ...] = field(default=(), repr=False)  # also for downtime that any restart causes
@@ -142,7 +147,16 @@ class DiffResult(Difference):
         Under ``warning``, an unknown verdict fails too, unless it is due only to releases that may be unrendered.
         """
         verdict = replace(self, changed_unrendered=()).verdict
+        if self.misses_target and self.fail_on != "never":
+            return True
         return has_failing_finding(self.findings, self.fail_on) or fails_as_unknown(verdict, self.fail_on)
+
+    @property
+    def misses_target(self) -> bool:
+        """True if the change violates the suite, or if it touches a gap and so leaves recovery targets undecided."""
+        gaps = self.beginning.gaps if self.beginning and self.suite.relaxes else ()
+        is_undecided = any(gap.reason is not GapReason.UNRENDERED for gap in gaps)  # those have a rule of their own
+        return is_undecided or any(finding.misses_target and finding.severity == ERROR for finding in self.all_findings)
 
     @property
     def namespaces(self) -> set[str]:
@@ -189,7 +203,8 @@ def diff(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     fail_on: str = "error",
-    suite: str | Path | None = None,
+    suite: SuiteInput = None,
+    max_downtime: float | str | None = None,
     fetch_charts: bool = False,
     allow_unrendered: bool = False,
     autoscaling: bool = True,
@@ -223,8 +238,11 @@ def diff(
         As for ``place``. They apply to both sides.
     fail_on : {"error", "warning", "never"}, default "error"
         The lowest severity that sets ``fails``.
-    suite : str or Path, optional
-        A BenchSuite file with expectations and exceptions.
+    suite : path, dict or list of these, optional
+        Suites with recovery targets and exceptions, besides those in the input. An outage that has a target blocks
+        only if it violates that target newly, or by more than before.
+    max_downtime : float or str, optional
+        The recovery target after a node failure wherever no suite has one, such as ``"2m"``.
     fetch_charts : bool, default False
         Download the remote charts that the chart cache lacks.
     allow_unrendered : bool, default False
@@ -283,6 +301,7 @@ def diff(
             strict=strict,
             fail_on=fail_on,
             suite=suite,
+            max_downtime=max_downtime,
             allow_unrendered=allow_unrendered,
             autoscaling=autoscaling,
         )
@@ -296,14 +315,15 @@ def diff_sides(
     scheduler: str | Path | None,
     strict: bool,
     fail_on: str,
-    suite: str | Path | None,
+    suite: SuiteInput,
+    max_downtime: float | str | None = None,
     allow_unrendered: bool,
     autoscaling: bool = True,
     usage: Sequence[str | Path] = (),
 ) -> DiffResult:
     """Load and compare *sides*, adding the inputs *usage* to both. The other arguments are those of ``diff``."""
     check_fail_on(fail_on)
-    policy = read_suite_file(suite) if suite else None
+    resolve_suite(None, suite, max_downtime)  # fails before the sides are rendered
 
     def load_side(side: Input, **options: Any) -> Case:
         return resolve_case(
@@ -321,11 +341,25 @@ def diff_sides(
     inputs = replace(inputs, old=old, new=new)
     if not has_assumed_nodes(new.cluster):
         inputs = with_node_order(inputs, order_by_properties(old.cluster, new.cluster))
-    return _review(inputs, fail_on, policy, allow_unrendered=allow_unrendered)
+    policy = resolve_suite(new, suite, max_downtime)
+    loosened = loosening_findings(inputs, _read_old_suite(sides, old, suite, max_downtime), policy)
+    return _review(inputs, fail_on, policy, allow_unrendered=allow_unrendered, loosened=[*loosened])
+
+
+def _read_old_suite(sides: Sides, old: Case, suite: SuiteInput, max_downtime: float | str | None) -> Suite:
+    """Return the suite before the change. An invalid one counts as empty, so that a change can repair it."""
+    try:
+        if suite and not isinstance(suite, Suite):
+            suite = sides.find_old_versions([*map(Path, as_list(suite))])
+        return resolve_suite(old, suite, max_downtime)
+    except ScenarioError:
+        return resolve_suite(None, None, max_downtime)
 
 
 @collector_paused()
-def diff_revisions(old: Revision, new: Revision) -> DiffResult:
+def diff_revisions(
+    old: Revision, new: Revision, suite: SuiteInput = None, max_downtime: float | str | None = None
+) -> DiffResult:
     """Compare two revisions of a notebook cluster like ``diff``, keeping their pod placements.
 
     Raises ScenarioError if neither has nodes.
@@ -339,7 +373,8 @@ def diff_revisions(old: Revision, new: Revision) -> DiffResult:
         old=before, new=replace(new.case, objects=tuple(new.documents)), file_names=old.case.file_names
     )
     rejected = {key: update for key, update in new.refused.items() if update != old.refused.get(key)}
-    review = _review(sides, "error", None, SimulatedChange(replace(old.placed, case=old.case), rollout, rejected))
+    policy = resolve_suite(new.case, suite, max_downtime)
+    review = _review(sides, "error", policy, SimulatedChange(replace(old.placed, case=old.case), rollout, rejected))
     added = {document.file for document in new.documents} - {document.file for document in old.documents}
     applied = {file for file in added if Path(file).is_file()}  # other edits exist only in memory
     findings = tuple(
@@ -356,14 +391,15 @@ def diff_revisions(old: Revision, new: Revision) -> DiffResult:
 def _review(
     sides: ChangeInputs,
     fail_on: str,
-    policy: SuiteFile | None,
+    suite: Suite,
     applied: SimulatedChange | None = None,
     *,
     allow_unrendered: bool = False,
+    loosened: Sequence[Finding] = (),
 ) -> DiffResult:
-    """Simulate the change between *sides*, run all rules, and apply the suite in *policy*."""
+    """Simulate the change between *sides*, run all rules, and apply *suite*, which never accepts *loosened*."""
     change = simulate_change(sides, applied)
-    before, after, simulations = change.old.placed, change.new.placed, FailureSimulations.for_change(change)
+    before, after = change.old.placed, change.new.placed
     headroom_change = compare_headroom(change)  # runs first, as the table survival reuses its node failures
     headroom, gain = (
         ([*headroom_findings(headroom_change)], headroom_change.increase_text) if headroom_change else ([], "")
@@ -374,7 +410,7 @@ def _review(
     moved = _workloads_in(moves)
     network_findings, connections, network_notes = _check_network(change)
     findings, notes = _findings(
-        change, simulations, moved, _survival_against_baseline(change, comparison.survival), network_findings
+        change, suite, moved, _survival_against_baseline(change, comparison.survival), network_findings
     )
     notes += comparison.notes_on_outages
     references, routes = ReferenceChanges(change), RouteEdits(change)
@@ -390,20 +426,18 @@ def _review(
     )
     unseen = find_changed(old_unrendered, new_unrendered)
     findings += () if allow_unrendered else unrendered_findings(unseen)
-    has_effect, suite_fields = bool(findings or moved or gain or len(connections) or unseen), dict[str, Any]()
-    if policy:
-        affected = moved.union(*(finding.workloads for finding in findings))
-        outcome = check_expectations(policy, simulations, affected, has_effect=has_effect)
-        exceptions = ExceptionTracker(merge_suites([policy]))
-        findings = [apply_exceptions(finding, exceptions) for finding in (*findings, *outcome.findings)]
-        notes += [*outcome.notes, *exceptions.notes]
-        suite_fields = {
-            "expected": outcome.expected,
-            "exceptions": exceptions.table(),
-            "suite_file": policy.document.file,
-        }
-    summary = _summarise_input(change, [*notes, *_unused_suite_notes(sides.new, policy)], has_effect)
+    has_effect = bool(findings or moved or gain or len(connections) or unseen or loosened)
+    acceptance, expected = Acceptance(suite, change.new), EXPECTED.table(())
+    if suite:
+        is_measured = has_effect or bool(change.new.sweep.simulated)
+        broken, expected, suite_notes = compare_expectations(change, acceptance.judge, has_effect=is_measured)
+        findings = [*map(acceptance.apply, (*findings, *broken))]
+        notes += [*suite_notes, *suite.notes]
+        has_effect = has_effect or bool(broken)
+    findings += loosened
+    summary = _summarise_input(change, [*notes, *_unused_suite_notes(sides.new, suite)], has_effect)
     summary = summary.with_pools(after.state.cluster, comparison.new_nodes, comparison.pool_refusals)
+    summary = acceptance.close_gaps(summary)
     comparison = replace(comparison, beginning=summary)
     if change.has_assumed_nodes:
         comparison = without_capacity(comparison)
@@ -428,13 +462,16 @@ def _review(
         rollout_s=change.rollout.took_s,
         has_effect=has_effect,
         gain=gain,
-        **suite_fields,
+        expected=expected,
+        exceptions=acceptance.exceptions_table(),
+        suite_file=next(iter(suite.names), ""),
+        suite=suite,
     )
 
 
 def _findings(
     change: Change,
-    simulations: tuple[FailureSimulations, FailureSimulations],
+    suite: Suite,
     moved: set[Key],
     survival: Table,
     network_findings: Sequence[Finding],
@@ -457,9 +494,10 @@ def _findings(
     )
     findings = [finding for rule in (*rules, *further) for finding in rule(change)]
     known = [*findings, *network_findings]
-    outages, notes = failure_findings(
-        change, simulations, findings=known, moved=moved, crowded=nodes_with_more_pending(survival)
-    )
+    outages, notes = list[Finding](), list[Note]()
+    if not change.is_restart and (change.edits or change.changes_model or change.changes_load or moved):
+        scope = ChangeScope(change, known, moved, crowded=nodes_with_more_pending(survival))
+        outages, notes = failure_findings(scope, known, suite)
     costs, prices = cost_findings(change)
     others = [*rollout_findings(change, findings), *outages, *capacity_findings(change, survival), *costs]
     return [
@@ -475,7 +513,7 @@ def _simulated_findings(network_findings: Sequence[Finding], change: Change) -> 
     baseline, after = change.restarted, change.new
     survival = survival_table(*(pending_by_node(side.placed, side.pending) for side in (baseline, after)))
     moved = _workloads_in(build_moves_table(baseline.placed, after.placed))
-    return _findings(change, FailureSimulations.for_change(change), moved, survival, network_findings)[0]
+    return _findings(change, Suite(), moved, survival, network_findings)[0]
 
 
 def _permission_findings(change: Change) -> list[Finding]:
@@ -523,9 +561,9 @@ def _summarise_input(change: Change, notes: list[Note], has_effect: bool) -> Inp
     return summary.with_portable_paths() if sides.is_in_git else summary
 
 
-def _unused_suite_notes(case: Case, policy: SuiteFile | None) -> Iterator[Note]:
-    """Note each suite in the input folders whose expectations are ignored because no suite was passed."""
-    for file in (file for note in case.notes if note.category == NO_EFFECT and not policy for file in note.files):
+def _unused_suite_notes(case: Case, suite: Suite) -> Iterator[Note]:
+    """Note each BenchSuite in the input folders whose expectations are ignored because no suite was passed."""
+    for file in (file for note in case.notes if note.category == NO_EFFECT and not suite.files for file in note.files):
         if is_suite(Path(file)) and has_policy(Path(file)):
             reason = "pass it with --suite to apply its expectations"
             yield Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,), first=True)

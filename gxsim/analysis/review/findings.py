@@ -10,7 +10,7 @@ from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
-from gxsim.model.spec.suite import Disruption
+from gxsim.model.spec.suite import DATA_LOSS, Accepted, Disruption
 from gxsim.simulation.reasons import Reason, ReasonCode
 
 ERROR, WARNING, INFO, ACCEPTED = "error", "warning", "info", "accepted"
@@ -19,7 +19,7 @@ FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the s
 CLUSTER = "cluster"  # the object of a finding about all nodes together
 CONNECTION, NOT_JUDGED, UNRENDERED = "connection", "not-judged", "unrendered"  # rule IDs
 NO_ENDPOINT, NOT_READY, NODE_DRIFT = "no-endpoint", "not-ready", "node-drift"
-STARTUP_CYCLE = "startup-cycle"
+STARTUP_CYCLE, EXPECTATION, LOOSER_SUITE = "startup-cycle", "expectation", "suite"
 SELECTOR, TOPOLOGY, ALERT = "selector", "topology-key", "alert"
 CHECK, DIFF, BENCH = "check", "diff", "bench"  # commands
 SEE_SURVIVE = "Run gxsim survive --advise for the fixes that cover {name}"
@@ -100,7 +100,7 @@ CATALOGUE = {
     "overload": Rule(
         "A workload needs more CPU than its pods can get, according to measured usage",
         Remedy.CPU_LIMIT.value,
-        commands=(DIFF,),
+        commands=(CHECK, DIFF),
         error="The change overloads a workload, or makes its overload worse.",
         warning="The overload ends with the rollout, needs a node or zone failure, or may be prevented by an HPA on "
         "a metric other than CPU.",
@@ -151,12 +151,27 @@ CATALOGUE = {
         error="A workload has a path to cluster-admin (in diff, a new one).",
         warning="In diff without nodes, the new path depends on which pods share a node.",
     ),
+    LOOSER_SUITE: Rule(
+        "The change loosens the suite",
+        "Have the owners of the recovery targets approve the change to {name}",
+        commands=(DIFF,),
+        warning="An expectation is weakened or removed, a new target allows outages, or an exception is new or wider. "
+        "No exception accepts this.",
+    ),
+    DATA_LOSS: Rule(
+        "A node or zone failure leaves a datastore without its data",
+        "Keep the data of {name} on a PVC, or replicate it",
+        commands=(CHECK, DIFF),
+        error="A Suite or --max-downtime sets recovery targets.",
+        warning="There are no such targets. In diff, only a new loss counts.",
+    ),
     "node-loss": Rule(
         "A node failure takes down a Service, a workload, a quorum or the control plane",
         SEE_SURVIVE,
         commands=(CHECK, DIFF),
         error="In diff, a node failure causes a new or longer outage.",
-        warning="In check, any such outage; in diff, one of a new workload or one that another placement avoids.",
+        warning="In check, any such outage; in diff, one of a new workload or one that another placement avoids. "
+        "Also pods that run out of memory or hang, and Jobs that fail.",
     ),
     "zone-loss": Rule(
         "A zone failure takes down a Service, a workload, a quorum or the control plane",
@@ -175,8 +190,8 @@ CATALOGUE = {
     "expectation": Rule(
         "An expectation of the suite fails, or fails by more than before",
         "Meet the expectation for {name}, or add an exception to the suite",
-        commands=(DIFF, BENCH),
-        error="An expectation fails (in diff, newly or by more than before).",
+        commands=(CHECK, DIFF, BENCH),
+        error="An expectation or --max-downtime fails or is undecided (in diff, newly or by more than before).",
     ),
     "drain": Rule(
         "A drain is blocked, or causes an outage or data loss",
@@ -466,6 +481,10 @@ class Finding:
         The finding describes an outage, for which another finding on the same workloads may name the cause.
     impacts, failure
         What the finding reports of a failure, and the kind of that failure. Recovery targets apply to these.
+    misses_target
+        An expectation of the suite, or ``--max-downtime``, is violated or undecided.
+    exception
+        The exception that accepts the finding.
     """
 
     object: str
@@ -496,6 +515,8 @@ class Finding:
     is_symptom: bool = False
     impacts: tuple[Impact, ...] = ()
     failure: Disruption | None = None
+    misses_target: bool = False
+    exception: Accepted | None = None
 
     @classmethod
     def on(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> "Finding":

@@ -52,7 +52,7 @@ class ExceptionTracker:
     def __init__(self, suite: Suite, rule: str = ""):
         self.accepted = [exception for exception in suite.exceptions if not rule or fnmatchcase(rule, exception.rule)]
         self.day, self.notes = suite.day, list(suite.notes if self.accepted else ())
-        self._used = set[Accepted]()
+        self.used = set[Accepted]()
         # The patterns of a BenchSuite match every rule of a finding, including those for gaps.
         self._lenient = {exception for file in suite.files if not file.relaxes for exception in file.suite.exceptions}
 
@@ -78,7 +78,7 @@ class ExceptionTracker:
             for exception in matches
             if exception.max_downtime_s is None or (downtime_s is not None and downtime_s <= exception.max_downtime_s)
         ]
-        self._used.update(valid)
+        self.used.update(valid)
         return next(iter(valid), None)
 
     def _has_rule(self, exception: Accepted, rule: str) -> bool:
@@ -102,7 +102,7 @@ class ExceptionTracker:
     def _state(self, exception: Accepted) -> str:
         if self._has_expired(exception):
             return EXPIRED
-        return USED if exception in self._used else UNUSED
+        return USED if exception in self.used else UNUSED
 
     def _has_expired(self, exception: Accepted) -> bool:
         return date.fromisoformat(exception.last_day) < self.day

@@ -39,6 +39,7 @@ from gxsim.analysis.placement.replacement_admission import find_rejected_replace
 from gxsim.analysis.placement.scale_down import build_scale_down_table, describe_keeping, describe_scale_down_blockers
 from gxsim.analysis.review.diff import DiffResult, diff_revisions
 from gxsim.analysis.review.findings import has_failing_finding
+from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
 from gxsim.kube.node_pools.disruption import NodeDecision
 from gxsim.kube.node_pools.scale_down import list_settled_nodes, plan_scale_down
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
@@ -129,11 +130,12 @@ class WhatIf(CommandResult):
     typical: str = ""
     notes_on_changes: tuple[Note, ...] = ()
     revisions: tuple[Revision, Revision] = field(repr=False)
+    suite: Suite = field(default_factory=Suite, repr=False)
 
     @cached_property
     def review(self) -> DiffResult:
         """The result of ``diff`` for the same change. It simulates node failures, so it is computed on first use."""
-        return diff_revisions(*self.revisions)
+        return diff_revisions(*self.revisions, self.suite)
 
     @cached_property
     def emptying(self) -> Table:
@@ -183,7 +185,9 @@ class WhatIf(CommandResult):
         return qualify_verdict(verdict, self.beginning.gaps)
 
     def fails_on(self, fail_on: str | None = None, namespace: str = "") -> bool:
-        """Return True if applying the changes does damage, or if a finding has the severity that *fail_on* names."""
+        """Return True if applying the changes does damage or violates the suite, or if a finding reaches *fail_on*."""
+        if self.suite and self.review.in_namespace(namespace).misses_target:
+            return fail_on != "never"
         if self.more_waiting(namespace) > 0 or self.difference.in_namespace(namespace).fails:
             return fail_on != "never"
         if fail_on in (None, "never"):
@@ -248,6 +252,8 @@ def whatif(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,
+    suite: SuiteInput = None,
+    max_downtime: float | str | None = None,
     **changes: Unpack[Changes],
 ) -> WhatIf:
     """Apply changes to a cluster, roll them out, and compare the cluster before and after.
@@ -263,6 +269,8 @@ def whatif(
         See ``place``.
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size.
+    suite, max_downtime : optional
+        Recovery targets and exceptions, as for ``diff``.
     **changes : str or sequence of str
         Each takes the same text as the command-line option of that name.
 
@@ -297,13 +305,16 @@ def whatif(
     case = resolve_case(
         paths, [*as_list(shapes), *as_list(node_shapes)], variables, scheduler, strict=strict, autoscaling=autoscaling
     )
+    suite = resolve_suite(case, suite, max_downtime)
     first = Revision.first(case, strict=strict)
-    answer = compare_revisions(first, first.apply_edits(parse_edits(changes, variables)))
+    answer = compare_revisions(first, first.apply_edits(parse_edits(changes, variables)), suite)
     notes = notes_on_growth(as_list(changes.get("grow", ())), GrowthBasis(answer.after.state))
     return replace(answer, notes_on_changes=(*answer.notes_on_changes, *notes))
 
 
-def compare_revisions(first: Revision, last: Revision) -> WhatIf:
+def compare_revisions(
+    first: Revision, last: Revision, suite: SuiteInput = None, max_downtime: float | str | None = None
+) -> WhatIf:
     """Compare the cluster after each edit from the revision *first* to its descendant *last*."""
     later = last.since(first) or []
     placed = [revision.placed for revision in (first, *later)]
@@ -324,6 +335,7 @@ def compare_revisions(first: Revision, last: Revision) -> WhatIf:
         before=placed[0],
         after=placed[-1],
         revisions=(first, last),
+        suite=resolve_suite(first.case, suite, max_downtime),
         notes_on_changes=last.load_notes,
         names=names,
         typical=typical.name,

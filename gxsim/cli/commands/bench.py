@@ -16,7 +16,7 @@ def _file_option(help_text: str) -> typer.models.OptionInfo:
 
 @with_view(has_namespaces=False)
 def bench(
-    suite: Annotated[Path, typer.Argument(help="BenchSuite file.")],
+    suite: Annotated[Path, typer.Argument(help="Suite or BenchSuite file with cases.")],
     baseline: Annotated[Path | None, _file_option("Baseline metrics to compare with.")] = None,
     update: Annotated[bool, typer.Option("--update", help="Save this run as the baseline.")] = False,
     junit: Annotated[Path | None, _file_option("Write the comparison as JUnit XML.")] = None,

@@ -1,12 +1,10 @@
 """``gxsim check``: find problems in the current state of a cluster."""
 
-from pathlib import Path
-from typing import Annotated
-
 import typer
 
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
 from gxsim.cli.common.output import FailOn, Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
 
 
@@ -20,7 +18,8 @@ def check(
     no_autoscaling: NoAutoscaling = False,
     fail_on: FailOn = "error",
     allow_unrendered: AllowUnrendered = False,
-    suite: Annotated[Path | None, typer.Option(metavar="FILE", help="BenchSuite whose exceptions apply.")] = None,
+    suite: Suites = None,
+    max_downtime: MaxDowntime = None,
     sarif: Sarif = None,
     junit: Junit = None,
     code_quality: CodeQuality = None,
@@ -33,8 +32,8 @@ def check(
     ineffective selectors and privilege escalation, each with its file and line. Without nodes, it assumes
     three ample zones and does not judge capacity.
 
-    Exits with 1 if a finding is an error, or as set by --fail-on. Exits with 2 if the releases that could not be
-    rendered outnumber the workloads.
+    Exits with 1 if a finding is an error, such as a missed recovery target, or as set by --fail-on. Exits with 2 if
+    the releases that could not be rendered outnumber the workloads.
     """
     from gxsim.analysis.review.check import check as check_cluster
     from gxsim.cli.common.answers import show_answer
@@ -43,7 +42,9 @@ def check(
     from gxsim.util.atomic_write import check_not_input
 
     files = FindingFiles(sarif, junit, code_quality)
-    check_not_input(filter(None, files), filter(None, (*filename, suite, scheduler_config)), "name another file")
+    check_not_input(
+        filter(None, files), filter(None, (*filename, *(suite or ()), scheduler_config)), "name another file"
+    )
     checked = check_cluster(
         filename,
         namespace=view.namespace,
@@ -53,6 +54,7 @@ def check(
         strict=strict,
         fail_on=fail_on,
         suite=suite,
+        max_downtime=max_downtime,
         allow_unrendered=allow_unrendered,
         autoscaling=not no_autoscaling,
     )

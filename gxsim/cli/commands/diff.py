@@ -10,6 +10,7 @@ import typer
 
 from gxsim.cli.common.finding_files import AllowUnrendered, CodeQuality, FindingFiles, Junit, Sarif, exit_code
 from gxsim.cli.common.output import FailOn, MoreFiles, NoAutoscaling, Scheduler, Shapes, Strict, Variables, echo
+from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 
@@ -63,10 +64,8 @@ def diff(
     strict: Strict = False,
     fail_on: FailOn = "error",
     allow_unrendered: AllowUnrendered = False,
-    suite: Annotated[
-        Path | None,
-        typer.Option(metavar="FILE", help="BenchSuite whose expectations and exceptions apply."),
-    ] = None,
+    suite: Suites = None,
+    max_downtime: MaxDowntime = None,
     sarif: Sarif = None,
     junit: Junit = None,
     code_quality: CodeQuality = None,
@@ -102,10 +101,8 @@ def diff(
 
     usage = [path for path in filename or () if isinstance(path, QueriedUsage)]  # it has no place on disk or in git
     filename = [path for path in filename or () if not isinstance(path, QueriedUsage)]
-    suites = [*filter(None, [suite]), *filter(is_suite, filename)]
+    suites = [*(suite or ()), *filter(is_suite, filename)]
     filename = [path for path in filename if path not in suites]
-    if len(set(suites)) > 1:
-        raise typer.BadParameter(f"name one suite, not {suites[0]} and {suites[-1]}")
     if bool(base) == bool(old) or bool(old) != bool(new) or (base and not (filename or render_command)):
         raise typer.BadParameter("name OLD and NEW, or give --base origin/main and the files with -f")
     sides = [[*(filename or ()), side] for side in (old, new) if side] or [filename or []]
@@ -114,6 +111,7 @@ def diff(
         others = {"--base": base, "--values": values, "--release": release, "--suite": suites, "--markdown": markdown}
         others |= {"--sarif": sarif, "--junit": junit, "--code-quality": code_quality, "--api-versions": api_versions}
         others |= {"--render-command": render_command, "--exclude": exclude, "--prometheus": usage}
+        others |= {"--max-downtime": max_downtime}
         if option := next(filter(others.get, others), ""):
             raise typer.BadParameter(f"--runs compares two scenarios and has no findings; leave out {option}")
         loading = {"node_shapes": node_shape or (), "scheduler": scheduler_config, "variables": variables_of(set_var)}
@@ -125,10 +123,12 @@ def diff(
     if seed is not None:
         raise typer.BadParameter("--seed requires --runs; add --runs 24")
     outputs = filter(None, (markdown, *files))
-    check_not_input(outputs, (*(path for side in sides for path in side), *(values or ())), "name another file")
+    check_not_input(
+        outputs, (*(path for side in sides for path in side), *(values or ()), *suites), "name another file"
+    )
     # Options that add to the answer, or that may reject the input, need the cluster even if the documents are equal.
     detailed = (view.is_data, view.verbose, view.output == Format.markdown, markdown, *files)
-    needs_cluster = any((*detailed, view.namespace, suites, strict, scheduler_config))
+    needs_cluster = any((*detailed, view.namespace, suites, max_downtime, strict, scheduler_config))
     with (
         step(SIMULATE, "the change"),
         open_sides(
@@ -156,7 +156,8 @@ def diff(
                 strict=strict,
                 autoscaling=not no_autoscaling,
                 fail_on=fail_on,
-                suite=next(iter(suites), None),
+                suite=suites,
+                max_downtime=max_downtime,
                 allow_unrendered=allow_unrendered,
             )
     if equal is not None:

@@ -6,6 +6,7 @@ import typer
 
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, step
 
@@ -26,6 +27,8 @@ def whatif(
             help="Also exit with 1 on findings this severe. With never, always exit with 0.",
         ),
     ] = None,
+    suite: Suites = None,
+    max_downtime: MaxDowntime = None,
     *,
     edits: Edits,
     view: View,
@@ -35,8 +38,9 @@ def whatif(
     Applies the changes in this order: --apply, --set, --scale, --grow, --load, --add-node, --remove-node. Unchanged
     pods stay on their nodes. The findings are those of diff.
 
-    Exits with 1 if a pod becomes Pending or is rejected, the API server rejects the change, or a Service or the control
-    plane goes down. New risks, blocked drains and short outages during a drain need --fail-on error.
+    Exits with 1 if a pod becomes Pending or is rejected, the API server rejects the change, a Service or the control
+    plane goes down, or the change violates a recovery target. Other new risks, blocked drains and short outages during
+    a drain need --fail-on error.
     """
     from gxsim.analysis.review.findings import check_fail_on
     from gxsim.analysis.whatif.whatif import whatif as simulate_change
@@ -55,6 +59,8 @@ def whatif(
             variables=variables_of(set_var),
             strict=strict,
             autoscaling=not no_autoscaling,
+            suite=suite,
+            max_downtime=max_downtime,
             **changes,
         )
         answer = whatif_answer(result, view.namespace)

@@ -4,9 +4,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from gxsim.analysis.review.bench import MetricComparison, direction_and_title, has_failure
-from gxsim.analysis.review.findings import ERROR, findings_table
+from gxsim.analysis.review.findings import ERROR, EXPECTATION, findings_table
 from gxsim.analysis.review.findings import Finding as ChangeFinding
-from gxsim.analysis.review.suite.expectations import RULE
 from gxsim.loader.scenario.suites import read_suite_file
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import ALL_FIGURES
@@ -42,7 +41,7 @@ def failures_table(findings: Sequence[MetricComparison], suite: Path) -> Table:
     return findings_table(
         ChangeFinding(
             object=finding.case,
-            rule=RULE if finding.verdict == "broken" else "baseline",
+            rule=EXPECTATION if finding.verdict == "broken" else "baseline",
             severity=ERROR,
             before=format_number(finding.before),
             after=format_number(finding.now),

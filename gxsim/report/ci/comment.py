@@ -54,7 +54,7 @@ def format_acceptance(exceptions: Sequence[Accepted], suite_file: str) -> str:
         instruction = (
             "Commit this as `suite.yaml` with your reason, and pass it as the `suite` input or with `--suite`:"
         )
-        lines = ["apiVersion: gxsim/v1alpha1", "kind: BenchSuite", "spec:", "  exceptions:", *lines]
+        lines = ["apiVersion: gxsim/v1alpha1", "kind: Suite", "spec:", "  exceptions:", *lines]
     return "\n".join([f"**Intended?** {instruction}", "", "```yaml", *lines, "```"])
 
 

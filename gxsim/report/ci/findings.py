@@ -2,9 +2,12 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from typing import Any
 
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, INFO, WARNING, Finding
 from gxsim.analysis.targets.exceptions import EXPIRED, UNUSED
+from gxsim.analysis.targets.suite import Suite
+from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.base.table import Table
 from gxsim.report.common.answer import Fix
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
@@ -78,6 +81,26 @@ def _describe(finding: Finding) -> str:
 def format_exception(finding: Finding) -> str:
     """Say until when and why an exception accepts *finding*."""
     return f"Exception until {finding.last_day}: {finding.reason.strip().rstrip('.')}"
+
+
+def name_suites(suite: Suite) -> list[str]:
+    """Return a sentence that names the files of *suite*, if it has any."""
+    names = suite_document(suite).get("suites")
+    return [f"{plural(len(names), 'Suite', 'Suites')}: {', '.join(names)}."] if names else []
+
+
+def suite_document(suite: Suite) -> dict[str, Any]:
+    """Return what a JSON document says about *suite*; nothing if there is none."""
+    if not suite:
+        return {}
+    names = [bundled_name(name) or name for name in suite.names]
+    return {"suites": names, "max_downtime_s": suite.default.limit_s if suite.default else None}
+
+
+def with_accepted_risks(headline: str, findings: Iterable[Finding]) -> str:
+    """Add to *headline* the number of exceptions that accept any of *findings*."""
+    count = len({finding.exception for finding in findings if finding.exception})
+    return f"{headline.removesuffix('.')} ({counted(count, 'accepted risk')})." if count else headline
 
 
 def idle_exceptions(exceptions: Table) -> Iterator[str]:

@@ -21,7 +21,10 @@ from gxsim.report.ci.findings import (
     format_headline,
     format_location,
     idle_exceptions,
+    name_suites,
+    suite_document,
     table_grid,
+    with_accepted_risks,
 )
 from gxsim.report.ci.unrendered import name_releases, unrendered_caveat, unrendered_document
 from gxsim.report.common.advice import MAX_FIX_LENGTH, as_sentence
@@ -56,11 +59,11 @@ def check_answer(checked: CheckResult) -> Answer:
         headline = f"{seen}: {name_releases(checked.unrendered)} could not be rendered."
     facts = [f"{counts}.{_format_hidden(hidden)}"] if counts else []
     facts += [f"{CAPACITY_NOT_JUDGED}."] if checked.has_assumed_nodes and checked.workloads else []
-    facts += idle_exceptions(checked.exceptions)
+    facts += [*name_suites(checked.suite), *idle_exceptions(checked.exceptions)]
     is_gap_reported = any(finding.rule == UNRENDERED for finding in problems)
     return Answer(
         verdict=checked.verdict,
-        headline=headline,
+        headline=with_accepted_risks(headline, checked.all_findings),
         table=_summary_grid(shown, is_snapshot=checked.beginning.running > 0),
         facts=facts,
         fixes=_fixes(checked, groups, failure),
@@ -78,6 +81,7 @@ def check_answer(checked: CheckResult) -> Answer:
             unknown=checked.unknown,
             unrendered=unrendered_document(checked.unrendered),
             capacityJudged=checked.is_capacity_judged,
+            **suite_document(checked.suite),
         ),
         main_table="findings",
         beginning=checked.beginning.filter_by_namespace(checked.namespace),
@@ -94,7 +98,7 @@ def _headline(worst: Finding, failure: Finding | None) -> str:
     """
     headline = format_headline(worst)
     candidates = [headline, f"{_describe([worst], MAX_HEADLINE_LENGTH - 1)}."]
-    if failure and failure is not worst and worst.verdict <= Verdict.AT_RISK:
+    if failure and failure is not worst and not worst.misses_target and worst.verdict <= Verdict.AT_RISK:
         risk = format_headline(failure)
         both = [f"{headline} {risk}", f"{headline.replace(worst.object, name_in(worst.object))} {risk}"]
         if worst.problem:

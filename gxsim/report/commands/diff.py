@@ -17,6 +17,7 @@ from gxsim.analysis.review.diff_rules.removal import RECREATED
 from gxsim.analysis.review.findings import (
     ACCEPTED,
     ERROR,
+    LOOSER_SUITE,
     NOT_JUDGED,
     UNRENDERED,
     WARNING,
@@ -40,8 +41,11 @@ from gxsim.report.ci.findings import (
     format_headline,
     format_location,
     idle_exceptions,
+    name_suites,
+    suite_document,
     table_grid,
     top_fixes,
+    with_accepted_risks,
 )
 from gxsim.report.ci.unchanged import NO_EFFECT
 from gxsim.report.ci.unrendered import name_releases, unrendered_caveat, unrendered_document
@@ -70,7 +74,7 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
     return Answer(
         verdict=scoped.verdict,
         status="UNSAFE" if is_unsafe else "",
-        headline=_headline(scoped, namespace),
+        headline=with_accepted_risks(_headline(scoped, namespace), scoped.all_findings),
         table=changes_grid(scoped, is_complete=is_complete),
         facts=[
             fact
@@ -81,6 +85,7 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
                 *drift_facts(scoped.drifted_nodes),
                 *pool_facts(*pools, with_price=False),
                 *_cost(scoped),
+                *name_suites(review.suite),
             )
             if fact
         ],
@@ -106,7 +111,7 @@ def diff_comment(review: DiffResult, namespace: str = "") -> str:
     failing = [
         finding
         for finding in review.in_namespace(namespace).all_findings
-        if finding.rule != UNRENDERED and is_failing(finding.rule, finding.severity, review.fail_on)
+        if finding.rule not in (UNRENDERED, LOOSER_SUITE) and is_failing(finding.rule, finding.severity, review.fail_on)
     ]
     acceptance = ""
     if failing:
@@ -141,6 +146,7 @@ def _document(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]
         ],
         unrendered=unrendered_document(scoped.unrendered),
         capacityJudged=not review.has_assumed_nodes,
+        **suite_document(review.suite),
         **(input_summary_document(review.beginning) if review.beginning else {}),
     )
 
@@ -174,6 +180,8 @@ def _headline(review: DiffResult, namespace: str) -> str:
         return NO_EFFECT
     if any(finding.severity == ACCEPTED for finding in review.all_findings):
         return "Exceptions accept all findings of the change."
+    if any(finding.impacts for finding in review.all_findings):
+        return "The outages that the change adds are within their recovery targets."
     return f"The change adds no risk in {namespace}." if namespace else "The change adds no risk."
 
 
@@ -209,7 +217,7 @@ def _fixes(findings: Sequence[Finding]) -> list[Fix]:
 
 
 def _is_outage(finding: Finding) -> bool:
-    return finding.is_symptom or finding.downtime is not None
+    return finding.is_symptom or finding.downtime is not None or finding.misses_target
 
 
 def _unready_workloads(review: DiffResult) -> list[str]:

@@ -35,7 +35,17 @@ from gxsim.report.capacity.whatif import (
     steps_grid,
     unready_grid,
 )
-from gxsim.report.ci.findings import LEVELS, count_severities, findings_grid, format_headline, top_fixes
+from gxsim.report.ci.findings import (
+    LEVELS,
+    count_severities,
+    findings_grid,
+    format_headline,
+    idle_exceptions,
+    name_suites,
+    suite_document,
+    top_fixes,
+    with_accepted_risks,
+)
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
@@ -60,7 +70,9 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
     verdict = result.verdict_in(namespace)
     doubts = [note for note in review.notes if note.category == UNKNOWN and note not in beginning.notes]
     answer = Answer(
-        document=lambda: tables_document("WhatIfResult", result.tables.values(), verdict=str(verdict)),
+        document=lambda: tables_document(
+            "WhatIfResult", result.tables.values(), verdict=str(verdict), **suite_document(result.suite)
+        ),
         new_namespaces=result.review.namespaces,
         cluster_wide_parts="headroom, totals and nodes",
         beginning=beginning.with_notes(doubts),
@@ -90,7 +102,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         answer,
         verdict=verdict,
         status="UNSAFE" if verdict.is_error and verdict is not Verdict.DATA_LOSS else "",
-        headline=_headline(result, review, difference, namespace),
+        headline=with_accepted_risks(_headline(result, review, difference, namespace), review.all_findings),
         table=_summary_grid(review, difference) if has_findings else next(iter(moves_grids(difference)), None),
         facts=[
             *race_facts(races),
@@ -100,6 +112,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
             *_outage_facts(difference),
             *_capacity_facts(result, review),
             *_cost_facts(result),
+            *name_suites(result.suite),
         ],
         fixes=[*_fixes(review, difference), *race_fixes(races)],
         next_command=_next_command(review, difference),
@@ -291,6 +304,7 @@ def _next_command(review: DiffResult, difference: Difference) -> Sequence[str]:
 
 
 def _caveats(review: DiffResult, difference: Difference) -> Iterator[str]:
+    yield from idle_exceptions(review.exceptions)
     if review.unjudged:
         yield f"Not simulated: {join_names(review.unjudged, 80)}."
     if review.lacking:

@@ -105,7 +105,7 @@ def test_an_expectation_on_capacity_needs_nodes():
     ("workload", "expected"),
     [
         (web(memory="3Ti"), set()),
-        (web(1), set()),
+        (web(1), {"node-loss"}),
         (web(nodeSelector={ZONE: "eu-1a"}), {"single-point"}),
         (web(nodeSelector={HOSTNAME: "nas"}), {"single-point", "pinned"}),
         (web(4, affinity=anti_affinity("web", ZONE)), {"not-ready"}),
@@ -321,7 +321,7 @@ def test_pods_that_can_share_their_volume_all_run(volumes, near):
     new = [mounting(replicas=2, image="app:2", near=near), mounting("worker", near=near)]
     result = review([mounting(near=near), *volumes], [*new, *volumes])
     assert (len(result.unready_rollouts), result.fails) == (0, False)
-    assert {rule for rule, _ in rules(gxsim.check("new.yaml"))} == {"single-point"}
+    assert {rule for rule, _ in rules(gxsim.check("new.yaml"))} == {"single-point", "node-loss"}
 
 
 def test_replicas_with_their_own_pvcs_all_run():

@@ -322,6 +322,7 @@ def test_the_list_goes_by_severity_then_by_what_is_at_stake(tmp_path):
         ("drain", "shop/web"),
         ("single-point", "shop/cache"),
         ("single-point", "shop/db"),
+        ("node-loss", "ops/agent"),
         ("pod-security", "ops/agent"),
     ]
 
@@ -337,7 +338,7 @@ def test_the_files_for_code_hosts_point_at_the_field(tmp_path):
         rule: line_of({"file": place["artifactLocation"]["uri"], "line": place["region"]["startLine"]}, tmp_path)
         for rule, place in places.items()
     }
-    assert lines == {"quota": "pods: 3", "drain": "minAvailable: 3", "no-endpoint": "apiVersion: apps/v1"}
+    assert lines == {"quota": "pods: 3", "drain": "minAvailable: 3", "node-loss": "replicas: 1"}
     assert len(json.loads(files["code-quality"].read_text())) == len(results)
     assert "gxsim check" in {one.get("name") for one in ET.parse(files["junit"]).iter()}
 

@@ -6,8 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.review import diff as gate
-from gxsim.analysis.review.diff_rules import failures as loss_rules
-from gxsim.analysis.review.diff_rules import stranded_workloads as scarce_room
+from gxsim.analysis.review.diff_rules import failure_domains
 from tests.support import builders
 from tests.support.builders import service
 
@@ -56,12 +55,10 @@ def losses(tmp_path):
 
 @pytest.fixture(params=["small", "large"])
 def any_size(request, monkeypatch):
-    """Also as in a cluster in which one loss is played, and the table ``survival`` lacks the node that matters."""
+    """Also without any budget, and with a table ``survival`` that lacks the node that matters."""
     if request.param == "large":
-        monkeypatch.setattr(loss_rules, "SMALL_CLUSTER_PODS", 0)
-        monkeypatch.setattr(loss_rules, "count_affordable_failures", lambda _: 1)
+        monkeypatch.setattr(failure_domains, "DEFAULT_WORK", 0)
         monkeypatch.setattr(gate, "nodes_with_more_pending", lambda _: [])
-        monkeypatch.setattr(scarce_room, "MAX_NODE_SETS", 2)
 
 
 ETCD = {"name": "etcd", "controlPlane": True, "source": "chosen"}
@@ -168,3 +165,18 @@ def test_pods_that_scores_alone_bring_together_are_a_warning(losses):
     uneven = [node(number, cpu, **{ZONE: "ab"[number % 2]}) for number, cpu in enumerate((4, 32, 1, 32, 1))]
     found = losses(served("web", 2, "500m"), served("web", 2, "1"), uneven)["web"]
     assert (found["rule"], found["severity"]) == ("zone-loss", "warning")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("any_size")
+@pytest.mark.parametrize("padding", [0, 400])
+def test_a_larger_pod_preempts_the_last_replica_of_another_team(losses, padding):
+    pool = {"nodeSelector": {"pool": "main"}}
+    share = [node(0, 5, pool="main"), node(1, 4, pool="main"), *(node(number, pool="other") for number in range(2, 7))]
+    share += [builders.priority_class("high", 9), deployment("filler", padding, "1m", nodeSelector={"pool": "other"})]
+    share += served("cart", 2, "2", **pool)
+    old, new = (deployment("etl", 1, cpu, priorityClassName="high", **pool) for cpu in ("1", "3"))
+    for etl in (old, new):
+        etl["spec"]["strategy"] = {"type": "Recreate"}
+    found = losses([old], [new], share)["cart"]
+    assert (found["after"], found["severity"]) == ("until repaired", "error")

@@ -72,7 +72,10 @@ def test_one_of_three_pods_is_not_ready(check, reason, verdict):
 
 def test_crash_loop_in_a_snapshot_without_nodes(check):
     *others, pod = running(WEB, "ab")
-    assert summarise(check(*others, waiting(pod, "CrashLoopBackOff"))) == [("error", "not-ready", "shop/web")]
+    assert summarise(check(*others, waiting(pod, "CrashLoopBackOff"))) == [
+        ("error", "not-ready", "shop/web"),
+        ("warning", "node-loss", "a"),
+    ]
 
 
 def test_failed_node_is_one_root_cause(check):
@@ -226,6 +229,8 @@ def test_copied_selector_is_one_entry(check):
 )
 def test_host_access_of_add_ons(check, kind, image, severity):
     agent = builders.workload(kind, "ops/agent", containers=[container(image=image)], pod_spec={"hostNetwork": True})
+    if kind == "Deployment":
+        agent["spec"]["replicas"] = 2
     checked = check(agent, fail_on="warning")
     assert (summarise(checked), checked.fails) == ([(severity, "pod-security", "ops/agent")], severity != "info")
 
@@ -239,7 +244,7 @@ def test_cluster_admin_is_expected_of_gitops_controllers(check, image, severity,
     subjects = [{"kind": "ServiceAccount", "namespace": "ops", "name": "sync"}]
     checked = check(
         resource("ClusterRoleBinding", "sync", roleRef=role, subjects=subjects),
-        deployment("ops/sync", containers=[container(image=image)], pod_spec={"serviceAccountName": "sync"}),
+        deployment("ops/sync", 2, containers=[container(image=image)], pod_spec={"serviceAccountName": "sync"}),
     )
     assert summarise(checked) == [(severity, rule, "ops/sync") for rule in ("escalation", "power")]
     assert {result["level"] for result in json.loads(sarif(checked.findings))["runs"][0]["results"]} == {level}

@@ -235,7 +235,7 @@ def in_zones(*cidrs: str, replicas: int) -> DiffResult:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("small_pods", [300, 0], ids=["small", "large"])
+@pytest.mark.parametrize("work", [12_000, 0], ids=["small", "large"])
 @pytest.mark.parametrize(
     ("cidr", "replicas", "loss", "area"),
     [
@@ -245,9 +245,9 @@ def in_zones(*cidrs: str, replicas: int) -> DiffResult:
     ],
 )
 def test_the_least_loss_that_leaves_no_admitted_node_lasts_until_repaired(
-    cidr, replicas, loss, area, small_pods, monkeypatch
+    cidr, replicas, loss, area, work, monkeypatch
 ):
-    monkeypatch.setattr("gxsim.analysis.review.diff_rules.failures.SMALL_CLUSTER_PODS", small_pods)
+    monkeypatch.setattr("gxsim.analysis.review.diff_rules.failure_domains.DEFAULT_WORK", work)
     rows = list(in_zones("10.42.0.0/16", cidr, replicas=replicas).findings.rows())
     rows.sort(key=lambda row: row["rule"] != loss)
     severity = "warning" if loss == "node-loss" else "error"  # only a tie-break puts the pod on a1 instead of a2

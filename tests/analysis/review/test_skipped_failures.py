@@ -7,7 +7,7 @@ from gxsim.analysis.core import reschedule
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.review.base import inspection
-from gxsim.analysis.review.diff_rules import failures
+from gxsim.analysis.review.diff_rules import failure_domains, failures
 from gxsim.model.base.notes import GapReason
 from tests.support import builders
 
@@ -22,7 +22,7 @@ def running(name: str, on: str, **options) -> list[builders.Object]:
     return [*builders.running(builders.deployment(name, **options), on=on), builders.service(f"default/{name}")]
 
 
-@pytest.mark.parametrize(("cpu", "expected"), [("3", ["a", "b"]), ("100m", [])])
+@pytest.mark.parametrize(("cpu", "expected"), [("3", ["a", "b", "c", "d"]), ("100m", [])])
 def test_check_is_unknown_if_a_skipped_failure_may_preempt(tmp_path, monkeypatch, cpu, expected):
     high = {"priority": 9, "priorityClassName": "high"}
     objects = [*(builders.node(name, ready=True) for name in "abcd"), builders.priority_class("high", 9)]
@@ -63,8 +63,8 @@ def test_diff_is_unknown_if_a_skipped_outage_may_last_longer(tmp_path, monkeypat
             objects.append(builders.deployment(f"app{number}", 1, containers=[container], pod_spec=pinned))
         return builders.write_yaml(tmp_path / name, objects)
 
-    monkeypatch.setattr(failures, "SMALL_CLUSTER_PODS", 0)
-    monkeypatch.setattr(failures, "count_affordable_failures", lambda _: 1)
+    monkeypatch.setattr(failure_domains, "DEFAULT_WORK", 0)
+    monkeypatch.setattr(failures, "MAX_EXHAUSTIVE", 5)
     result = gxsim.diff(write("old.yaml", {}), write("new.yaml", edit))
     assert len(skipped(result)) == count
     assert (result.verdict is Verdict.UNKNOWN) == bool(count)

@@ -11,11 +11,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.core.failures import Failure, FailureKey, failures_by_key
 from gxsim.analysis.core.parallel import Nodes
 from gxsim.analysis.core.reschedule import Rescheduling, simulate_rescheduling
-from gxsim.analysis.edits.keep_placement import place_sides, roll_out_templates
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.edits.keep_placement import as_snapshot_case, place_sides, roll_out_templates
 from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import build_still_waiting_rows, summarise_rollout
+from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.remediation.causes import Cause
@@ -23,6 +26,7 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.edits import ObjectEdit, ObjectEdits, at_path
+from gxsim.analysis.review.base.failure_causes import measure_causes
 from gxsim.analysis.review.base.selectable_pods import SelectablePods
 from gxsim.analysis.review.findings import Key
 from gxsim.analysis.review.source.sides import ChangeInputs
@@ -36,6 +40,7 @@ from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.never_ready import find_broken_liveness_probes, why_never_ready
 from gxsim.model.k8s.pod import Container, PodAffinityTerm, PodTemplate, TopologySpreadConstraint
+from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.faults.operations import RESTARTED_AT
 from gxsim.simulation.reasons import brief_text
@@ -59,11 +64,12 @@ CONFIG_VOLUME_TYPES = ("configMap", "secret", "projected", "downwardAPI")  # vol
 class ClusterView:
     """A placed cluster with its top-level workloads indexed by key.
 
-    ``pending`` records how many pods each node failure simulated so far leaves Pending.
+    ``pending`` records how many pods each node failure simulated so far leaves Pending. A cluster that *is_as_given*
+    comes straight from the input. Its failures start from its snapshot, to compare with those after a rollout.
     """
 
-    def __init__(self, placed: Placed):
-        self.placed, self.state = placed, placed.state
+    def __init__(self, placed: Placed, *, is_as_given: bool = False):
+        self.placed, self.state, self._is_as_given = placed, placed.state, is_as_given
         top_level_owners = (owner for owner in self.state.owners if owner.parent == NO_OWNER and not owner.deleted)
         self.workloads: dict[Key, Owner] = {owner.full_key: owner for owner in top_level_owners}
         self.pending: dict[Nodes, int] = {}
@@ -73,6 +79,23 @@ class ClusterView:
     def classifier(self) -> ImpactClassifier:
         """The entry points and impact classes of this cluster."""
         return ImpactClassifier(self.placed.case, self.state)
+
+    @cached_property
+    def sweep(self) -> FailureSweep:
+        """The evaluator of this cluster's failures. It requires nodes."""
+        if self._is_as_given:
+            return FailureSweep(SimulationStart(as_snapshot_case(self.placed)), measure=measure_causes)
+        return FailureSweep(SimulationStart(self.placed.case, state=self.state), measure=measure_causes)
+
+    @cached_property
+    def failures(self) -> dict[FailureKey, Failure]:
+        """The failure of each node and zone, for ``sweep``."""
+        return failures_by_key(self.sweep.start.state)
+
+    def find_fatal_failures(self, vertex: Vertex) -> list[FailureKey]:
+        """List the nodes, and then the zones, whose failure takes down *vertex* or puts it at risk in the graph."""
+        screen = self.sweep.screen
+        return [key for key, failure in self.failures.items() if vertex in screen.impact(failure.nodes).broken]
 
     def propose_fix(self, cause: Cause) -> Proposal:
         """Return the fix for *cause* in this cluster."""
@@ -179,6 +202,10 @@ class Change:
         """Whether the Model changes, either as written or through the control-plane nodes inferred from the input."""
         return _models_differ(self.sides)
 
+    @property
+    def changes_load(self) -> bool:
+        return self.sides.old.cluster.load != self.sides.new.cluster.load
+
     @cached_property
     def changes_nodes(self) -> bool:
         """Whether nodes are added, removed or edited, ignoring labels that nothing selects."""
@@ -275,7 +302,7 @@ def simulate_change(sides: ChangeInputs, applied: SimulatedChange | None = None)
     expired = tuple(key for key in updates if _has_expired(key, edits))
     rejected = left_out | {key: update for key, update in updates.items() if key not in expired}
     before, rollout = (applied.before, applied.rollout) if applied else place_sides(sides.old, sides.new, rejected)
-    old, new = ClusterView(before), ClusterView(rollout.placed)
+    old, new = ClusterView(before, is_as_given=not rollout.is_given), ClusterView(rollout.placed)
     if rollout.is_given:
         rollout = replace(summarise_rollout(before, None, rollout.placed), is_given=True)
     templates = {} if rollout.is_given else dict(_restarted_templates(old, new))

@@ -7,11 +7,11 @@ from functools import cached_property
 from pathlib import Path
 from typing import TypeVar, cast
 
-from gxsim.analysis.core.failures import Failure, node_failures
-from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.core.failures import node_failures
 from gxsim.analysis.core.service_status import ServiceStatus, find_service_statuses
 from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.headroom.peak import find_autoscaled_workloads
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
@@ -36,7 +36,6 @@ from gxsim.model.base.notes import Note
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.rbac import ACCOUNT, RbacSubject
-from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
@@ -114,10 +113,10 @@ class Inspection:
             and not (owner.workload.finished or (owner.workload.cron or owner.workload).suspend)
         }
 
-    @cached_property
+    @property
     def sweep(self) -> FailureSweep:
-        """The failure simulator for this cluster. It requires nodes."""
-        return FailureSweep(SimulationStart(self.case, state=self.state))
+        """The evaluator of this cluster's failures. It requires nodes."""
+        return self.side.sweep
 
     @cached_property
     def service_statuses(self) -> dict[str, ServiceStatus]:
@@ -130,40 +129,19 @@ class Inspection:
         return [outage for outage in find_outages(self.sweep.baseline, include_preexisting=True) if outage.start_s == 0]
 
     @cached_property
-    def node_outages(self) -> dict[str, frozenset[Vertex]]:
-        """The objects that each Ready node's failure takes down, by node name. Empty if the input lacks some nodes.
+    def node_damages(self) -> dict[str, Damage]:
+        """The outcome of each Ready node's failure, by node name. Empty if the input lacks some nodes.
 
-        Most results come from a static check. Failures that it cannot decide are simulated while the budget lasts.
+        Once the graph shows an outage, further runs only add detail, and get the ordinary budget.
         """
         if not self.has_all_nodes:
             return {}
         ready = [failure for failure in node_failures(self.state) if self.state.node_ready[failure.nodes[0]] == READY]
-        outages = {failure.name: self.sweep.screen.impact(failure.nodes).down for failure in ready}
+        has_outage = any(self.sweep.predict(failure).felt for failure in ready)
+        damages = self.sweep.cover(ready, WorkBudget(), _may_stay_down, decides_verdict=not has_outage)
         if not self.cluster.has_placeholder_nodes:
-            self._simulate_undecided(ready, outages)
-        already_down = {outage.vertex for outage in self.current_outages}
-        return {name: down - already_down for name, down in outages.items()}
-
-    def _simulate_undecided(self, failures: Sequence[Failure], outages: dict[str, frozenset[Vertex]]) -> None:
-        """Update *outages* by simulating the *failures* that the screen cannot decide, and record those skipped.
-
-        Only a node whose pods the input places can change the verdict, and only until one outage is known.
-        """
-        sweep, budget, is_background = self.sweep, WorkBudget(), self.side.classifier.is_background
-        has_outage = not all(is_background(vertex) for down in outages.values() for vertex in down)
-        for failure in failures:
-            is_occupied, work = failure.nodes[0] in self.occupied_nodes, sweep.estimate_work(failure)
-            is_affordable = budget.count_runs(work, 1, decides_verdict=is_occupied and not has_outage) > 0
-            if not (is_affordable or is_occupied) or not sweep.screen.may_hide_outages(failure.nodes):
-                continue
-            if is_affordable:
-                budget.charge(work)
-                outages[failure.name] = frozenset(outage.vertex for outage in sweep.outages(failure))
-                has_outage = has_outage or not all(map(is_background, outages[failure.name]))
-                continue
-            self.skipped_nodes.update(failure.nodes)
-            if has_outage:  # The screen takes time too.
-                return
+            self.skipped_nodes.update(damage.failure.nodes[0] for damage in damages if damage.is_unknown)
+        return {damage.failure.name: damage for damage in damages}
 
     @cached_property
     def occupied_nodes(self) -> set[int]:
@@ -307,3 +285,8 @@ class Inspection:
                 names = (str(at_path(secret, ("name",))) for secret in secrets)
                 token_names = (secret for secret in names if secret.startswith(f"{name}-token"))
                 yield from (((namespace, secret), RbacSubject(ACCOUNT, name, namespace)) for secret in token_names)
+
+
+def _may_stay_down(predicted: Damage) -> bool:
+    """Return True if background software goes down, which goes unnoticed only if it recovers."""
+    return any(impact.is_background for impact in predicted.down)

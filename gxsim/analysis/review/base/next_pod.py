@@ -184,16 +184,23 @@ class FreeSlots:
 
         Only free resources and node eligibility (node name, labels, taints and cordons) are considered.
         """
-        rules = (template.node_name, *template.node_selector.items(), template.node_affinity, template.tolerations)
-        key = (rules, *template.requests.items())
-        if rules not in self._allowed:
-            self._allowed[rules] = self._framework.eligible(template)
+        key = (_node_rules(template), *template.requests.items())
         if key not in self._slots:
             known = {name: amount for name, amount in template.requests.items() if name in self.state.resource_index}
             requests = self.state.request_vector(template, known)
-            slots = (self.free[:, requests > 0] // requests[requests > 0]).min(axis=1) * self._allowed[rules]
+            slots = (self.free[:, requests > 0] // requests[requests > 0]).min(axis=1) * self.find_eligible(template)
             self._slots[key] = slots, int(slots.sum())
         return self._slots[key]
+
+    def find_eligible(self, template: PodTemplate) -> NDArray[np.bool_]:
+        """Return a mask of the nodes that pods of *template* may use."""
+        if (rules := _node_rules(template)) not in self._allowed:
+            self._allowed[rules] = self._framework.eligible(template)
+        return self._allowed[rules]
+
+
+def _node_rules(template: PodTemplate) -> Hashable:
+    return template.node_name, *template.node_selector.items(), template.node_affinity, template.tolerations
 
 
 class SurgeCheck:

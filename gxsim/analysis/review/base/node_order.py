@@ -53,7 +53,8 @@ def _named_nodes(selector: NodeSelector | None) -> Iterator[str]:
 
 def other_orders(order: Sequence[str], count: int) -> Iterator[tuple[str, ...]]:
     """Yield *count* rearrangements of *order*: its reverse, and then shuffles that depend only on its length."""
-    yield tuple(order[::-1])
+    if count:
+        yield tuple(order[::-1])
     for seed in range(1, count):
         draws = Streams(seed).take("diff/node order").permutation(len(order))
         yield tuple(order[position] for position in draws)

@@ -1,19 +1,28 @@
 """Report what a single node failure takes down, and whether its pods fit elsewhere (N-1 capacity)."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from dataclasses import replace
 
-import numpy as np
-
-from gxsim.analysis.core.failures import node_failures
 from gxsim.analysis.core.parallel import Nodes
-from gxsim.analysis.core.reschedule import choose_node_sets, count_further_failures, pending_despite_pools
+from gxsim.analysis.core.reschedule import (
+    choose_node_sets,
+    count_further_failures,
+    pending_despite_pools,
+    pods_on_nodes,
+)
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
-from gxsim.analysis.remediation.causes import Cause, Unschedulable, find_displacement, find_too_few_pods
+from gxsim.analysis.outage.damage import Damage
+from gxsim.analysis.outage.impact import Impact, is_election
+from gxsim.analysis.remediation.causes import Unschedulable, find_too_few_pods
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane
+from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.review.base.failure_causes import get_causes
 from gxsim.analysis.review.base.inspection import Inspection
+from gxsim.analysis.review.base.side_effects import select_side_effects, side_effect_finding
 from gxsim.analysis.review.check_rules.single_point_rules import (
     describe_impact,
+    find_reported_objects,
     name_hosts,
     rank_outages,
     reported_nodes,
@@ -25,6 +34,7 @@ from gxsim.kube.scheduler import Decision
 from gxsim.kube.state import READY, ClusterState
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, Constraint, FitError
+from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, SERVICE, Vertex
 from gxsim.util.units import counted, listed
 
@@ -33,67 +43,105 @@ MAX_NAMED = 3
 
 
 def node_failure_findings(inspection: Inspection) -> Iterator[Finding]:
-    """Warn of nodes that take Services down and have no ``single-point`` finding, as with single replicas.
+    """Warn of what a node failure takes down and no ``single-point`` finding reports, as with single replicas.
 
-    Services count only on nodes whose pods the input places, and not if they fail over or are in the background.
-    Without Nodes, each pod's ``nodeName`` is enough to tell.
+    A node whose pods the input places gets one finding. Where gxsim places them, each object gets its own, because the
+    node is arbitrary. Without Nodes, each pod's ``nodeName`` is enough to tell.
     """
-    reported = reported_nodes(inspection)
+    nodes, objects = reported_nodes(inspection), find_reported_objects(inspection)
     inspection = inspection.on_placeholder_nodes or inspection
-    state, classifier = inspection.state, inspection.side.classifier
-    for name, outages in inspection.node_outages.items():
-        is_occupied = state.node_index[name] in inspection.occupied_nodes
-        down = [vertex for vertex in outages if vertex == CONTROL_PLANE or (is_occupied and vertex.kind == SERVICE)]
-        down = [vertex for vertex in down if not _fails_over(inspection, vertex, state.node_index[name])]
-        down = [vertex for vertex in down if not classifier.is_background(vertex)]
-        if down and name not in reported:
-            key, affected = ("Node", "", name), describe_impact(inspection.single_points, down)
-            impact = "the control plane" if CONTROL_PLANE in down else counted(len(down), "Service")
-            if DNS in outages and CONTROL_PLANE not in down:
-                impact = "cluster DNS"
-            if hosts := name_hosts(inspection, down):
-                affected = f"{affected}, and with that {hosts}"
-                impact = impact if CONTROL_PLANE in down else hosts
-            finding = Finding.on(
-                key,
-                NODE_LOSS,
-                WARNING,
-                f"losing this node takes down {affected}",
-                summary=f"losing {name} takes down {impact}",
-                problem=f"failure takes down {impact}",
-                fix=_fix(inspection, state.node_index[name], down),
-                failed_node=name,
-                weight=weigh_outages(inspection, down),
-            )
-            yield inspection.with_location(finding, [ObjectField(key)])
+    already_down = {outage.vertex for outage in inspection.current_outages} if inspection.node_damages else set()
+    for name, damage in inspection.node_damages.items():
+        [node] = damage.failure.nodes
+        caused = (impact for impact in damage.felt if impact.vertex not in already_down)
+        down = [impact for impact in caused if _is_reportable(inspection, impact, node)]
+        if not down or (name in nodes and not has_assumed_nodes(inspection.cluster)):
+            continue
+        if node in inspection.occupied_nodes or any(impact.vertex == CONTROL_PLANE for impact in down):
+            yield _node_finding(inspection, damage, down)
+            continue
+        for impact in (impact for impact in down if impact.vertex not in objects):
+            objects.add(impact.vertex)
+            yield _object_finding(inspection, damage, impact)
 
 
-def _fails_over(inspection: Inspection, service: Vertex, node: int) -> bool:
-    """Return True if *service* routes to a leader that a standby replaces soon after *node* fails."""
-    group = inspection.single_points.leader_services.get(service.key)
-    return group is not None and can_fail_over(inspection.state, group, node)
+def side_effect_findings(inspection: Inspection) -> Iterator[Finding]:
+    """Warn once per object of lost data, memory pressure, overloads and failed Jobs after a node failure."""
+    findings = dict[Hashable, Finding]()
+    for damage in inspection.sweep.simulated.values() if inspection.node_damages else ():
+        for impact in select_side_effects(inspection.side, damage.impacts):
+            key = impact.object, impact.effect
+            if key not in findings:
+                findings[key] = inspection.with_cause_location(side_effect_finding(inspection.side, damage, impact))
+            elif findings[key].failure == damage.failure.kind:
+                findings[key] = replace(findings[key], impacts=(*findings[key].impacts, impact))
+    yield from findings.values()
 
 
-def _fix(inspection: Inspection, node: int, down: Sequence[Vertex]) -> Proposal | str:
-    """Return the fix for the most important of the objects that go *down* with *node*."""
+def _is_reportable(inspection: Inspection, impact: Impact, node: int) -> bool:
+    """Return True for the outage of a Service, a workload or the control plane, unless it is only a failover."""
+    points = inspection.single_points
+    if impact.object.kind == SERVICE:
+        group = points.leader_services.get(impact.name)
+        return group is None or impact.is_permanent or not can_fail_over(inspection.state, group, node)
+    is_workload = impact.vertex in points.graph.workloads and bool(describe_impact(points, [impact.vertex]))
+    return is_workload or (impact.vertex == CONTROL_PLANE and not is_election(impact))
+
+
+def _node_finding(inspection: Inspection, damage: Damage, impacts: Sequence[Impact]) -> Finding:
+    name, down = damage.failure.name, [impact.vertex for impact in impacts]
+    services = [vertex for vertex in down if vertex.kind == SERVICE]
+    key, affected = ("Node", "", name), describe_impact(inspection.single_points, down)
+    worst = counted(len(services), "Service") if services else counted(len(down), "workload")
+    if any(impact.vertex == DNS for impact in damage.down):
+        worst = "cluster DNS"
+    if hosts := name_hosts(inspection, down):
+        affected, worst = f"{affected}, and with that {hosts}", hosts
     if CONTROL_PLANE in down:
-        return propose_control_plane()
-    state, ranked = inspection.state, rank_outages(inspection, down)
-    failed_pods = set(np.flatnonzero(state.pod_node == node).tolist())
-    cause = find_too_few_pods(inspection.single_points, ranked, failed_pods) or _find_later_cause(
-        inspection, node, down
+        worst = "the control plane"
+    finding = Finding.on(
+        key,
+        NODE_LOSS,
+        WARNING,
+        f"losing this node takes down {affected}",
+        summary=f"losing {name} takes down {worst}",
+        problem=f"failure takes down {worst}",
+        fix=propose_control_plane() if CONTROL_PLANE in down else _fix(inspection, damage, services or down, name),
+        failed_node=name,
+        weight=weigh_outages(inspection, (vertex for vertex in down if vertex.kind in (SERVICE, CONTROL_PLANE.kind))),
+        impacts=tuple(impacts),
+        failure=Disruption.NODE,
     )
-    return inspection.side.propose_fix(cause) if cause else SEE_SURVIVE.format(name=state.nodes[node].name)
+    return inspection.with_location(finding, [ObjectField(key)])
 
 
-def _find_later_cause(inspection: Inspection, node: int, down: Sequence[Vertex]) -> Cause | None:
-    """Explain the outages that only the simulation of the failure of *node* has found."""
-    if inspection.sweep.screen.impact((node,)).down.issuperset(down):
-        return None
-    failure = next(failure for failure in node_failures(inspection.state) if node in failure.nodes)
-    health = inspection.sweep.simulate(failure)
-    needed = (needed for vertex in down for needed in health.graph.serving_closure(vertex))
-    return find_displacement(health.timeline, (pod for vertex in needed for pod in health.intrinsic.pods(vertex)))
+def _object_finding(inspection: Inspection, damage: Damage, impact: Impact) -> Finding:
+    points, vertex = inspection.single_points, impact.vertex
+    workloads = tuple(points.graph.backends.get(vertex, [vertex]))
+    is_single = vertex in points.members and len(points.members[vertex].pods) == 1
+    problem = "its only pod goes down with its node" if is_single else "a node failure takes it down, as placed here"
+    finding = Finding.on(
+        vertex,
+        NODE_LOSS,
+        WARNING,
+        problem,
+        summary=f"losing one node takes down {name_hosts(inspection, [vertex]) or impact.name}",
+        fix=_fix(inspection, damage, [vertex], impact.name),
+        workloads=workloads,
+        weight=-1 / max(1, weigh_outages(inspection, [vertex])),  # after those that take others down too
+        impacts=(impact,),
+        failure=Disruption.NODE,
+    )
+    return inspection.with_location(finding, [ObjectField(key, ("spec", "replicas")) for key in workloads])
+
+
+def _fix(inspection: Inspection, damage: Damage, down: Sequence[Vertex], name: str) -> Proposal | str:
+    """Return the fix for the most important of the objects that go *down* in *damage*, for a finding on *name*."""
+    ranked, causes = rank_outages(inspection, down), get_causes(damage)
+    failed_pods = set(pods_on_nodes(inspection.state, damage.failure.nodes))
+    simulated = (causes[vertex].cause for vertex in ranked if vertex in causes)
+    cause = find_too_few_pods(inspection.single_points, ranked, failed_pods) or next(filter(None, simulated), None)
+    return inspection.side.propose_fix(cause) if cause else SEE_SURVIVE.format(name=name)
 
 
 def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:

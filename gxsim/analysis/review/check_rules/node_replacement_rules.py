@@ -7,9 +7,9 @@ from functools import partial
 from typing import NamedTuple
 
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.runner import SimulationStart, create_simulation
+from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, create_simulation
 from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
-from gxsim.analysis.drain.outages import find_drain_outages
+from gxsim.analysis.drain.blockers import observe_drain_run
 from gxsim.analysis.drain.upgrade import DEFAULT_REBOOT_S
 from gxsim.analysis.drain.upgrade_run import SETTLE_S, with_replacements
 from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts
@@ -166,12 +166,15 @@ def _choose_nodes(inspection: Inspection, candidates: Sequence[Unprotected], bud
 def _rehearse(inspection: Inspection, replacement: Replacement, nodes: Sequence[int]) -> tuple[Impact, ...]:
     """Simulate the replacement of *nodes*, and return its outages."""
     start, create_operator = _plan_operator(inspection, replacement, nodes)
-    simulation = create_simulation(start, start.state.copy(), Streams(start.seed), (), routine_jobs_until_s=0.0)
+    state, streams = start.state.copy(), Streams(start.seed)
+    simulation = create_simulation(start, state, streams, (), routine_jobs_until_s=0.0)
     operator = create_operator(run=simulation)
     operator.begin(BEGIN_S)
     timeline = simulation.run(math.inf, is_over=lambda now: now >= (operator.over_s or math.inf) + SETTLE_S)
     health = Health(timeline, start.case.model)
-    outages = find_drain_outages(start, health, routine_jobs_until_s=0.0)
+    spec = RunSpec(faults=(), horizon_s=timeline.horizon_s, routine_jobs_until_s=0.0)
+    run = CompletedRun(spec=spec, state=state, timeline=timeline, tables={}, streams=streams)
+    outages = observe_drain_run(start, run, health).outages
     return find_impacts(outage_impacts(outages, health), inspection.side.classifier)
 
 

@@ -1,11 +1,13 @@
 """Report single points of failure: what goes down with one pod, volume, node or zone.
 
-The effects come from the ready pods and the dependency graph. ``gxsim lose`` and ``gxsim survive`` give durations.
+The evaluator says what the failure of a node or zone takes down. ``SinglePoints`` says which smallest part is to blame.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from gxsim.analysis.outage.impact import HOST, ImpactClass
+from gxsim.analysis.core.failures import FailureKey, FailureKind
+from gxsim.analysis.outage.damage import Damage
+from gxsim.analysis.outage.impact import HOST, Effect, Impact, ImpactClass
 from gxsim.analysis.remediation.causes import find_too_few_pods
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane
@@ -17,6 +19,7 @@ from gxsim.kube.state.selection import ONLY_WITH_SERVICE
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.denied_dependencies import find_denied_declared
 from gxsim.simulation.dependencies.graph import (
     CHANNEL,
@@ -46,6 +49,7 @@ RULE = "single-point"
 NOUNS = {CONTROL_PLANE.kind: "", GROUP: "the quorum of", DNS.kind: "", PATH: "path", CHANNEL: "channel"}
 NOUNS |= {ENTRY: "requests from", WEBHOOK: "webhook"}
 FAILURES = {POD: "pod failure", VOLUME: "PVC failure", GROUP: "one member failure", ZONE: "zone failure"}
+OUTAGES = (Effect.DOWN, Effect.AT_RISK)
 ROUTES = "the routes that it serves"
 # Assumed weights: of the control plane, a quorum or DNS; of other objects by class; and of one that only may fail.
 CLUSTER_WEIGHT, UNCERTAIN_WEIGHT = 10.0, 0.5
@@ -93,13 +97,58 @@ def _reportable_points(inspection: Inspection) -> Iterator[SinglePoint]:
     """Yield the single points worth a finding. Nodes and zones are skipped if the input lacks some nodes."""
     points, classifier = inspection.single_points, inspection.side.classifier
     unknown = (NODE, ZONE) if points.state.cluster.pods_of_absent_nodes else ()
-    for point in points.points:
+    for point in inspection.cached(_confirm_points):
         if point.lost.kind in unknown or _is_isolated_pod(inspection, point):
             continue
         is_permanent = point.lost.kind == VOLUME
         classes = (classifier.classify_outage(vertex, is_permanent=is_permanent) for vertex in _affected(points, point))
         if any(impact_class is not ImpactClass.BACKGROUND for impact_class in classes):
             yield point
+
+
+def _confirm_points(inspection: Inspection) -> list[SinglePoint]:
+    """Return the single points, each limited to what the evaluator finds when its node or zone fails.
+
+    It fails no volumes, and reports neither webhooks nor the workloads behind a Service.
+    """
+    points, confirmed = inspection.single_points, []
+    for point in points.points:
+        if _find_damages(inspection, point):
+            named = _reportable(points, (*point.hit, *point.fails, *point.may_fail))
+            spared = {vertex for vertex in named if vertex.kind != WEBHOOK}
+            spared -= {impact.vertex for impact in _find_impacts(inspection, point)}
+            hit, fails, may_fail = (
+                tuple(vertex for vertex in vertices if vertex not in spared)
+                for vertices in (point.hit, point.fails, point.may_fail)
+            )
+            point = point._replace(hit=hit, fails=fails, may_fail=may_fail)
+        confirmed.append(point)
+    return confirmed
+
+
+def _find_damages(inspection: Inspection, point: SinglePoint) -> list[Damage]:
+    """Return the outcome of the failure of *point*, or else of the nodes of its pods; none if it is not evaluated."""
+    damages, state = inspection.node_damages, inspection.state
+    if not damages or point.lost.kind == VOLUME:
+        return []
+    if point.lost.kind == ZONE:
+        zone = inspection.side.failures.get(FailureKey(FailureKind.ZONE, point.lost.name))
+        return [inspection.sweep.predict(zone)] if zone else []
+    hosts = dict.fromkeys(state.nodes[node].name for node in state.pod_node[list(point.pods)].tolist())
+    return [damages[name] for name in ([point.lost.name] if point.lost.kind == NODE else hosts) if name in damages]
+
+
+def _find_impacts(inspection: Inspection, point: SinglePoint) -> tuple[Impact, ...]:
+    """Return the certain and possible outages for which *point* is to blame."""
+    vertices = {*point.hit, *point.fails, *point.may_fail, *point.further_paths}
+    impacts = (impact for damage in _find_damages(inspection, point) for impact in damage.impacts)
+    return tuple(impact for impact in impacts if impact.effect in OUTAGES and impact.vertex in vertices)
+
+
+def find_reported_objects(inspection: Inspection) -> set[Vertex]:
+    """Return the objects that go down with a pod, group or node that has a finding of this rule."""
+    points = (point for point in _reportable_points(inspection) if point.lost.kind in (POD, GROUP, NODE))
+    return {vertex for point in points for vertex in (*point.hit, *point.fails)}
 
 
 def find_proxy_workloads(inspection: Inspection, namespace: str) -> set[str]:
@@ -255,6 +304,8 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
         workloads=workloads,
         weight=weigh_outages(inspection, {*fails, *proxies, *_services_down(inspection, point)})
         + UNCERTAIN_WEIGHT * len(may_fail),
+        impacts=(*_find_impacts(inspection, point), *_felt_with_node(inspection, point)),
+        failure=Disruption.ZONE if failed.kind == ZONE else Disruption.NODE,
     )
     field = ("spec", "replicas") if failed.kind in (POD, GROUP) else ()
     return inspection.with_location(finding, [ObjectField(cause, field), *map(ObjectField, workloads)])
@@ -307,13 +358,14 @@ def rank_outages(inspection: Inspection, down: Iterable[Vertex]) -> list[Vertex]
     return sorted(vertices, key=lambda vertex: (vertex.kind != GROUP, vertex not in dns, -classifier.classify(vertex)))
 
 
-def _services_down(inspection: Inspection, point: SinglePoint) -> set[Vertex]:
-    """Return the Services that a node takes down, including single replicas, but not background software."""
+def _felt_with_node(inspection: Inspection, point: SinglePoint) -> tuple[Impact, ...]:
+    """Return all that a node takes down, including single replicas, but not background software."""
     is_real_node = point.lost.kind == NODE and not has_assumed_nodes(inspection.cluster)
-    outages = inspection.node_outages.get(point.lost.name, ()) if is_real_node else ()
-    return {
-        vertex for vertex in outages if vertex.kind == SERVICE and not inspection.side.classifier.is_background(vertex)
-    }
+    return tuple(impact for damage in _find_damages(inspection, point) for impact in damage.felt if is_real_node)
+
+
+def _services_down(inspection: Inspection, point: SinglePoint) -> set[Vertex]:
+    return {impact.vertex for impact in _felt_with_node(inspection, point) if impact.object.kind == SERVICE}
 
 
 def _has_all_dns_replicas(points: SinglePoints, point: SinglePoint) -> bool:

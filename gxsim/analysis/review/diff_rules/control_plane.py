@@ -4,19 +4,24 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.core.control_plane_failures import ControlPlaneFailures
-from gxsim.analysis.core.failures import FailureKey, failures_by_key
+from gxsim.analysis.core.failures import FailureKey, FailureKind, failures_by_key
 from gxsim.analysis.core.runner import with_leader
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.edits.rollouts import loses_control_plane
 from gxsim.analysis.outage.outages import CONTROL_PLANE
 from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.analysis.review.base.change import Change, ClusterView
-from gxsim.analysis.review.diff_rules.failure_domains import NODE, ZONE, label_with_leader
 from gxsim.analysis.review.findings import ERROR, Finding, Key
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.units import counted
 
 UNTIL_REPAIRED = "until repaired"
+NODE, ZONE = FailureKind.NODE, FailureKind.ZONE
+
+
+def label_with_leader(domain: FailureKey, leader: str) -> str:
+    """Return the name of *domain* for a sentence, noting if it is the node that leads the control plane."""
+    return f"{leader} (control-plane leader)" if domain == (NODE, leader) else domain.label
 
 
 def control_plane_leader(side: ClusterView) -> str:

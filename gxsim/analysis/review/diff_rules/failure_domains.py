@@ -1,122 +1,188 @@
-"""Find the nodes and zones worth failing to test a change: those that hold all or half of a workload's pods."""
+"""Decide which node and zone failures a change may have made worse."""
 
-from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator, Sequence
+from enum import IntEnum
 from functools import cached_property
 
-from gxsim.analysis.core.failures import FailureKey, FailureKind, failures_by_key
-from gxsim.analysis.review.base.change import Change, ClusterView
-from gxsim.analysis.review.findings import Key
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.analysis.core.failures import Failure, FailureKey, FailureKind
+from gxsim.analysis.core.work_budget import DEFAULT_WORK, WorkBudget
+from gxsim.analysis.review.base.change import Change
+from gxsim.analysis.review.base.next_pod import FreeSlots
+from gxsim.analysis.review.diff_rules.control_plane import control_plane_leader, control_plane_node_names
+from gxsim.analysis.review.diff_rules.stranded_workloads import find_newly_stranding
+from gxsim.analysis.review.findings import CONNECTION, Finding, Key
+from gxsim.analysis.targets.judge import disruption_of
+from gxsim.analysis.targets.suite import Suite
+from gxsim.kube.state import PODS
 from gxsim.kube.state.selection import service_pod_mask
-from gxsim.simulation.dependencies.build import get_graph
+from gxsim.model.k8s.node import zone_of
 from gxsim.simulation.dependencies.graph import GROUP, Graph, Vertex
 
 NODE, ZONE = FailureKind.NODE, FailureKind.ZONE
 
 
-def label_with_leader(domain: FailureKey, leader: str) -> str:
-    """Return the name of *domain* for a sentence, noting if it is the node that leads the control plane."""
-    return f"{leader} (control-plane leader)" if domain == (NODE, leader) else domain.label
+class Suspicion(IntEnum):
+    """The evidence that a change makes a failure worse. Higher values are simulated first."""
+
+    NONE = 0  # the failure touches nothing that the change affects
+    NEARBY = 1  # it does, but takes down the same objects as before, which still fit and recover in the same way
+    UNDECIDED = 2  # it may overload a workload or take down a new one, or the Model changes
+    LONGER_OUTAGE = 3  # an edited workload may recover later, or harm others in ways that the graph does not show
+    NEW_OUTAGE = 4  # on the graph, or because replacement pods no longer fit
 
 
-class PodDistribution:
-    """The distribution of workloads over the nodes and zones of one *side*.
+class ChangeScope:
+    """What a change affects, and the failures that concern it.
 
-    With *by_halves*, every workload is treated as if it needed a majority of its pods.
+    *findings* are those of the workload and network rules. *moved* are the workloads whose pods are added, removed or
+    moved. *crowded* are the nodes whose failure leaves more pods Pending than before.
+
+    Attributes
+    ----------
+    weakened
+        The workloads that have a finding on more than their requests.
+    related, affected
+        The edited workloads and their redundant peers; and these together with the moved ones.
     """
 
-    def __init__(self, side: ClusterView, *, by_halves: bool):
-        self.side, self.domains, self.by_halves = side, failures_by_key(side.state), by_halves
-        self._domains_by_node = defaultdict[int, list[FailureKey]](list)
-        for domain, failure in self.domains.items():
-            for node in failure.nodes:
-                self._domains_by_node[node].append(domain)
+    def __init__(self, change: Change, findings: Sequence[Finding], moved: Collection[Key], crowded: Collection[str]):
+        self.change, self._crowded = change, crowded
+        self.weakened = {key for finding in findings if finding.rule != "requests" for key in finding.workloads}
+        self._cut_off = {key for finding in findings if finding.rule == CONNECTION for key in finding.workloads}
+        edited = {key for finding in findings for key in finding.workloads}
+        edited |= {key for key in moved if key in change.edits}
+        edited |= {key for key in change.replaced if not change.is_only_restarted(key)}
+        self.related = _find_related(change, edited)
+        self.affected = self.related | {*moved}
+        self.leader = control_plane_leader(change.new)
+        self.keeps_leader = self.leader == control_plane_leader(change.restarted)
+        self._affects_all = change.changes_nodes or change.changes_model or change.changes_load
+
+    def rate_failures(self, suite: Suite) -> dict[FailureKey, Suspicion]:
+        """Return the new side's nodes and zones whose failure may be worse than before, most likely first.
+
+        A failure for which *suite* has targets is suspect as soon as it concerns the change.
+        """
+        if not (self.affected or self._crowded or self._affects_all):
+            return {}
+        sides = self.change.restarted, self.change.new
+        has_zones = len({zone_of(node) for side in sides for node in side.state.nodes} - {""}) > 1
+        ratings = {}
+        for key, failure in sorted(self.change.new.failures.items()):
+            if (key.kind == NODE or has_zones) and (rating := self._rate(failure)):
+                is_targeted = suite.asks_about(disruption_of(key.kind))
+                ratings[key] = max(rating, Suspicion.LONGER_OUTAGE) if is_targeted else rating
+        return dict(sorted(ratings.items(), key=lambda entry: -entry[1]))
+
+    def create_budget(self) -> WorkBudget:
+        """Return the budget for both sides. Pods on nodes that no affected workload may use do not count against it."""
+        pods = self.change.new.state.requested[:, PODS]
+        return WorkBudget(DEFAULT_WORK * max(1, pods.sum()) / max(1, pods[self._usable_nodes].sum()))
+
+    def _rate(self, failure: Failure) -> Suspicion:
+        change, screen, nodes = self.change, self.change.new.sweep.screen, failure.nodes
+        is_leader = failure.key == (NODE, self.leader)
+        if failure.key in self._stranding or (is_leader and self._changes_control_plane):
+            return Suspicion.NEW_OUTAGE
+        if not (is_leader or self._usable_nodes[list(nodes)].any()):
+            return Suspicion.NONE
+        hit = {key for node in nodes for key in self._affected_on_node.get(node, ())}
+        broken = screen.impact(nodes).broken if hit else frozenset()
+        ratings = [self._rate_outage(failure, key, vertex) for key in hit for vertex in self._provides(key) & broken]
+        if not self._cut_off.isdisjoint(hit):
+            ratings.append(Suspicion.LONGER_OUTAGE)
+        if failure.kind == NODE and screen.may_hide_outages(nodes):
+            before = change.restarted.failures.get(failure.key)
+            is_known = (
+                hit.isdisjoint(self.related) and before and change.restarted.sweep.screen.may_hide_outages(before.nodes)
+            )
+            ratings.append(Suspicion.NEARBY if is_known else Suspicion.LONGER_OUTAGE)
+        if (hit or self._affects_all) and screen.may_overload(nodes):
+            ratings.append(Suspicion.UNDECIDED)
+        if change.changes_model and screen.impact(nodes).broken:
+            ratings.append(Suspicion.UNDECIDED)
+        if hit or self._affects_all or is_leader or failure.kind == ZONE or failure.name in self._crowded:
+            ratings.append(Suspicion.NEARBY)
+        return max(ratings, default=Suspicion.NONE)
+
+    def _rate_outage(self, failure: Failure, workload: Key, vertex: Vertex) -> Suspicion:
+        """Rate a *failure* that takes down *vertex*, to which the affected *workload* contributes pods."""
+        change = self.change
+        if failure.kind == ZONE and change.new.find_fatal_failures(vertex)[0].kind == NODE:
+            return Suspicion.NEARBY  # The node's failure stands for it.
+        if vertex not in change.restarted.classifier.graph.vertices:
+            return Suspicion.UNDECIDED
+        if not any(key.kind in (NODE, failure.kind) for key in change.restarted.find_fatal_failures(vertex)):
+            return Suspicion.NEW_OUTAGE
+        is_only_resized = workload in change.edits and change.changes_only_resources(workload)
+        if workload in self.related and (workload in self.weakened or not is_only_resized):
+            return Suspicion.LONGER_OUTAGE
+        return Suspicion.NEARBY
+
+    def _provides(self, key: Key) -> set[Vertex]:
+        """Return the workload *key*, its Services and its consensus groups."""
+        graph, workload = self.change.new.classifier.graph, Vertex(*key)
+        return {workload, *graph.services_selecting(workload), *_consensus_groups(graph, workload)}
 
     @cached_property
-    def graph(self) -> Graph:
-        """The dependency graph."""
-        return get_graph(self.side.state, self.side.placed.case.model)
+    def _affected_on_node(self) -> dict[int, set[Key]]:
+        side, workloads = self.change.new, dict[int, set[Key]]()
+        for key in (key for key in self.affected if key[0] != "DaemonSet"):
+            for node in side.state.pod_node[side.pods.get(key, [])].tolist():
+                workloads.setdefault(node, set()).add(key)
+        return workloads
 
-    def max_shares(self, workloads: Iterable[Key]) -> dict[FailureKey, float]:
-        """Map each node or zone to the largest fraction that it runs of the ready pods of any of *workloads*.
+    @cached_property
+    def _usable_nodes(self) -> NDArray[np.bool_]:
+        """A mask of the nodes that the affected workloads use or may use."""
+        side = self.change.new
+        usable = np.full(len(side.state.nodes), self._affects_all or self.affected.isdisjoint(side.workloads))
+        usable[list(self._affected_on_node)] = True
+        slots = FreeSlots(side.state)
+        for key in self.affected & side.workloads.keys():
+            usable |= slots.find_eligible(side.workloads[key].template)
+        return usable
 
-        The result is in ascending order. Only domains from ``critical_shares`` count, and DaemonSets are ignored.
-        """
-        shares = (entry for key in workloads if key[0] != "DaemonSet" for entry in self.critical_shares(key).items())
-        return dict(sorted(shares, key=lambda entry: entry[1]))
+    @cached_property
+    def _stranding(self) -> set[FailureKey]:
+        return find_newly_stranding(self.change.restarted, self.change.new, self._crowded)
 
-    def critical_shares(self, workload: Key) -> dict[FailureKey, float]:
-        """Return the share of the workload's ready pods in each domain whose failure may take it down.
-
-        A zone is left out if one of its nodes has all the pods.
-        """
-        state = self.side.state
-        pods = [pod for pod in self.side.pods.get(workload, ()) if state.pod_ready[pod]]
-        counts = Counter(domain for node in state.pod_node[pods].tolist() for domain in self._domains_by_node[node])
-        if whole := [domain for domain, count in counts.items() if domain.kind == NODE and count == len(pods)]:
-            return {whole[0]: 1.0}
-        halves = {domain: count / len(pods) for domain, count in counts.items() if 2 * count >= len(pods)}
-        if min(halves.values(), default=1.0) == 1.0 or self.by_halves or self._consensus_groups(Vertex(*workload)):
-            return halves
-        return {domain: share for domain, share in halves.items() if share == 1.0}
-
-    def enclosing_zone(self, workload: Key) -> list[FailureKey]:
-        """Return the zone of the node that has all pods of *workload*, which ``critical_shares`` omits; else empty."""
-        nodes = (
-            domain.name
-            for domain, share in self.critical_shares(workload).items()
-            if domain.kind == NODE and share == 1.0
-        )
-        return [
-            domain
-            for name in nodes
-            for domain in self._domains_by_node[self.side.state.node_index[name]]
-            if domain.kind == ZONE
-        ]
-
-    def _consensus_groups(self, workload: Vertex) -> list[Vertex]:
-        return [
-            dependency.target
-            for dependency in self.graph.direct_dependencies(workload)
-            if dependency.target.kind == GROUP
-        ]
-
-    def find_substitutes(self, workloads: Collection[Key]) -> set[Key]:
-        """Return the workloads that give *workloads* redundancy in a Service, consensus group or dependency group."""
-        graph, vertices = self.graph, [Vertex(*key) for key in workloads]
-        substitutes = {
-            member
-            for vertex in vertices
-            for group in self._consensus_groups(vertex)
-            for member in graph.direct_dependents(group)
-        }
-        dependants = {*graph.with_dependents(vertices)}
-        for dependencies in map(graph.direct_dependencies, dependants):
-            groups = {
-                dependency.group for dependency in dependencies if dependency.group and dependency.target in dependants
-            }
-            others = (
-                dependency.target
-                for dependency in dependencies
-                if dependency.group in groups and dependency.target not in dependants
-            )
-            substitutes.update(vertex for other in others for vertex in graph.serving_closure(other))
-        return {(vertex.kind, vertex.namespace, vertex.name) for vertex in substitutes if vertex in graph.workloads}
+    @property
+    def _changes_control_plane(self) -> bool:
+        old, new = map(control_plane_node_names, (self.change.old, self.change.new))
+        return old != new or not self.keeps_leader
 
 
-def related_workloads(change: Change, old: PodDistribution, new: PodDistribution, edited: Collection[Key]) -> set[Key]:
+def _find_related(change: Change, edited: Collection[Key]) -> set[Key]:
     """Return the *edited* workloads, those behind edited Services or dependencies, and their redundant peers."""
-    related = {
-        *edited,
-        *_behind_edited_services(change),
-        *(_with_changed_dependencies(old, new) if change.changes_model else ()),
-    }
-    gone = related - new.side.workloads.keys()
-    return (
-        related
-        | (new.find_substitutes(related) if related else set())
-        | (old.find_substitutes(gone) if gone else set())
-    )
+    old, new = change.restarted, change.new
+    related = {*edited, *_behind_edited_services(change)}
+    if change.changes_model:
+        related.update(_with_changed_dependencies(old.classifier.graph, new.classifier.graph))
+    peers = _find_substitutes(new.classifier.graph, related) if related else set()
+    if gone := related - new.workloads.keys():
+        peers |= _find_substitutes(old.classifier.graph, gone)
+    return related | peers
+
+
+def _consensus_groups(graph: Graph, workload: Vertex) -> list[Vertex]:
+    return [edge.target for edge in graph.direct_dependencies(workload) if edge.target.kind == GROUP]
+
+
+def _find_substitutes(graph: Graph, workloads: Collection[Key]) -> set[Key]:
+    """Return the workloads that give *workloads* redundancy in a Service, consensus group or dependency group."""
+    vertices = [Vertex(*key) for key in workloads]
+    quorums = (group for vertex in vertices for group in _consensus_groups(graph, vertex))
+    substitutes = {member for group in quorums for member in graph.direct_dependents(group)}
+    dependants = {*graph.with_dependents(vertices)}
+    for edges in map(graph.direct_dependencies, dependants):
+        groups = {edge.group for edge in edges if edge.group and edge.target in dependants}
+        others = (edge.target for edge in edges if edge.group in groups and edge.target not in dependants)
+        substitutes.update(vertex for other in others for vertex in graph.serving_closure(other))
+    return {(vertex.kind, vertex.namespace, vertex.name) for vertex in substitutes if vertex in graph.workloads}
 
 
 def _behind_edited_services(change: Change) -> Iterator[Key]:
@@ -126,7 +192,7 @@ def _behind_edited_services(change: Change) -> Iterator[Key]:
                 yield from side.owning_workloads(service_pod_mask(side.state, service).nonzero()[0].tolist())
 
 
-def _with_changed_dependencies(old: PodDistribution, new: PodDistribution) -> Iterator[Key]:
+def _with_changed_dependencies(old: Graph, new: Graph) -> Iterator[Key]:
     """Yield the workloads whose dependencies differ between the sides, and those that they depend on."""
     before, after = (
         {
@@ -140,11 +206,11 @@ def _with_changed_dependencies(old: PodDistribution, new: PodDistribution) -> It
             )
             for dependency in graph.dependencies
         }
-        for graph in (old.graph, new.graph)
+        for graph in (old, new)
     )
     for source in {source for source, *_ in before ^ after}:
         yield from (
             (vertex.kind, vertex.namespace, vertex.name)
-            for vertex in new.graph.serving_closure(source)
-            if vertex in new.graph.workloads
+            for vertex in new.serving_closure(source)
+            if vertex in new.workloads
         )

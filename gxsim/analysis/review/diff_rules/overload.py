@@ -1,11 +1,9 @@
-"""Report workloads that a change leaves with less CPU than their demand, at once or when a node or zone fails."""
+"""Report workloads that a change leaves with less CPU than their demand."""
 
 import math
 from collections.abc import Iterator
-from functools import cached_property
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.overloads import judge_overload
@@ -13,10 +11,9 @@ from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
-from gxsim.kube.demand.supply import CpuSupply, build_cpu_model
+from gxsim.kube.demand.supply import build_cpu_model
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.state import PENDING
-from gxsim.model.k8s.node import zone_of
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.overloads import FULL, WORSE, ShortOfCpu, describe_shortage, scaling_blocker
 from gxsim.util.units import human_duration
@@ -25,7 +22,7 @@ RULE = "overload"
 
 
 def overload_findings(change: Change) -> Iterator[Finding]:
-    """Report new overloads as errors, and warn of those during the rollout or after a node or zone failure."""
+    """Report new overloads as errors, and warn of those during the rollout."""
     if not get_demand(change.new.state, change.new.placed.case.model.usage):
         return
     yield from _rollout_findings(change)
@@ -43,8 +40,6 @@ def overload_findings(change: Change) -> Iterator[Finding]:
             severity, text = (WARNING, "overloaded unless its HPA adds pods") if is_uncertain else (ERROR, "overloaded")
             fix = change.new.propose_fix(ShortOfCpu.from_blockers(change.new.state.cluster, entry, blockers))
             yield _finding(key, severity, (before, after), text, why, fix)
-        elif after <= FULL and entry.shares_work and not change.has_assumed_nodes:
-            yield from _failure_findings(old, new, old_row, row)
 
 
 def _rollout_findings(change: Change) -> Iterator[Finding]:
@@ -58,22 +53,6 @@ def _rollout_findings(change: Change) -> Iterator[Finding]:
             text = f"overloaded for {human_duration(round(overload.duration_s))} during the change"
             fix = Proposal(Remedy.SLOWER_ROLLOUT, str(workload))
             yield _finding(key, WARNING, saturations, text, overload.reason, fix)
-
-
-def _failure_findings(old: "_Saturation", new: "_Saturation", old_row: int | None, row: int) -> Iterator[Finding]:
-    """Warn of the smallest failure that overloads the workload in *row*, unless one of its kind did so before."""
-    entry = new.cpu.demand.entries[row]
-    for kind in ("node", "zone"):
-        if (supply := new.after_worst_failure(row, kind)) is None:
-            continue
-        earlier = None if old_row is None else old.after_worst_failure(old_row, kind)
-        before = float(earlier.saturation[old_row]) if earlier else 0.0
-        if _is_worse(before, supply.saturation[row]):
-            text = f"a {kind} failure overloads it"
-            fix = new.side.propose_fix(ShortOfCpu.from_blockers(new.state.cluster, entry, ()))
-            why = describe_shortage(entry, supply, row)
-            yield _finding(entry.workload.full_key, WARNING, (before, supply.saturation[row]), text, why, fix)
-            return
 
 
 def _is_worse(before: float, after: float) -> bool:
@@ -117,7 +96,6 @@ class _Saturation:
         self.running = self.state.pod_active & (self.state.pod_node != PENDING) & (self.state.pod_ready)
         self.supply = self.cpu.find_supply(running=self.running, factors=self.factors)
         self.saturation: list[float] = self.supply.saturation.tolist()
-        self._supplies: dict[tuple[str, int], CpuSupply] = {}
 
     def find_blockers(self, row: int) -> list[Reason]:
         """List what keeps the workload in *row* from getting more CPU."""
@@ -127,21 +105,3 @@ class _Saturation:
         blockers += [Reason(ReasonCode.NO_IDLE_CPU)] if self.supply.is_node_bound[row] else []
         scaling = scaling_blocker(self.state.cluster, entry, entry.workload.replicas, is_only_cause=not blockers)
         return [*blockers, scaling] if scaling else blockers
-
-    def after_worst_failure(self, row: int, kind: str) -> CpuSupply | None:
-        """Return the supply just after the node or zone with the most pods of *row* fails; None if *row* copes."""
-        domains = self._domains[kind][self.state.pod_node]
-        counts = np.bincount(domains[self.running & (self.cpu.rows == row)], minlength=1)
-        worst, pods = int(counts.argmax()), int(counts.sum())
-        if counts[worst] == pods:  # That is an outage, which other rules report.
-            return None
-        if (kind, worst) not in self._supplies:
-            running = self.running & (domains != worst)
-            self._supplies[kind, worst] = self.cpu.find_supply(running=running, factors=self.factors)
-        return self._supplies[kind, worst] if self._supplies[kind, worst].saturation[row] > FULL else None
-
-    @cached_property
-    def _domains(self) -> dict[str, NDArray[np.intp]]:
-        """The number of each node's failure domain, by kind."""
-        zones = [zone_of(node) for node in self.state.nodes]
-        return {"node": np.arange(len(zones)), "zone": np.unique(zones, return_inverse=True)[1]}

@@ -10,7 +10,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
 from gxsim.analysis.edits.rollout_result import Interruption
 from gxsim.analysis.edits.rollouts import describe_drain_side_effect
-from gxsim.analysis.outage.impact import ImpactClass
+from gxsim.analysis.outage.impact import Effect, Impact, ImpactClass
 from gxsim.analysis.remediation.causes import Preempted, RolloutDowntime
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.review.base.change import Change
@@ -25,6 +25,8 @@ from gxsim.analysis.review.diff_rules.workload import WorkloadChange
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.objects.node_autoscalers import FARGATE_SCHEDULER
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import SERVICE, Vertex, service_vertex
 from gxsim.simulation.reasons import brief_text
@@ -104,6 +106,7 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
         fix = proposal or f"Keep a ready pod behind {outage.name} throughout the change"
         if not outage.is_direct:
             fix = f"Keep the dependencies of {outage.name} available"
+        impact = Impact(ObjectRef(*outage.vertex), Effect.DOWN, downtime_s=outage.downtime_s, impact_class=impact_class)
         yield Finding(
             object=outage.name,
             rule="no-endpoint" if outage.vertex.kind == SERVICE else "drain",
@@ -118,6 +121,8 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
             weight=outage.downtime_s if outage.is_direct else 0.0,
             effect=Verdict.PERMANENT_OUTAGE if outage.is_permanent else Verdict.OUTAGE,
             is_symptom=True,
+            impacts=(impact,) if outage.ends_with_drain else (),
+            failure=Disruption.DRAIN if outage.ends_with_drain else None,
         )
 
 

@@ -10,10 +10,10 @@ from math import ceil
 
 import numpy as np
 
+from gxsim.analysis.core.work_budget import WORK_PER_DISPLACED_POD, WorkBudget
 from gxsim.analysis.review.base.change import Change, simulate_change
 from gxsim.analysis.review.base.next_pod import FreeSlots, NodeFilter, combine_filters
 from gxsim.analysis.review.base.node_order import other_orders, with_node_order
-from gxsim.analysis.review.diff_rules.failures import SMALL_CLUSTER_PODS
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import GROUP, Vertex
@@ -27,18 +27,18 @@ def demote_tie_breaks(
 ) -> list[Finding]:
     """Return *findings* with the errors that another placement would avoid as warnings.
 
-    If all remaining errors depend on the placement, a small cluster is placed again with other tie-breaks. They
-    stay errors only if *run_rules* finds an error every time.
+    If all remaining errors depend on the placement, the cluster is placed again with other tie-breaks while the budget
+    lasts. They stay errors only if *run_rules* finds an error every time.
     """
     order = change.sides.new.profile.node_order
     if not order or change.rollout.is_given:
         return list(findings)
     findings = [_demote(finding) if _is_uneven_by_chance(change, finding) else finding for finding in findings]
     errors = [finding for finding in findings if finding.severity == ERROR]
-    is_small = change.new.state.pod_active.sum() <= SMALL_CLUSTER_PODS
-    if not (errors and is_small and all(map(_depends_on_placement, errors))):
+    if not (errors and all(map(_depends_on_placement, errors))):
         return findings
-    for other_order in other_orders(order, OTHER_PLACEMENTS):
+    work = 2 * WORK_PER_DISPLACED_POD * max(1, int(change.new.state.pod_active.sum()))  # both sides are placed anew
+    for other_order in other_orders(order, WorkBudget().count_runs(work, OTHER_PLACEMENTS)):
         other = simulate_change(with_node_order(change.sides, other_order))
         if not any(
             finding.severity == ERROR and not _is_uneven_by_chance(other, finding) for finding in run_rules(other)

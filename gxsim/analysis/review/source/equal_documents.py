@@ -58,6 +58,8 @@ def find_equal_documents(sides: Sides) -> EqualDocuments | None:
         return None
     if any(after.own.values()):  # they may refer to further files
         return None
+    if before.suites or after.suites:  # only the cluster shows whether their targets match anything
+        return None
     if _contents(before) != _contents(after):
         return None
     files = [file for rendering in renderings for file in rendering.files]

@@ -132,6 +132,9 @@ class Sides(Protocol):
     def account(self, old: SideFiles, new: SideFiles, rendered: RenderedSides) -> BothUnrendered:
         """Return what is unrendered on each side, with the changed files that it could read."""
 
+    def find_old_versions(self, files: Sequence[Path]) -> list[Path]:
+        """Return what the *files* of an option were before the change, without those that it adds."""
+
 
 @contextmanager
 def open_sides(
@@ -248,6 +251,13 @@ class NamedSides:
     def account(self, old: SideFiles, new: SideFiles, rendered: RenderedSides) -> BothUnrendered:
         unused = () if self._values else rendered.unused_values
         return account_for(compare_sides(old, new), old, new, unused_values=unused, output=self._output)
+
+    def find_old_versions(self, files: Sequence[Path]) -> list[Path]:
+        if not (self._old_paths and self._new_paths):
+            return list(files)
+        old, new = (paths[-1].resolve() for paths in self.paths)
+        inner = {file: old / file.resolve().relative_to(new) for file in files if new in file.resolve().parents}
+        return [inner.get(file, file) for file in files if file not in inner or inner[file].exists()]
 
     def load(self, load: SideLoader) -> ChangeInputs:
         sources, chart_notes, unused = self.rendered
@@ -434,6 +444,10 @@ class GitSides:
     def account(self, old: SideFiles, new: SideFiles, rendered: RenderedSides) -> BothUnrendered:
         unused = () if self._given_values else rendered.unused_values
         return account_for(self._changed, old, new, unused_values=unused, output=self._output)
+
+    def find_old_versions(self, files: Sequence[Path]) -> list[Path]:
+        on_disk = [file for file in files if file.exists()]
+        return [*with_inputs(self._tree, on_disk).old, *(file for file in files if file not in on_disk)]
 
     def load(self, load: SideLoader) -> ChangeInputs:
         tree = self._tree

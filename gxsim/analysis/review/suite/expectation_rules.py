@@ -1,25 +1,36 @@
-"""Report the expectations of a suite that a change breaks, or that fail by more than before."""
+"""Report the expectations of a suite that a cluster fails, or that a change breaks or worsens."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from gxsim.analysis.core.failures import FailureKey
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.headroom.requested_increment import median_pod
+from gxsim.analysis.outage.impact import Effect
+from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.review.diff_rules.failures import NODE_TIMING_TOLERANCE_S, FailureSimulations
-from gxsim.analysis.review.findings import ACCEPTED, ERROR, Finding, Key
-from gxsim.analysis.review.suite.expectations import RULE, ExpectationEvaluator, Observation, badness, rank_observations
-from gxsim.analysis.targets.exceptions import ExceptionTracker
-from gxsim.loader.scenario.suites import SuiteFile
+from gxsim.analysis.review.base.change import Change, ClusterView
+from gxsim.analysis.review.base.failure_causes import NODE_TIMING_TOLERANCE_S, get_causes
+from gxsim.analysis.review.findings import ACCEPTED, CLUSTER, ERROR, EXPECTATION, Finding
+from gxsim.analysis.review.suite.acceptance import create_judge
+from gxsim.analysis.review.suite.downtimes import Observation
+from gxsim.analysis.review.suite.expectations import ExpectationEvaluator, badness, rank_observations
+from gxsim.analysis.targets.judge import Judge, Judgement, Status
+from gxsim.analysis.targets.suite import Suite
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.placement_metrics import METRICS
-from gxsim.model.spec.suite import SERVICE_METRICS, UNAVAILABLE
+from gxsim.model.spec.suite import SERVICE_METRICS, UNAVAILABLE, Disruption
 from gxsim.simulation.dependencies.graph import service_vertex
+from gxsim.util.units import human_duration
 
 HOLDS, BROKEN, AS_BEFORE = "holds", "broken", "as before"
-NO_OBJECT = "no object"
+NO_OBJECT, UNDECIDED = "no object", "undecided"
+ADD_NODES = "Add all Nodes, with their zone labels, to the input"
+SEE_DRAIN = "Run gxsim drain --all, and resolve what it reports"
 EXPECTED = TableSchema(
     "expected",
     "Expectations of the suite after the change; empty if the change has no effect",
@@ -28,7 +39,8 @@ EXPECTED = TableSchema(
         Column(
             "verdict",
             str,
-            "holds, broken (by the change), as before (fails, but no worse) or no object (nothing matches)",
+            "holds, broken (by the change), as before (fails, but no worse), accepted (by an exception), undecided "
+            "(failures that the change leaves alone are unsimulated) or no object (nothing matches)",
             "Verdict",
         ),
         Column("object", str, "Worst Service or consensus group, or cluster", "Object"),
@@ -46,76 +58,149 @@ class ExpectationResults(NamedTuple):
     notes: list[Note]
 
 
-def check_expectations(
-    policy: SuiteFile,
-    simulations: tuple[FailureSimulations, FailureSimulations],
-    affected: Collection[Key],
-    *,
-    has_effect: bool,
-) -> ExpectationResults:
-    """Evaluate the expectations of *policy* before and after a change.
+def check_expectations(side: ClusterView, judge: Judge) -> ExpectationResults:
+    """Report each object that fails an expectation. Raises ScenarioError for one that matches nothing."""
+    evaluator, findings = ExpectationEvaluator(side, judge), list[Finding]()
+    for expectation in _list_expectations(judge.suite, [evaluator]):
+        _, failing = rank_observations(expectation, evaluator.observe(expectation))
+        findings += (_finding(side, expectation, name, now) for name, now in failing if not _is_data(now))
+    if any(exception.max_downtime_s is not None for exception in judge.suite.exceptions):
+        evaluator.downtimes.judge_failures(Disruption.NODE)  # Such an exception needs the downtimes.
+    return ExpectationResults(findings, EXPECTED.table(()), _notes_on_cases(judge.suite))
 
-    Nothing is measured unless the change *has_effect*.
 
-    Failures of the *affected* workloads are simulated first. Raises ScenarioError for an expectation that matches
-    nothing on either side.
+def compare_expectations(change: Change, judge: Judge, *, has_effect: bool) -> ExpectationResults:
+    """Evaluate the expectations before and after a change. *judge* is that of the new side.
+
+    Nothing is measured unless the change *has_effect*. The failures that concern it must be simulated already. Raises
+    ScenarioError for an expectation that matches nothing on either side.
     """
-    typical = median_pod(*(simulator.side.state for simulator in simulations))  # one size for both sides
-    old, new = (ExpectationEvaluator(side, first=affected, typical=typical) for side in simulations)
-    results = ExpectationResults([], EXPECTED.table(()), [])
-    for position, expectation in enumerate(policy.suite.expectations):
-        if expectation.measure in METRICS and has_assumed_nodes(new.state.cluster):
-            problem = f"{expectation.measure} depends on the nodes; add them with -f or --node-shape"
-            raise policy.document.error(("spec", "expect", position), problem)
-        if not (new.matching_objects(expectation) or old.matching_objects(expectation)):
-            raise policy.document.error(("spec", "expect", position), new.explain_no_match(expectation))
+    suite, typical = judge.suite, median_pod(change.restarted.state, change.new.state)  # one size for both sides
+    old_judge = create_judge(suite, change.restarted)
+    old = ExpectationEvaluator(change.restarted, old_judge, typical=typical, budget=WorkBudget())
+    new = ExpectationEvaluator(change.new, judge, typical=typical, budget=WorkBudget())
+    expectations = _list_expectations(suite, [new, old])
     if not has_effect:
-        return results
-    rows = []
-    for expectation in policy.suite.expectations:
-        now, failing = rank_observations(expectation, new.observe(expectation))
-        findings = [*_regression_findings(expectation, dict(failing), old.observe(expectation))] if failing else []
-        name, observed = next(iter(failing or now), ("", Observation(0.0, "nothing matches any more")))
-        if failing:
-            verdict = BROKEN if findings else AS_BEFORE
-        else:
-            verdict = HOLDS if new.matching_objects(expectation) else NO_OBJECT
+        return ExpectationResults([], EXPECTED.table(()), [])
+    rows, findings = [], []
+    for expectation in expectations:
+        ordered, failing = rank_observations(expectation, new.observe(expectation))
+        measured = {name: now for name, now in failing if now.is_known}
+        old.downtimes.simulate_like(measured.values())
+        before = old.observe(expectation) if measured else {}
+        worse = {name: now for name, now in measured.items() if _is_worse(expectation, now, before.get(name))}
+        findings += _regression_findings(change.new, expectation, worse, before)
+        candidates = (
+            *((BROKEN, name, now) for name, now in worse.items() if not _is_accepted(now)),
+            *((AS_BEFORE, name, now) for name, now in measured.items() if not _is_accepted(now)),
+            *((UNDECIDED, name, now) for name, now in failing if not _is_accepted(now)),
+            *((ACCEPTED if failing else HOLDS, name, now) for name, now in failing or ordered),
+            (NO_OBJECT, "", Observation(0.0, "nothing matches any more")),
+        )
+        verdict, name, observed = candidates[0]
         rows.append({"expectation": expectation.text, "verdict": verdict, "object": name, "observed": observed.text})
-        results.findings.extend(findings)
+    return ExpectationResults(findings, EXPECTED.table(rows), _notes_on_cases(suite))
+
+
+def _list_expectations(suite: Suite, sides: Sequence[ExpectationEvaluator]) -> list[Expectation]:
+    """List the expectations of *suite* and ``--max-downtime``. Raises ScenarioError if one fits none of *sides*."""
+    expectations = []
+    for file in suite.files:
+        for position, expectation in enumerate(file.suite.expectations):
+            if expectation.measure in METRICS and has_assumed_nodes(sides[0].state.cluster):
+                problem = f"{expectation.measure} depends on the nodes; add them with -f or --node-shape"
+                raise file.document.error(("spec", "expect", position), problem)
+            if not any(side.matching_objects(expectation) for side in sides):
+                raise file.document.error(("spec", "expect", position), sides[0].explain_no_match(expectation))
+            expectations.append(expectation)
+    if default := suite.default:
+        expectations.append(
+            Expectation(text=default.text, measure=UNAVAILABLE, argument="*", comparison="<=", value=default.limit_s)
+        )
+    return list(dict.fromkeys(expectations))
+
+
+def _notes_on_cases(suite: Suite) -> list[Note]:
+    cases = (case for file in suite.files for case in file.suite.cases if case.expect)
     reason = "only gxsim bench checks them"
-    case_notes = (
+    return [
         Note(category=NO_EFFECT, subject=f"expectations of case {case.name}", reason=reason, first=True)
-        for case in policy.suite.cases
-        if case.expect
-    )
-    return results._replace(expected=EXPECTED.table(rows), notes=[*new.notes, *case_notes])
+        for case in cases
+    ]
+
+
+def _is_data(observation: Observation) -> bool:
+    """Return True for lost data, which has a rule of its own."""
+    return observation.judgement is not None and observation.judgement.loses_data
+
+
+def _is_accepted(observation: Observation) -> bool:
+    return observation.judgement is not None and observation.judgement.exception is not None
+
+
+def _is_worse(expectation: Expectation, now: Observation, before: Observation | None) -> bool:
+    """Return True if an object that fails *expectation* met it *before*, or now misses it by more."""
+    if before is None or expectation.holds(before.value):
+        return True
+    if now.judgement and before.judgement and now.judgement.status > before.judgement.status:
+        return True
+    tolerance = NODE_TIMING_TOLERANCE_S if expectation.measure == UNAVAILABLE else 0.0
+    return badness(expectation, now.value) > badness(expectation, before.value) + tolerance
 
 
 def _regression_findings(
-    expectation: Expectation, failing: dict[str, Observation], before: dict[str, Observation]
+    side: ClusterView, expectation: Expectation, worse: Mapping[str, Observation], before: Mapping[str, Observation]
 ) -> Iterator[Finding]:
-    """Report the *failing* objects that met the expectation *before*, or that now miss it by more."""
-    tolerance = NODE_TIMING_TOLERANCE_S if expectation.measure == UNAVAILABLE else 0.0
-    for name, now in failing.items():
-        old = before.get(name)
-        has_failed = old is not None and not expectation.holds(old.value)
-        if old and has_failed and badness(expectation, now.value) <= badness(expectation, old.value) + tolerance:
-            continue
-        yield Finding(
-            object=name,
-            rule=RULE,
-            severity=ERROR,
-            before=old.text if old else "",
-            after=now.text,
-            message=f"{expectation.text} fails: {now.text} ({f'was {old.text}' if old else 'new'})",
-            summary=f"expectation {expectation.text} fails" + (f" for {name}" if expectation.argument else ""),
-            cause=service_vertex(name) if expectation.measure in SERVICE_METRICS else None,
-            workloads=now.workloads,
-        )
+    for name, now in worse.items():
+        if not _is_data(now):
+            finding, was = _finding(side, expectation, name, now), before[name].text if name in before else ""
+            yield replace(finding, before=was, message=f"{finding.message} ({f'was {was}' if was else 'new'})")
 
 
-def apply_exceptions(finding: Finding, exceptions: ExceptionTracker) -> Finding:
-    """Return *finding*, marked as accepted if one of *exceptions* matches it."""
-    if exception := exceptions.find(finding.object, finding.rule):
-        return replace(finding, severity=ACCEPTED, reason=exception.reason, last_day=exception.last_day)
-    return finding
+def _finding(side: ClusterView, expectation: Expectation, name: str, now: Observation) -> Finding:
+    """Build the error that the object *name* fails *expectation*, or may do so."""
+    judgement, failure = now.judgement, now.failure
+    is_undecided = not now.is_known or (judgement is not None and judgement.status is Status.UNDECIDED)
+    next_step = SEE_DRAIN if expectation.failure == Disruption.DRAIN else ADD_NODES
+    statement = f"{expectation.text} {'is undecided' if is_undecided else 'fails'}"
+    finding = Finding(
+        object=name,
+        rule=EXPECTATION,
+        severity=ERROR,
+        before="",
+        after=now.text,
+        message=f"{statement}: {now.text}",
+        summary=f"expectation {statement}" + (f" for {name}" if expectation.argument and name != CLUSTER else ""),
+        effect=Verdict.UNKNOWN if is_undecided else Verdict.AT_RISK,
+        cause=service_vertex(name) if expectation.measure in SERVICE_METRICS else None,
+        fix="" if now.is_known else next_step,
+        workloads=now.workloads,
+        misses_target=True,
+    )
+    if judgement is None or judgement.target is None:
+        return finding
+    is_real_node = judgement.failure is Disruption.NODE and not has_assumed_nodes(side.state.cluster)
+    verb, limit = "may miss" if is_undecided else "misses", human_duration(float(expectation.value))
+    return replace(
+        finding,
+        summary=f"{name} {verb} its {limit} target: {now.text}",
+        problem=f"{verb} its {limit} {judgement.failure} target",
+        cause=judgement.impact.vertex,
+        fix=_propose_fix(side, judgement, failure) or finding.fix,
+        weight=0.0 if judgement.impact.dependency else now.value,  # a cause comes before its clients
+        failed_node=failure.name if failure and is_real_node else "",
+        impacts=(judgement.impact,),
+        failure=judgement.failure,
+    )
+
+
+def _propose_fix(side: ClusterView, judgement: Judgement, failure: FailureKey | None) -> Proposal | str:
+    """Return the fix for the cause of a missed target, or "" if none is known."""
+    impact = judgement.impact
+    if impact.effect is Effect.AT_RISK and impact.dependency:
+        return f"Shorten the outage of {impact.dependency}, or declare in the Model whether {impact.name} needs it"
+    if impact.is_overload:
+        return side.propose_fix(impact.details["overload"].cause)
+    causes = get_causes(side.sweep.predict(side.failures[failure])) if failure in side.failures else {}
+    details = causes.get(impact.vertex)
+    return side.propose_fix(details.cause) if details and details.cause else ""

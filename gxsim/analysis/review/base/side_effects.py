@@ -1,0 +1,65 @@
+"""Word what a failure does besides outages: lost data, memory pressure, overloads and failed Jobs."""
+
+from collections.abc import Iterable
+
+from gxsim.analysis.core.failures import FailureKind
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.damage import Damage
+from gxsim.analysis.outage.impact import Effect, Impact, is_route
+from gxsim.analysis.remediation.causes import NodeOutOfMemory
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.review.base.change import ClusterView
+from gxsim.analysis.review.findings import WARNING, Finding
+from gxsim.analysis.targets.judge import LOST_FILES, Judge, disruption_of
+from gxsim.analysis.targets.suite import Suite
+from gxsim.model.spec.suite import DATA_LOSS
+
+PHRASES = {  # {} is the object
+    **dict.fromkeys(LOST_FILES, "leaves {} without its data"),
+    Effect.OUT_OF_MEMORY: "makes {} run out of memory",
+    Effect.OVERLOADED: "overloads {}",
+    Effect.HANGS: "makes {} hang on its volume",
+    Effect.JOB_FAILS: "makes {} fail",
+}
+
+
+def select_side_effects(side: ClusterView, impacts: Iterable[Impact]) -> list[Impact]:
+    """Return those of *impacts* that are no outage and deserve a finding. Lost files count only for a datastore."""
+    harmful = (impact for impact in impacts if impact.effect in PHRASES and impact.verdict is not Verdict.OK)
+    noticed = [impact for impact in harmful if not (impact.is_background or is_route(impact))]
+    judgements = Judge(Suite(), side.classifier).judge(noticed, None)
+    return [entry.impact for entry in judgements if entry.loses_data or entry.impact.effect not in LOST_FILES]
+
+
+def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Finding:
+    """Build the warning on *impact*, a side effect in *damage*."""
+    failure, phrase = damage.failure.key, PHRASES[impact.effect]
+    is_assumed = has_assumed_nodes(side.state.cluster)
+    label = f"one {failure.kind}" if is_assumed else failure.label
+    rule, after = f"{failure.kind}-loss", impact.effect.value.replace("_", " ")
+    fix: Proposal | str = ""
+    if impact.effect in LOST_FILES:
+        rule = DATA_LOSS
+    elif impact.effect is Effect.OVERLOADED:
+        overload = impact.details["overload"]
+        rule, after, fix = "overload", f"{overload.saturation:.0%}", side.propose_fix(overload.cause)
+    elif impact.effect is Effect.OUT_OF_MEMORY:
+        fix = side.propose_fix(NodeOutOfMemory())
+    elif impact.effect is Effect.JOB_FAILS:
+        fix = f"Let {impact.name} retry a lost pod: review its {impact.reason}"
+    return Finding.on(
+        impact.vertex,
+        rule,
+        WARNING,
+        f"losing {label} {phrase.format('it')}",
+        after=after,
+        summary=f"losing {label} {phrase.format(impact.name)}",
+        problem=f"{failure.kind} failure {phrase.format('it')}",
+        why=impact.reason,
+        fix=fix,
+        failed_node=failure.name if failure.kind == FailureKind.NODE and not is_assumed else "",
+        workloads=(impact.vertex,),
+        impacts=(impact,),
+        failure=disruption_of(failure.kind),
+    )

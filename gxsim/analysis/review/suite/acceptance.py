@@ -1,0 +1,83 @@
+"""Apply the recovery targets and exceptions of a suite to findings and gaps."""
+
+from dataclasses import replace
+from functools import cached_property
+
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.review.base.change import ClusterView
+from gxsim.analysis.review.findings import ACCEPTED, ERROR, EXPECTATION, INFO, Finding
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker
+from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.suite import Suite
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.table import Table
+from gxsim.model.spec.suite import DATA_LOSS, Accepted, Disruption
+
+
+def create_judge(suite: Suite, side: ClusterView) -> Judge:
+    """Return the judge of the impacts on *side*. The exceptions of a BenchSuite accept only findings, by name."""
+    exceptions = (exception for file in suite.files if file.relaxes for exception in file.suite.exceptions)
+    return Judge(replace(suite, exceptions=tuple(exceptions)), side.classifier)
+
+
+class Acceptance:
+    """Decides which findings on the cluster *side* a *suite* accepts, and tracks the exceptions that it uses."""
+
+    def __init__(self, suite: Suite, side: ClusterView):
+        self.suite, self._side, self._exceptions = suite, side, ExceptionTracker(suite)
+
+    @cached_property
+    def judge(self) -> Judge:
+        return create_judge(self.suite, self._side)
+
+    def apply(self, finding: Finding) -> Finding:
+        """Return *finding* with the severity that the suite gives it."""
+        if not self.suite:
+            return finding
+        if finding.impacts:
+            finding = self._judge_impacts(finding)
+        if finding.severity != ACCEPTED and (exception := self._find_exception(finding)):
+            return _accept(finding, exception)
+        return finding
+
+    def close_gaps(self, summary: InputSummary) -> InputSummary:
+        """Return *summary* without the gaps that exceptions accept."""
+        return Assessment(self.judge, ()).with_gaps(summary)[1] if self.suite.exceptions else summary
+
+    def exceptions_table(self) -> Table:
+        """Build the table ``exceptions``."""
+        if self.suite.exceptions:
+            self._exceptions.used.update(self.judge.exceptions.used)
+        return self._exceptions.table()
+
+    def _judge_impacts(self, finding: Finding) -> Finding:
+        judgements = self.judge.judge(finding.impacts, finding.failure)
+        if all(judgement.is_settled for judgement in judgements):
+            if exception := next(filter(None, (judgement.exception for judgement in judgements)), None):
+                return _accept(finding, exception)
+            return replace(finding, severity=INFO, message=f"{finding.message}, within its recovery target")
+        if not any(judgement.fails for judgement in judgements):
+            return finding
+        # Downtime after a node or zone failure has an error of its own, which names the target.
+        is_only_report = finding.rule == DATA_LOSS or finding.failure is Disruption.DRAIN
+        return replace(finding, severity=ERROR if is_only_report else finding.severity, misses_target=True)
+
+    def _find_exception(self, finding: Finding) -> Accepted | None:
+        """Return the exception that names *finding*. A Suite accepts lost data only by that rule."""
+        names, failure = [finding.object], finding.failure or RULE_FAILURES.get(finding.rule)
+        if len(finding.workloads) == 1 and not finding.impacts and finding.rule != EXPECTATION:
+            application = self.judge.applications.of(ObjectRef(*finding.workloads[0]))
+            names += application.selector, f"{application.kind}:{application.name}"
+        matches = self._exceptions.match(names, [finding.rule], failure)
+        if finding.effect is Verdict.DATA_LOSS:
+            matches = [match for match in matches if match not in self.judge.suite.exceptions]
+            matches += self._exceptions.match(names, [DATA_LOSS], failure)
+        return self._exceptions.use(matches)
+
+
+def _accept(finding: Finding, exception: Accepted) -> Finding:
+    return replace(
+        finding, severity=ACCEPTED, reason=exception.reason, last_day=exception.last_day, exception=exception
+    )

@@ -1,0 +1,147 @@
+"""Measure the downtimes that an ``unavailable`` expectation bounds, as the evaluator and the judge see them."""
+
+import math
+from collections.abc import Iterable
+from dataclasses import replace
+from fnmatch import fnmatchcase
+from functools import cached_property, partial
+from typing import NamedTuple
+
+from gxsim.analysis.core.failures import FailureKey
+from gxsim.analysis.core.service_status import find_unready_services
+from gxsim.analysis.core.work_budget import WorkBudget
+from gxsim.analysis.drain.targets import judge_upgrade
+from gxsim.analysis.outage.impact import Effect, Impact, is_route, object_ref
+from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.review.base.change import ClusterView
+from gxsim.analysis.review.base.failure_causes import format_downtime
+from gxsim.analysis.review.findings import CLUSTER, Key
+from gxsim.analysis.targets.assessment import JudgedFailure, judge_damages, needs_run
+from gxsim.analysis.targets.judge import Judge, Judgement, Status, is_certain
+from gxsim.analysis.targets.suite import Target
+from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.dependencies.graph import SERVICE
+
+
+class Observation(NamedTuple):
+    """The *value* of a metric for one object, and its *text*. *workloads* own the object's pods.
+
+    A downtime has its *judgement* and the *failure* that causes it. Unless it *is_known*, its value is inf.
+    """
+
+    value: float
+    text: str
+    workloads: tuple[Key, ...] = ()
+    judgement: Judgement | None = None
+    failure: FailureKey | None = None
+    is_known: bool = True
+
+
+NO_OUTAGE = Observation(0.0, "no outage")
+
+
+class Downtimes:
+    """The judged failures of *side*. Those that could violate a target are simulated while *budget* lasts."""
+
+    def __init__(self, side: ClusterView, judge: Judge, budget: WorkBudget):
+        self._side, self._judge, self._budget = side, judge, budget
+        self._judged: dict[Disruption, tuple[JudgedFailure, ...]] = {}
+
+    def judge_failures(self, kind: Disruption) -> tuple[JudgedFailure, ...]:
+        """Evaluate and judge all failures of one *kind*."""
+        if kind is Disruption.DRAIN and kind not in self._judged:
+            suite, unmatched = self._judge.suite, self._judge.unmatched_targets()  # They may match on the other side.
+            suite = replace(suite, targets=tuple(target for target in suite.targets if target not in unmatched))
+            self._judged[kind] = (judge_upgrade(self._side.sweep.start.case, Judge(suite, self._judge.classifier)),)
+        elif kind not in self._judged:
+            sweep, needs_time = self._side.sweep, partial(needs_run, self._judge)
+            failures = [failure for key, failure in self._side.failures.items() if key.kind == kind]
+            damages = sweep.cover(failures, self._budget, needs_time, decides_verdict=False)
+            self._judged[kind] = judge_damages(self._judge, damages)
+        return self._judged[kind]
+
+    def simulate_like(self, observations: Iterable[Observation]) -> None:
+        """Simulate, whatever the budget, the failures that may cause here what *observations* of another side show."""
+        side = self._side
+        for observation in observations:
+            if observation.judgement and observation.failure and observation.failure.kind != Disruption.DRAIN:
+                impact, kind = observation.judgement.impact, observation.failure.kind
+                subject = Impact(impact.dependency, impact.effect) if is_route(impact) and impact.dependency else impact
+                keys = (observation.failure, *side.find_fatal_failures(subject.vertex))
+                side.sweep.evaluate_all(
+                    [side.failures[key] for key in keys if key in side.failures and key.kind == kind]
+                )
+                self._judged.pop(Disruption(kind), None)
+
+    def observe(self, target: Target) -> dict[str, Observation]:
+        """Return the worst impact on each object that *target* bounds. The cluster stands for what is not known."""
+        failures, worst = self.judge_failures(target.failure), dict[str, Observation]()
+        already_down = JudgedFailure("", None, self._judge.judge(self._current_outages, target.failure))
+        for failure in (already_down, *failures):
+            bounded = [judgement for judgement in failure.judgements if self._is_bounded(judgement, target)]
+            unaccepted = {judgement.impact.object for judgement in bounded if not judgement.exception}
+            for judgement in bounded:
+                impact, observation = judgement.impact, self._describe(judgement, failure)
+                name = f"data of {impact.name}" if judgement.loses_data else impact.name
+                if not (is_route(impact) and impact.dependency in unaccepted):
+                    worst[name] = max(worst.get(name, observation), observation, key=partial(_rank, target))
+        if target.failure is Disruption.DRAIN and failures[0].is_incomplete:
+            worst[CLUSTER] = Observation(math.inf, f"no outcome of {failures[0].name}", is_known=False)
+        elif not failures:
+            worst[CLUSTER] = Observation(math.inf, f"the input has no {target.failure}s", is_known=False)
+        elif any(failure.is_incomplete for failure in failures) or self._side.state.cluster.pods_of_absent_nodes:
+            worst[CLUSTER] = Observation(math.inf, "not every failure could be simulated", is_known=False)
+        return worst
+
+    def observe_services(self, pattern: str) -> dict[str, Observation]:
+        """Return the longest outage after a node failure of each Service that matches *pattern*, without a target."""
+        worst = dict[str, Observation]()
+        for failure in self.judge_failures(Disruption.NODE):
+            for judgement in failure.judgements:
+                impact, observation = judgement.impact, self._describe(judgement, failure)
+                if impact.is_down and impact.object.kind == SERVICE and fnmatchcase(impact.name, pattern):
+                    worst[impact.name] = max(worst.get(impact.name, NO_OUTAGE), observation, key=lambda o: o.value)
+        return worst
+
+    @cached_property
+    def _current_outages(self) -> list[Impact]:
+        services = (object_ref(name, SERVICE) for name in find_unready_services(self._side.state))
+        return [Impact(service, Effect.DOWN, downtime_s=math.inf, is_preexisting=True) for service in services]
+
+    def _is_bounded(self, judgement: Judgement, target: Target) -> bool:
+        """Return True if *target* applies to *judgement*, even if a tighter one decides it."""
+        impact = judgement.impact
+        if judgement.target is None or (impact.is_preexisting and judgement.status is Status.UNTARGETED):
+            return False
+        is_measured = judgement.target.measure == target.measure and (target.relaxes or impact.effect is Effect.DOWN)
+        matches = self._judge.find_targets(impact.object, target.failure, target.measure) if is_measured else ()
+        return judgement.target == target or target in matches
+
+    def _describe(self, judgement: Judgement, failure: JudgedFailure) -> Observation:
+        impact, downtime_s = judgement.impact, judgement.downtime_s
+        workloads = tuple(self._judge.applications.workloads(impact.object))
+        if failure.kind is None:
+            return Observation(math.inf, "down even without a failure", workloads, judgement)
+        key = FailureKey(failure.kind, failure.name)
+        event = f"without one {key.kind}" if has_assumed_nodes(self._side.state.cluster) else f"without {key.label}"
+        if failure.kind is Disruption.DRAIN:
+            event = "while nodes are drained"
+        if judgement.loses_data:
+            return Observation(math.inf, f"lost {event}", workloads, judgement, key)
+        if downtime_s is None:
+            text = f"down for an unknown time {event}"
+            return Observation(math.inf, text, workloads, judgement, key, is_known=impact.outage is not None)
+        text = f"{format_downtime(downtime_s)} {event}"
+        if impact.is_overload:
+            text = f"overloaded {text}"
+        elif not is_certain(impact) and impact.dependency:
+            text = f"{text}, if it needs {impact.dependency}"
+        return Observation(downtime_s, text, workloads, judgement, key)
+
+
+def _rank(target: Target, observation: Observation) -> tuple[bool, bool, bool, float]:
+    """Return a key that is largest for a measured, certain violation of *target* that no exception accepts."""
+    assert observation.judgement is not None
+    fails = observation.judgement.fails and not target.allows(observation.value)
+    is_violated = fails and observation.judgement.status is Status.VIOLATED
+    return fails, is_violated, observation.is_known, observation.value
