@@ -74,7 +74,7 @@ def test_replacement_pods_obey_the_filter(scheduler, verdict):
     objects = [obj for name in "xyz" for obj in (app(name, 1, "2"), builders.service(f"shop/{name}"))]
     cluster = three_nodes(*objects, scheduler=scheduler)
     assert cluster.lose("a", advise=False).verdict == verdict
-    assert ("permanent-outage" in cluster.survive().impacts.verdict.tolist()) == bool(scheduler)
+    assert ("permanent-outage" in cluster.survive().impacts.query("failure == 'a'").verdict.tolist()) == bool(scheduler)
 
 
 def test_preemption_frees_what_the_filter_needs():
