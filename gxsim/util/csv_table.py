@@ -1,6 +1,6 @@
 """Parse CSV as programs and spreadsheets save it: with any separator, title lines, and numbers in any locale.
 
-All of a user's CSV files are read through ``parse_table`` and ``CsvTable``.
+All of a user's CSV files are read through ``parse_table`` or ``parse_in_parts``, and ``CsvTable``.
 """
 
 import csv
@@ -8,7 +8,7 @@ import io
 import math
 import re
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from dataclasses import field as dataclass_field
 from datetime import UTC, datetime
 from difflib import get_close_matches
@@ -22,6 +22,7 @@ from gxsim.util.units import duration_s, duration_unit_s
 HeaderTest = Callable[[Sequence[str]], bool]
 
 SEPARATORS = ",;\t|"
+PART_CELLS = 500_000
 MAX_TITLE_LINES = 20  # above the header
 _SUMS = ("total", "totals", "grand total", "sum", "summe", "gesamt", "somme", "suma", "totale")
 _UNITS = {"s": " (in seconds)", "milli": " (in thousandths)", "mib": " (in MiB)"}  # by the last word of a column's name
@@ -73,12 +74,13 @@ class CsvTable:
 
         Other cells stay as they are, for the caller to judge. Raises ScenarioError for an ambiguous number.
         """
-        amounts = []
-        for (line, _), cell in zip(self.rows, self.texts(column, optional=optional), strict=True):
-            number, unit = _split_unit(cell)
-            value = self._parse_number(number, column, line, has_unit=bool(unit))
-            amounts.append(cell if value is None else str(value).removesuffix(".0") + unit)
-        return amounts
+        cells, amounts = self.texts(column, optional=optional), dict[str, str]()
+        for (line, _), cell in zip(self.rows, cells, strict=True):
+            if cell not in amounts:
+                number, unit = _split_unit(cell)
+                value = self._parse_number(number, column, line, has_unit=bool(unit))
+                amounts[cell] = cell if value is None else str(value).removesuffix(".0") + unit
+        return [amounts[cell] for cell in cells]
 
     def names(self, column: str) -> list[str]:
         """Return the row names in *column*. Raises ScenarioError for an empty or repeated name, or a total row."""
@@ -227,17 +229,32 @@ def parse_table(
     def count_columns(cells: Sequence[str]) -> int:
         return sum(bool(_find_column(cells, column)) for column in columns)
 
-    try:
-        header = _find_header(text, is_header or count_columns)
-    except csv.Error as error:
-        raise ScenarioError(file, f"invalid CSV: {error}") from None
-    table = CsvTable(
-        file=file, field=field, asked=columns, header=header.names, header_line=header.line, separator=header.separator
-    )
+    table = _start_table(file, text, is_header or count_columns, columns, field)
     table.rows.extend(_rows_under(table, text, pads_rows=pads_rows))
     if columns and not table.rows:
-        raise table.error(header.line, "the table has no data rows" if header.names else "the file is empty")
+        raise table.error(table.header_line, "the table has no data rows" if table.header else "the file is empty")
     return table
+
+
+def parse_in_parts(file: str, text: str, is_header: HeaderTest) -> Iterator[CsvTable]:
+    """Parse a table that is too large to hold as cells. The first part has only the header. Rows are not padded."""
+    table = _start_table(file, text, is_header, (), "")
+    yield table
+    rows = _rows_under(table, text, pads_rows=False)
+    while part := list(islice(rows, PART_CELLS // len(table.header) + 1)):
+        yield replace(table, rows=part)
+
+
+def _start_table(
+    file: str, text: str, score: Callable[[Sequence[str]], int], columns: Sequence[str], field: str
+) -> CsvTable:
+    try:
+        header = _find_header(text, score)
+    except csv.Error as error:
+        raise ScenarioError(file, f"invalid CSV: {error}") from None
+    return CsvTable(
+        file=file, field=field, asked=columns, header=header.names, header_line=header.line, separator=header.separator
+    )
 
 
 def split_line(line: str, separator: str) -> list[str]:
@@ -288,7 +305,7 @@ def _rows_under(table: CsvTable, text: str, *, pads_rows: bool) -> Iterator[tupl
 
 def _lines(text: str, separator: str, *, strict: bool, skip: int = 0) -> Iterator[tuple[int, list[str]]]:
     """Yield the number and cells of each non-empty line after the first *skip*. *strict* rejects unmatched quotes."""
-    lines = islice(io.StringIO(text, newline=""), skip, None)
+    lines = islice(_split_lines(text), skip, None)
     reader = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=strict)
     line = skip + 1
     for cells in reader:
@@ -296,6 +313,15 @@ def _lines(text: str, separator: str, *, strict: bool, skip: int = 0) -> Iterato
         if any(cells) and not cells[0].startswith("```"):  # a Markdown fence
             yield line, cells
         line = skip + reader.line_num + 1
+
+
+def _split_lines(text: str) -> Iterator[str]:
+    """Yield the lines of *text* with their endings, in blocks: a StringIO takes four bytes per character."""
+    start = 0
+    while start < len(text):
+        end = text.find("\n", start + (1 << 16)) + 1 or len(text)
+        yield from io.StringIO(text[start:end], newline="")
+        start = end
 
 
 def _strip_trailing(cells: list[str]) -> list[str]:

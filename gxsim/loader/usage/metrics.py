@@ -20,6 +20,7 @@ from gxsim.loader.files.documents import Document
 from gxsim.loader.files.problems import ProblemCollector
 from gxsim.loader.files.typed_values import InvalidFieldError, convert_typed
 from gxsim.loader.objects.pod_owners import Key
+from gxsim.loader.usage.disks import with_disks
 from gxsim.loader.usage.pod_workloads import WorkloadLookup, owning_workloads, workload_owners
 from gxsim.loader.usage.table import Precedence, Reading, Readings, build_table
 from gxsim.loader.usage.workload_usage import MAX_LISTED, add_series
@@ -128,14 +129,16 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Problem
     unmatched = add_series(readings, cluster, supplied, flaws.notes) if supplied else set()
     source = _describe_source(readings, matched)
     templates = {workload.key: workload.template for workload in cluster.workloads}
+    usable = [file for file in files if len(file.clusters) <= 1]
     measured = MeasuredUsage(
         table=build_table(readings, by_workload, templates, source),
         source=source,
         requested_s=max((file.requested_s for file in files), default=0.0),
-        calls=tuple(sorted({call for file in files for call in file.calls or ()})),
+        calls=tuple(sorted({call for file in usable for call in file.calls or ()})),
     )
     measured = replace(measured, flaws=dict(_find_flaws(cluster, measured, files, unmatched)))
     measured = _with_pods_and_hosts(measured, cluster, running, readings)
+    measured = with_disks(measured, cluster, usable, flaws.notes)
     flaws.notes += _notes_on_usage(cluster, measured, readings)
     flaws.notes += _notes_on_hosts(cluster, running, measured)
     return replace(cluster, measured=measured)

@@ -1,4 +1,4 @@
-"""Fetch pod usage and observed calls from a server with the Prometheus HTTP API. Only GET requests are sent."""
+"""Fetch usage, disk levels and observed calls through the Prometheus HTTP API. Only GET requests are sent."""
 
 import json
 import math
@@ -7,6 +7,8 @@ import re
 import time
 from base64 import b64encode
 from collections.abc import Iterator
+from dataclasses import replace
+from email.message import Message
 from http.client import HTTPException
 from typing import Any
 from urllib.error import HTTPError, URLError
@@ -18,10 +20,17 @@ import msgspec
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.usage_formats.calls import build_call_queries
 from gxsim.loader.usage_formats.detect import QueriedUsage
-from gxsim.loader.usage_formats.prometheus import LAST_UNIX_S, Reply, build_queries, cluster_labels, read_response
-from gxsim.loader.usage_formats.series import UsageFile
+from gxsim.loader.usage_formats.prometheus import (
+    Reply,
+    build_disk_queries,
+    build_queries,
+    cluster_labels,
+    read_response,
+)
+from gxsim.loader.usage_formats.series import DISK_RESOURCES, UsageFile
+from gxsim.loader.usage_formats.timestamps import LAST_UNIX_S
 from gxsim.util.shell_command import command_words
-from gxsim.util.units import duration_s, human_duration
+from gxsim.util.units import duration_s, human_duration, listed
 
 TOKEN, TIMEOUT = "GXSIM_PROMETHEUS_TOKEN", "GXSIM_PROMETHEUS_TIMEOUT"
 USER, PASSWORD, HEADERS = "GXSIM_PROMETHEUS_USER", "GXSIM_PROMETHEUS_PASSWORD", "GXSIM_PROMETHEUS_HEADERS"
@@ -35,7 +44,12 @@ EXAMPLE = "http://localhost:9090"
 _LOOPBACK = ("localhost", "127.0.0.1", "::1")
 _HEADER = re.compile(r"([\w.-]+):[ \t]*([ -~]+)", re.ASCII)
 _MATCHER = re.compile(r"""\s*([A-Za-z_]\w*)\s*(=~|!~|!=|=)\s*("(?:\\.|[^"\\])*"|'[^']*'|[^\s,"'=]+)\s*(?:,|$)""")
-# Limits that a shorter time range avoids.
+# Prometheus returns 422 if it cannot execute a query, and 503 if that times out (docs/querying/api.md). The other codes
+# come from gateways. The first set may succeed on a shorter time range, and the second a little later.
+TOO_LARGE_CODES, BUSY_CODES = (408, 413, 422, 502, 503, 504), (429, 500, 502, 503, 504)
+RETRY_DELAYS_S, MAX_RETRY_AFTER_S = (0.5, 2.0, 5.0), 60
+MAX_TIMEOUTS = 3  # in a row, because each takes the full timeout
+# Limits that a shorter time range avoids, for servers that report them as a bad request.
 _QUERY_LIMIT = re.compile(
     r"too many samples|exceeded maximum resolution"  # Prometheus promql/engine.go, web/api/v1/api.go
     r"|search\.maxSamplesPer|too many points|not enough memory for|timeseries exceeds"  # VictoriaMetrics 1.79
@@ -61,10 +75,12 @@ def query_usage(address: str, since: str | float = "", selector: str = "", *, ca
     queries = {} if calls_only else build_queries(matchers)
     server = _PrometheusClient(address)
     times_s = sample_times(server.now_s(), period_s)
-    parts = [part for query in queries.values() for part in server.query_range(query, times_s)]
+    disks = [] if calls_only else _query_disks(server, matchers, times_s)
+    pods = [part for query in queries.values() for part in server.query_range(query, times_s)]
+    parts = [*pods, *disks]
     for query in build_call_queries(period_s, matchers, cluster_labels(matchers)):
         try:
-            parts.append(read_response(server.name, server.get("query", query=query)))
+            parts.append(server.read(server.get("query", query=query)))
         except ScenarioError as error:
             if calls_only:
                 raise
@@ -76,10 +92,16 @@ def query_usage(address: str, since: str | float = "", selector: str = "", *, ca
     matching = f" matching {selector}" if selector else ""
     if calls_only and not calls:
         unknown.append(f"no calls{matching} in the metrics of OpenTelemetry, Istio or Linkerd")
-    elif not (calls_only or series):
+    elif not (calls_only or any(part.series for part in pods)):
         unknown.append(f"no cAdvisor metrics{matching} in the last {human_duration(period_s)}")
     queried = QueriedUsage(server.name)
-    queried.usage = UsageFile(series=series, unknown=tuple(unknown), calls=calls or None)
+    queried.usage = UsageFile(
+        series=series,
+        unknown=tuple(unknown),
+        calls=calls or None,
+        requested_s=0.0 if calls_only else period_s,
+        is_partial=any(part.is_partial for part in pods),
+    )
     options: dict[str, list[object]] = {
         "--prometheus": [without_credentials(address)],
         "--prometheus-selector": [selector],
@@ -87,6 +109,15 @@ def query_usage(address: str, since: str | float = "", selector: str = "", *, ca
     }
     queried.options = command_words([], options)[1:]
     return queried
+
+
+def _query_disks(server: "_PrometheusClient", matchers: list[str], times_s: range) -> list[UsageFile]:
+    """Fetch the levels of PVCs and node disks. Most answers do without them, so a failure is only noted."""
+    try:
+        parts = [part for query in build_disk_queries(matchers) for part in server.query_range(query, times_s)]
+    except ScenarioError as error:
+        return [UsageFile(series=(), unknown=(f"disk levels could not be read: {error.problem}",))]
+    return [replace(part, series=[s for s in part.series if s.resource in DISK_RESOURCES]) for part in parts]
 
 
 def sample_times(end_s: int, period_s: float) -> range:
@@ -154,6 +185,10 @@ class _QueryTooLarge(ScenarioError):
     """The server rejected a query that may succeed on a shorter time range."""
 
 
+class _NoResponse(_QueryTooLarge):
+    """The timeout passed."""
+
+
 class _PrometheusClient:
     """A client for one server. Errors start with its ``name``, and quoted responses are redacted."""
 
@@ -183,38 +218,51 @@ class _PrometheusClient:
 
     def query_range(self, query: str, times_s: range) -> Iterator[UsageFile]:
         """Evaluate *query* at *times_s*, in windows that are halved until the server accepts them."""
-        points = WINDOW_POINTS
+        points, timeouts = WINDOW_POINTS, 0
         while window := times_s[:points]:
             try:
                 body = self.get("query_range", query=query, start=window[0], end=window[-1], step=window.step)
             except _QueryTooLarge as error:
-                if len(window) == 1:
+                timeouts += isinstance(error, _NoResponse)
+                if len(window) == 1 or timeouts == MAX_TIMEOUTS:
                     example = Argument("prometheus_selector", "namespace=shop")
                     raise ScenarioError(*error.args, "; select fewer series, for example with ", example) from None
                 points = len(window) // 2
             else:
-                yield read_response(self.name, body)
+                timeouts = 0
+                yield self.read(body)
                 times_s = times_s[points:]
+
+    def read(self, body: bytes) -> UsageFile:
+        """Parse the response *body*. Raises ScenarioError if it mixes clusters, since a selector can avoid that."""
+        usage = read_response(self.name, body)
+        if len(usage.clusters) > 1:
+            problem = (
+                f"contains usage from several clusters ({listed(usage.clusters, 3)}); select one, for example with "
+            )
+            raise ScenarioError(self.name, problem, Argument("prometheus_selector", usage.clusters[0]))
+        return usage
 
     def get(self, path: str, **parameters: str | int) -> bytes:
         """Call the API endpoint *path* and return its JSON response. Raises ScenarioError."""
         request = Request(f"{self._address}/api/v1/{path}?{urlencode(parameters)}", method="GET")
         for name, value in self._headers.items():
             request.add_unredirected_header(name, value)
+        can_split = parameters.get("start") != parameters.get("end")
         try:
-            status, location, body = self._exchange(request)
+            status, headers, body = self._exchange_with_retries(request, can_split=can_split)
         except (OSError, HTTPException, ValueError) as error:
             cause = error.reason if isinstance(error, URLError) else error
             if isinstance(cause, TimeoutError):
                 waited = human_duration(self._timeout_s)
-                raise self._error(f"no response within {waited}; set {TIMEOUT}=5m to wait longer") from None
+                raise _NoResponse(self.name, f"no response within {waited}; set {TIMEOUT}=5m to wait longer") from None
             reason = getattr(cause, "strerror", "") or self._redact(repr(cause))
             raise self._error(f"connection failed: {reason}; check the address or the port-forward") from None
         if status in (401, 403):
             action = "check the credentials in" if self._headers else "set"
             raise self._error(f"returned HTTP {status}; {action} {TOKEN}, {USER} and {PASSWORD}, or {HEADERS}")
         if 300 <= status < 400:
-            target = self._redact(without_credentials(re.split(r"/api/v1/|[?#]", location)[0]))
+            target = self._redact(without_credentials(re.split(r"/api/v1/|[?#]", headers.get("Location", ""))[0]))
             raise self._error(
                 f"redirects to {target!r}; redirects are not followed, so use that address if it is correct"
             )
@@ -222,21 +270,33 @@ class _PrometheusClient:
             reply = msgspec.json.decode(body, type=Reply)
         except (msgspec.DecodeError, ValueError, RecursionError):
             reply = Reply(status="error", error=body.decode(errors="replace"))  # a gateway may answer in plain text
-            if not _QUERY_LIMIT.search(reply.error):
+            if status not in (*TOO_LARGE_CODES, *BUSY_CODES) and not _QUERY_LIMIT.search(reply.error):
                 what = "a web page" if body.lstrip().startswith(b"<") else "unexpected content"
                 raise self._error(
                     f"returned HTTP {status} with {what} instead of a Prometheus response; check the address"
                 ) from None
         if reply.status != "success":
-            error_type = _QueryTooLarge if _QUERY_LIMIT.search(reply.error) else ScenarioError
-            raise error_type(self.name, f"rejected the query: {self._redact(reply.error)}")
+            is_too_large = status in TOO_LARGE_CODES or _QUERY_LIMIT.search(reply.error)
+            problem = f"stays busy or unavailable (HTTP {status})" if status in BUSY_CODES else "rejected the query"
+            error_type = _QueryTooLarge if is_too_large else ScenarioError
+            raise error_type(self.name, f"{problem}: {self._redact(reply.error)}")
         if reply.warnings and self._secrets:
             reply.warnings = [self._redact(warning) for warning in reply.warnings]
             return msgspec.json.encode(reply)
         return body
 
-    def _exchange(self, request: Request) -> tuple[int, str, bytes]:
-        """Send *request* and return the status, Location header and body. The timeout also covers a slow body."""
+    def _exchange_with_retries(self, request: Request, *, can_split: bool) -> tuple[int, Message, bytes]:
+        """Repeat *request* while the server is busy, unless the caller *can_split* a query that may be too large."""
+        for delay_s in RETRY_DELAYS_S:
+            status, headers, body = self._exchange(request)
+            wait = headers.get("Retry-After", "")
+            if status not in BUSY_CODES or (can_split and status in TOO_LARGE_CODES and not wait):
+                return status, headers, body
+            time.sleep(min(int(wait), MAX_RETRY_AFTER_S) if wait.isdecimal() else delay_s)
+        return self._exchange(request)
+
+    def _exchange(self, request: Request) -> tuple[int, Message, bytes]:
+        """Send *request* and return the status, headers and body. The timeout also covers a slow body."""
         deadline_s, chunks = time.monotonic() + self._timeout_s, []
         try:
             response = self._opener.open(request, timeout=self._timeout_s)
@@ -247,7 +307,7 @@ class _PrometheusClient:
                 if time.monotonic() > deadline_s:
                     raise TimeoutError
                 chunks.append(chunk)
-            return response.status, response.headers.get("Location", ""), b"".join(chunks)
+            return response.status, response.headers, b"".join(chunks)
 
     def _redact(self, text: str) -> str:
         """Remove secrets from the server's *text*. Of a long text, keep the end too: it names the cause."""

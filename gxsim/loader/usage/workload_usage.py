@@ -108,6 +108,10 @@ def _match_series(
     subjects = {series.subject: series.subject for series in all_series if series.subject.container != PAUSE}
     if file.may_be_containers:
         subjects = _reinterpret_as_containers(names, subjects)
+    if file.has_bare_names:
+        subjects = {written: _reinterpret_name(cluster, names, subject) for written, subject in subjects.items()}
+        if any(subject.workload for subject in subjects.values()):
+            notes.append(note(category=ASSUMED, reason="a workload's values are those of each of its pods", first=True))
     namespaces = _infer_namespaces(names, subjects.values(), document)
     nodes, resolved, unmatched = (
         {node.name for node in cluster.nodes},
@@ -156,6 +160,15 @@ def _reinterpret_as_containers(
     return {written: subject for written, subject in swapped.items() if subject.container != PAUSE}
 
 
+def _reinterpret_name(cluster: Cluster, names: WorkloadLookup, subject: UsageSubject) -> UsageSubject:
+    """Read the pod of *subject* as a workload or a node if only that matches."""
+    if not subject.pod or _workloads(names, subject):
+        return subject
+    if names.by_workload(subject.pod, subject.namespace):
+        return subject._replace(pod="", workload=subject.pod)
+    return UsageSubject(node=subject.pod) if any(node.name == subject.pod for node in cluster.nodes) else subject
+
+
 def _infer_namespaces(
     names: WorkloadLookup, subjects: Iterable[UsageSubject], document: Document
 ) -> dict[UsageSubject, str]:
@@ -188,7 +201,7 @@ def _check_cpu_unit(cluster: Cluster, all_series: Iterable[UsageSeries], file: s
         ):
             peak_milli = int(merge_series([series]).values.max(initial=0))
             used = f"{series.subject.key} uses {human_cpu(peak_milli)}"
-            remedy = "expected cores, or millicores written as 250m"
+            remedy = "expected cores, or millicores written as 250m or in a column cpu_milli"
             raise ScenarioError(file, f"{used} CPU, but the largest node has {human_cpu(largest)}; {remedy}")
 
 

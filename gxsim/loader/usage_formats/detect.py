@@ -1,8 +1,9 @@
 """Detect the format of a usage file from its content, and parse it."""
 
+from gxsim.loader.usage_formats.kubectl_top import is_top, read_top
 from gxsim.loader.usage_formats.prometheus import is_response, read_response
 from gxsim.loader.usage_formats.series import UsageFile
-from gxsim.loader.usage_formats.tables import is_csv, is_top, read_csv, read_top
+from gxsim.loader.usage_formats.tables import is_csv, read_csv
 from gxsim.util.shell_command import InputFromOptions
 
 FIRST_BYTES = 4096

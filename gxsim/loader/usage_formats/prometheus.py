@@ -1,6 +1,7 @@
 """Build the PromQL queries for usage, and parse their responses into series.
 
-The response format is in docs/querying/api.md of Prometheus. Metrics and labels are those of the kubelet's cAdvisor.
+The response format is in docs/querying/api.md of Prometheus. Metrics and labels are those of the kubelet's cAdvisor,
+of its volume statistics, and of node_exporter.
 """
 
 import re
@@ -10,17 +11,40 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.errors import Argument, ScenarioError
+from gxsim.errors import ScenarioError
 from gxsim.loader.usage_formats.calls import find_call_metric, parse_call
-from gxsim.loader.usage_formats.series import CPU, MEMORY, UsageFile, UsageSeries, UsageSubject
+from gxsim.loader.usage_formats.series import (
+    CLUSTER_LABELS,
+    CPU,
+    DISK_AVAILABLE,
+    DISK_CAPACITY,
+    DISK_USED,
+    MEMORY,
+    UsageFile,
+    UsageSeries,
+    UsageSubject,
+    counter_rates,
+    find_clusters,
+)
+from gxsim.loader.usage_formats.timestamps import LAST_UNIX_S
 from gxsim.model.k8s.metrics import ObservedCall
 from gxsim.util.units import listed
 
 CPU_COUNTER, WORKING_SET = "container_cpu_usage_seconds_total", "container_memory_working_set_bytes"
 RESOURCES = {"cpu": CPU, "memory": MEMORY}
-CLUSTER_LABEL = "cluster"  # by convention, on a server that holds several clusters
+VOLUME_USED, VOLUME_AVAILABLE = "kubelet_volume_stats_used_bytes", "kubelet_volume_stats_available_bytes"
+NODE_AVAILABLE, NODE_SIZE = "node_filesystem_avail_bytes", "node_filesystem_size_bytes"
+DISK_METRICS = {
+    VOLUME_USED: DISK_USED,
+    VOLUME_AVAILABLE: DISK_AVAILABLE,
+    "kubelet_volume_stats_capacity_bytes": DISK_CAPACITY,
+    NODE_AVAILABLE: DISK_AVAILABLE,
+    NODE_SIZE: DISK_CAPACITY,
+}
+NODE_LABELS = ("node", "kubernetes_node", "nodename", "instance")
+# Assumed: the first of these that a node has mounted holds the kubelet's directory.
+KUBELET_MOUNTPOINTS = ("/var/lib/kubelet", "/var/lib", "/var", "/mnt/stateful_partition", "/local", "/")
 MAX_CORES, MIN_BYTES = 2**10, 2**16  # heuristic bounds that tell cores from bytes in unlabelled series
-LAST_UNIX_S = 1e11
 _BEGIN = re.compile(
     rb'\s*\{\s*(?:"status"\s*:\s*"(?:success|error)"\s*,\s*)?'
     rb'(?:"errorType"|"(?:data|isPartial|warnings)"\s*:.{0,200}?"result(?:Type)?"\s*:)',
@@ -54,16 +78,34 @@ def build_queries(matchers: Sequence[str] = ()) -> dict[str, str]:
     """Return the PromQL query for each resource, restricted by label *matchers*."""
     labels = ", ".join([*cluster_labels(matchers), "namespace", "pod", "container"])
     selector = "{" + ",".join(['container!=""', 'container!="POD"', *matchers]) + "}"
-    expressions = {"cpu": f"rate({CPU_COUNTER}{selector}[5m])", "memory": f"{WORKING_SET}{selector}"}
-    return {
-        resource: f'label_replace(max by ({labels}) ({expression}), "resource", "{resource}", "", "")'
-        for resource, expression in expressions.items()
-    }
+    expressions = {"cpu": f"rate({CPU_COUNTER}{selector}[5m])", "memory": f"max_over_time({WORKING_SET}{selector}[5m])"}
+    return {resource: _labelled(expression, labels, resource) for resource, expression in expressions.items()}
+
+
+def build_disk_queries(matchers: Sequence[str] = ()) -> list[str]:
+    """Return the queries for the fullest moments of PVCs and node disks, restricted by label *matchers*."""
+    clusters, queries = cluster_labels(matchers), []
+    labels = ", ".join([*clusters, "namespace", "exported_namespace", "persistentvolumeclaim"])
+    for metric, extreme in ((VOLUME_USED, "max"), (VOLUME_AVAILABLE, "min")):
+        queries.append(_labelled(f"{extreme}_over_time({metric}{{{','.join(matchers)}}}[5m])", labels, metric))
+    selector = ",".join([f'mountpoint=~"{"|".join(KUBELET_MOUNTPOINTS)}"', 'fstype!="tmpfs"', *matchers])
+    host_names = f"topk by (instance) (1, node_uname_info{{{','.join(matchers)}}})"  # An instance is often an address.
+    for metric in (NODE_AVAILABLE, NODE_SIZE):
+        level = f"min_over_time({metric}{{{selector}}}[5m])"
+        named = f"{level} * on (instance) group_left (nodename) {host_names} or on (instance) {level}"
+        queries.append(_labelled(named, ", ".join([*clusters, *NODE_LABELS, "mountpoint"]), metric))
+    return queries
+
+
+def _labelled(expression: str, labels: str, resource: str) -> str:
+    """Merge the duplicates in *expression*, and label it with *resource*, because functions drop a metric's name."""
+    return f'label_replace(max by ({labels}) ({expression}), "resource", "{resource}", "", "")'
 
 
 def cluster_labels(matchers: Sequence[str]) -> list[str]:
-    """Return the label by which ``read_response`` notices a mix of clusters, unless *matchers* select one."""
-    return [] if any(re.match(rf"{CLUSTER_LABEL}\b", matcher) for matcher in matchers) else [CLUSTER_LABEL]
+    """Return the labels by which ``read_response`` notices a mix of clusters, unless *matchers* select by one."""
+    is_selected = any(re.split("[=!]", matcher)[0] in CLUSTER_LABELS for matcher in matchers)
+    return [] if is_selected else [*CLUSTER_LABELS]
 
 
 def is_response(head: bytes) -> bool:
@@ -84,30 +126,26 @@ def read_response(file: str, data: bytes) -> UsageFile:
     except (msgspec.DecodeError, ValueError, RecursionError) as error:
         raise ScenarioError(file, f"expected one complete Prometheus response: {str(error)[:200]}") from None
     calls = _read_calls(rows)
-    usage_rows = rows if calls is None else []
+    usage_rows = [row for row in rows if calls is None and not _is_other_disk_metric(row[0].get("__name__", ""))]
     named = [(subject, labels, points) for labels, points in usage_rows if any(subject := _subject(labels))]
     if usage_rows and not named:
-        raise ScenarioError(file, f"no series has a pod or node label; {_QUERY}")
-    clusters = sorted({labels.get(CLUSTER_LABEL, "") for labels, _ in rows} - {""})
-    if len(clusters) > 1:
-        example = Argument("prometheus_selector", f"{CLUSTER_LABEL}={clusters[0]}")
-        raise ScenarioError(
-            file,
-            f"contains usage from several clusters ({listed(clusters, 3)}); select one, for example with ",
-            example,
-        )
+        raise ScenarioError(file, f"no series has a persistentvolumeclaim, pod or node label; {_QUERY}")
+    clusters = find_clusters(labels for labels, _ in rows)
     labelled = [_resource(file, labels) for _, labels, _ in named]
     unlabelled = [points[:, 1] for (*_, points), resource in zip(named, labelled, strict=True) if resource is None]
     guess, assumed = _guess_resource(file, unlabelled)
     series = []
     for (subject, labels, points), resource in zip(named, labelled, strict=True):
-        times_s, values = _counter_rates(points) if labels.get("__name__") == CPU_COUNTER else points.T
+        times_s, values = counter_rates(*points.T) if labels.get("__name__") == CPU_COUNTER else points.T
         resource = guess if resource is None else resource
         series.append(UsageSeries(subject, resource, times_s, values * 1000 if resource == CPU else values))
     unknown = tuple(f"Prometheus warning: {warning[:200]}" for warning in reply.warnings or ())
+    is_partial = reply.is_partial or any(not warning.startswith("PromQL ") for warning in reply.warnings or ())
     if reply.is_partial:
         unknown += ("the server marked its response as partial",)
-    return UsageFile(series=series, assumed=assumed, unknown=unknown, calls=calls)
+    return UsageFile(
+        series=series, assumed=assumed, unknown=unknown, calls=calls, clusters=clusters, is_partial=is_partial
+    )
 
 
 def _read_calls(rows: Sequence[tuple[Mapping[str, str], NDArray[np.float64]]]) -> tuple[ObservedCall, ...] | None:
@@ -129,11 +167,15 @@ def _points(result: _Result) -> NDArray[np.float64]:
 
 
 def _subject(labels: Mapping[str, str]) -> UsageSubject:
-    """Return the pod or node of a series, or an empty subject for other cgroups.
+    """Return the PVC, disk, pod or node of a series, or an empty subject for other cgroups.
 
     Before 1.16 the label is ``pod_name``.
     """
     namespace, container = labels.get("namespace", ""), labels.get("container") or labels.get("container_name", "")
+    if pvc := labels.get("persistentvolumeclaim"):
+        return UsageSubject(namespace=labels.get("exported_namespace", namespace), pvc=pvc)
+    if mountpoint := labels.get("mountpoint"):  # Its pod is that of the exporter.
+        return UsageSubject(node=next(filter(None, map(labels.get, NODE_LABELS)), ""), mountpoint=mountpoint)
     if pod := labels.get("pod") or labels.get("pod_name"):
         return UsageSubject(namespace=namespace, pod=pod, container=container)
     is_node = labels.get("id", "/") == "/" and not (namespace or container)
@@ -141,10 +183,14 @@ def _subject(labels: Mapping[str, str]) -> UsageSubject:
 
 
 def _resource(file: str, labels: Mapping[str, str]) -> int | None:
-    """Return CPU or MEMORY from a series' labels, or None. Recording rules contain the name of their source metric."""
+    """Return the resource from a series' labels, or None. Recording rules contain the name of their source metric."""
     name = labels.get("__name__", "")
     if CPU_COUNTER in name or WORKING_SET in name:
         return CPU if CPU_COUNTER in name else MEMORY
+    if (name or labels.get("resource")) in DISK_METRICS:
+        return DISK_METRICS[name or labels["resource"]]
+    if labels.keys() & {"persistentvolumeclaim", "mountpoint"}:
+        raise ScenarioError(file, f"cannot tell used from free bytes; query {listed([*DISK_METRICS][:2])} as they are")
     if name:
         raise ScenarioError(file, f"expected {CPU_COUNTER} or {WORKING_SET}, got {name}; {_QUERY}")
     return RESOURCES.get(labels.get("resource", ""))
@@ -161,10 +207,6 @@ def _guess_resource(file: str, values: Sequence[NDArray[np.float64]]) -> tuple[i
     return resource, (f"has no resource label; assumed to be {words} from the size of the values",)
 
 
-def _counter_rates(points: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Return the (2, samples) times and per-second rates of a counter.
-
-    A reset gives a negative rate, meaning unknown.
-    """
-    steps = np.diff(points, axis=0)
-    return np.array([points[1:, 0], steps[:, 1] / np.where(steps[:, 0] > 0, steps[:, 0], np.nan)])
+def _is_other_disk_metric(name: str) -> bool:
+    """Return True for inodes and the like, which a query by prefix returns too."""
+    return name.startswith(("kubelet_volume_stats_", "node_filesystem_")) and name not in DISK_METRICS

@@ -16,6 +16,8 @@ CPU, MEMORY, DISK_USED, DISK_AVAILABLE, DISK_CAPACITY = range(5)
 DISK_RESOURCES = DISK_USED, DISK_AVAILABLE, DISK_CAPACITY
 MAX_USAGE = 2.0**56  # of either resource: more than any machine has, yet a hundred of them fit in int64
 LOOKBACK_S = 300  # how long a sample stays valid: Prometheus' --query.lookback-delta
+# By convention, on a server that holds several clusters.
+CLUSTER_LABELS = ("cluster", "cluster_id", "cluster_name", "k8s_cluster", "k8s_cluster_name", "kubernetes_cluster")
 PAUSE = "POD"  # the name of the pause container in cAdvisor and kubectl top
 
 
@@ -28,6 +30,7 @@ class UsageSubject(NamedTuple):
     workload: str = ""
     node: str = ""
     pvc: str = ""
+    mountpoint: str = ""  # of a node's file system
 
     @property
     def key(self) -> str:
@@ -49,6 +52,7 @@ class UsageFile:
     """The ``series`` of one file or server. Unless it ``has_times``, their times only number the samples.
 
     ``may_be_containers`` means that it has no header, so the namespace and pod columns may really be pod and container.
+    If it ``has_bare_names``, what it calls a pod may be a node or a workload.
     ``assumed`` and ``unknown`` are reasons to report as notes. ``calls`` is None unless it holds call metrics.
     ``clusters`` has a selector for each cluster that it names. A server was asked for a period of ``requested_s``, and
     may have said that its response ``is_partial``.
@@ -57,6 +61,7 @@ class UsageFile:
     series: Sequence[UsageSeries] = field(repr=False)
     has_times: bool = True
     may_be_containers: bool = False
+    has_bare_names: bool = False
     assumed: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
     calls: tuple[ObservedCall, ...] | None = None
@@ -118,3 +123,18 @@ def pod_total(containers: Mapping[str, Series]) -> Series:
         total += np.where(is_fresh, part.values[last], 0)
         is_complete &= is_fresh | (is_fresh.mean() <= 0.5)
     return Series(times_s[is_complete], total[is_complete]) if is_complete.any() else Series(times_s, total)
+
+
+def counter_rates(times_s: NDArray[np.float64], counts: NDArray[np.float64]) -> tuple[NDArray, NDArray]:
+    """Return the times and per-second rates of a counter. A reset gives a negative rate, meaning unknown."""
+    steps_s = np.diff(times_s)
+    return times_s[1:], np.diff(counts) / np.where(steps_s > 0, steps_s, np.nan)
+
+
+def find_clusters(label_sets: Iterable[Mapping[str, str]]) -> tuple[str, ...]:
+    """Return a selector for each cluster in *label_sets*, by the label that tells the most apart."""
+    selectors = defaultdict[str, set[str]](set)
+    for labels in label_sets:
+        for label in filter(labels.get, CLUSTER_LABELS):
+            selectors[label].add(f"{label}={labels[label]}")
+    return tuple(sorted(max(selectors.values(), key=len, default=())))

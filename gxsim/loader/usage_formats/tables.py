@@ -1,54 +1,68 @@
-"""Parse usage from ``kubectl top`` output and CSV.
+"""Parse usage from CSV: with a row per pod and time, or with a column per pod as Grafana exports it.
 
-The ``kubectl top`` columns follow k8s.io/kubectl pkg/metricsutil/metrics_printer.go.
+A week of a large cluster has millions of rows, so cells become arrays part by part. Units are decided at the end, from
+the cells, the heading and the file's name, in this order.
 """
 
 import math
 import re
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from datetime import UTC, datetime
-from functools import lru_cache
+from operator import itemgetter
+from pathlib import PurePath
+from typing import Any, NamedTuple
 
-from gxsim.errors import ScenarioError
-from gxsim.loader.usage_formats.series import CPU, MAX_USAGE, MEMORY, UsageFile, UsageRows, UsageSubject
-from gxsim.util.csv_table import MAX_TITLE_LINES, SEPARATORS, parse_table, split_line
-from gxsim.util.units import parse_quantity
+import numpy as np
+from numpy.typing import NDArray
 
-NOT_KNOWN = ("<unknown>", "unknown", "", "nan", "null", "n/a", "#n/a")
-MIN_MEMORY_BYTES = 2**16  # heuristic: no process uses less, so smaller values are in another unit
-# Lines between tables: kubectl messages, shell prompts, and the output of date in a loop.
-_MESSAGE = r"(?:[WEI]\d{4} |Warning: |[$#>] |PS |\d{10}\b|[^\n]{0,30}?\d:\d\d:\d\d)[^\n]*"
-_CPU_CELL = re.compile(r"\d+m|<unknown>")
-_HEADINGS = r"(?:(?:NAMESPACE|POD|NAME)[ \t]+){1,3}CPU\(cores\)"
-_ROW = r"(?:[a-z0-9][\w.-]*[ \t]+){1,2}(?:[\w.-]+[ \t]+)?(?:\d+m|<unknown>)[ \t]+(?:\d+(?:Mi|%)|<unknown>)"
-_TOP = re.compile(rf"\s*(?>{_MESSAGE}\n\s*)*(?:{_HEADINGS}|{_ROW})".encode())
-_NO_ROW = re.compile(rf"\s*(?:{_MESSAGE}|[_\s]*|\d+m\s+\d+Mi(?:\s+\d+Mi)?\s*)")  # --sum adds a rule and the totals
-_TOP_FIELDS = {1: ("pod",), 2: ("namespace", "pod"), 3: ("namespace", "pod", "container")}
+from gxsim.loader.usage_formats.headings import (
+    DATE,
+    LOOSE_UNITS,
+    METRIC,
+    NAME,
+    SERIES,
+    TIME,
+    UNITS,
+    VALUE,
+    Measure,
+    find_role,
+    names_resource,
+    parse_legend,
+    parse_measure,
+    parse_title,
+)
+from gxsim.loader.usage_formats.series import (
+    CPU,
+    LOOKBACK_S,
+    MAX_USAGE,
+    MEMORY,
+    UsageFile,
+    UsageSeries,
+    UsageSubject,
+    counter_rates,
+    find_clusters,
+)
+from gxsim.loader.usage_formats.timestamps import parse_times_s
+from gxsim.model.spec.request_paths import DAY_S
+from gxsim.util.csv_table import MAX_TITLE_LINES, SEPARATORS, CsvTable, parse_in_parts, split_line
+from gxsim.util.units import listed
+
+NOT_KNOWN = frozenset(("<unknown>", "unknown", "", "-", "na", "nan", "none", "null", "undefined", "n/a", "#n/a"))
+MAX_PAUSE_DAYS = 3660  # between two samples; beyond that, one of them is a stray
+# Heuristics. Values beyond these bounds are probably in another unit.
+MIN_STATED_BYTES, MIN_UNSTATED_BYTES, MAX_WHOLE_CORES = 2**16, 2**22, 16
+SUBJECT_ROLES = frozenset(("pod", "workload", "node", "container", NAME))
 # A manifest may embed a table. These begin JSON, or a comment, list item, key or indented block of YAML.
 _JSON = re.compile(r'\s*(?:\{|\[\s*[{\["])')
 _YAML_LINE = re.compile(r"[ #]|- |[^,;\t|]*:(?:\s|$)")
-_TIMES = ("time", "timestamp")
-# The resource of each CSV column, and its unit in millicores or bytes.
-_AMOUNTS = {
-    "cpu": (CPU, 1000),
-    "cpu_cores": (CPU, 1000),
-    "cpu_milli": (CPU, 1),
-    "cpu_millicores": (CPU, 1),
-    "memory": (MEMORY, 1),
-    "memory_bytes": (MEMORY, 1),
-    "memory_mib": (MEMORY, 2**20),
-    "memory_gib": (MEMORY, 2**30),
-}
-
-
-def is_top(head: bytes) -> bool:
-    """Return True if a file that starts with *head* is ``kubectl top`` output."""
-    return bool(_TOP.match(head))
+_AMOUNT = re.compile(r"(\d[\d.]*(?:e[+-]?\d+)?)([A-Za-z]*)")
+_PLAIN = -1  # the resource of a cell without a unit
+_CELL = np.dtype([("value", float), ("resource", np.int8)])  # With a unit, the value is in millicores or bytes.
 
 
 def is_csv(head: bytes) -> bool:
-    """Return True if *head* has a CSV header that names what was measured, and CPU or memory."""
+    """Return True if *head* has the header of a table of usage."""
     text = head.decode(errors="replace").lstrip()
     if _JSON.match(text):
         return False
@@ -58,124 +72,290 @@ def is_csv(head: bytes) -> bool:
 
 
 def _is_header(cells: Sequence[str]) -> bool:
-    names = set(_headings(cells))
-    return bool(names & {"pod", "workload", "node"}) and any(name.startswith(("cpu", "mem")) for name in names)
-
-
-def read_top(file: str, text: str) -> UsageFile:
-    """Parse the output of one or more ``kubectl top`` calls for pods, containers or nodes. Raises ScenarioError."""
-    rows, headings, is_unsure = UsageRows(), list[str](), False
-    for number, line in enumerate(text.splitlines(), 1):
-        cells = line.split()
-        if "CPU(cores)" in cells:
-            headings = cells
-            continue
-        if _NO_ROW.fullmatch(line) and not re.search(_ROW, line):
-            continue
-        first = next((index for index, cell in enumerate(cells) if index and _CPU_CELL.fullmatch(cell)), 0)
-        names, amounts = cells[:first], cells[first:]
-        is_node = first == 1 and len(amounts) >= 4
-        if first not in _TOP_FIELDS or len(amounts) < 2 or not (is_node or amounts[1].endswith(("i", ">"))):
-            problem = f"expected a kubectl top row such as 'shop web-0 250m 512Mi', got {line.strip()[:80]!r}"
-            raise ScenarioError(f"{file}:{number}", problem)
-        fields: Sequence[str] = ("node",) if is_node else _TOP_FIELDS[first]
-        if first == 2:
-            fields = ("pod", "container") if headings[:1] == ["POD"] else fields
-            is_unsure |= not headings
-        try:
-            used = _amount(amounts[0], 1000), _amount(amounts[2 if is_node else 1], 1)
-        except ValueError as error:
-            raise ScenarioError(f"{file}:{number}", str(error)) from None
-        rows.add(UsageSubject(**dict(zip(fields, names, strict=True))), None, used)
-    return UsageFile(series=rows.series(), has_times=False, may_be_containers=is_unsure)
+    roles = set(map(find_role, cells)) if len(cells) > 1 else set()
+    has_time = not roles.isdisjoint((TIME, DATE))
+    if roles & SUBJECT_ROLES or SERIES in roles:
+        has_subject = (
+            has_time or not roles.isdisjoint(("pod", "workload", "node", "namespace")) or "CPU(cores)" in cells
+        )
+        return (has_subject and any(map(names_resource, cells))) or (has_time and VALUE in roles)
+    if not has_time:
+        return False
+    legends = [cell for cell in cells if not find_role(cell) and parse_legend(cell)]
+    is_from_grafana = cells[0] == "Time" and len(legends) > 1
+    return is_from_grafana or any(map(names_resource, cells)) or any("-" in cell or "{" in cell for cell in legends)
 
 
 def read_csv(file: str, text: str) -> UsageFile:
-    """Parse a CSV table with one sample of a pod, container, workload or node per row. Raises ScenarioError."""
-    table = parse_table(file, text, is_header=_is_header, pads_rows=False)
-    headings = _headings(table.header)
-    try:
-        units = _amount_columns(headings)
-    except ValueError as error:
-        raise table.error(table.header_line, str(error)) from None
-    table = replace(table, header=headings, asked=list(units))
-    amounts = {name: table.amounts(name) for name in units}
-    time = next((name for name in _TIMES if name in headings), "")
-    rows = UsageRows()
-    for index, (line, cells) in enumerate(table.rows):
-        row = dict(zip(headings, cells, strict=True))
-        used = [math.nan, math.nan]
-        try:
-            for name, (resource, scale) in units.items():
-                used[resource] = _amount(amounts[name][index], scale)
-            rows.add(_subject(row), _unix_s(row[time]) if time else None, used)
-        except ValueError as error:
-            raise table.error(line, str(error)) from None
-    series = rows.series()
-    memory = [entry.values for entry in series if entry.resource == MEMORY and (entry.values > 0).any()]
-    if memory and not any((values >= MIN_MEMORY_BYTES).any() for values in memory):
-        raise ScenarioError(
-            file, "the memory values are too small to be bytes; add a unit (512Mi), or name the column memory_mib"
+    """Parse a table that satisfies ``is_csv``. Raises ScenarioError."""
+    parts = parse_in_parts(file, text, _is_header)
+    reader = _Reader(next(parts))
+    for part in parts:
+        reader.add(part)
+    return reader.finish()
+
+
+class _Column(NamedTuple):
+    """A column of values, with the ``labels`` and the ``measure`` in its heading, and the ``parts`` of its cells."""
+
+    heading: str
+    labels: Mapping[str, str]
+    measure: Measure
+    parts: list[NDArray]
+
+
+class _Samples(NamedTuple):
+    """The ``cells`` of one subject under one ``heading``, whose unit is still open."""
+
+    subject: UsageSubject
+    heading: str
+    times_s: NDArray[np.float64]
+    cells: NDArray
+
+
+class _Distinct:
+    """Numbers the distinct ``values`` of some columns, and keeps the number of each row and the first line of each."""
+
+    def __init__(self) -> None:
+        self.values: dict[Any, int] = {}
+        self.lines: list[int] = []
+        self._parts = [np.zeros(0, np.int32)]
+
+    def add(self, part: CsvTable, values: Iterable[Hashable]) -> None:
+        codes = np.fromiter((self.values.setdefault(value, len(self.values)) for value in values), np.int32)
+        seen, first_rows = np.unique(codes, return_index=True)
+        self.lines += [part.rows[row][0] for row in first_rows[seen >= len(self.lines)].tolist()]
+        self._parts.append(codes)
+
+    def by_row(self) -> NDArray[np.int32]:
+        return np.concatenate(self._parts)
+
+
+class _Reader:
+    """Collects the parts of the table whose header is in *table*."""
+
+    def __init__(self, table: CsvTable):
+        self._table, self._title = table, parse_title(PurePath(table.file).stem)
+        self._assumed, self._unknown = list[str](), list[str]()
+        roles = [find_role(heading) for heading in table.header]
+        self._time_columns = [roles.index(role) for role in (DATE, TIME) if role in roles]
+        self._label_columns = {role: roles.index(role) for role in roles if role not in ("", DATE, TIME, VALUE)}
+        if "pod" in roles and "NAME" in table.header:  # as in kubectl top pods --containers
+            self._label_columns.setdefault("container", self._label_columns.pop(NAME))
+        self._has_row_subjects = bool(SUBJECT_ROLES.intersection(roles)) or SERIES in roles
+        self._columns = self._find_resource_columns(roles) if self._has_row_subjects else self._find_pod_columns(roles)
+        self._times, self._labels = _Distinct(), _Distinct()
+
+    def _find_resource_columns(self, roles: Sequence[str]) -> dict[int, _Column]:
+        """Choose the best column for CPU and for memory, or else the one that is just called value."""
+        header, columns = self._table.header, {}
+        measures = {index: parse_measure(heading) for index, heading in enumerate(header) if names_resource(heading)}
+        for resource in (CPU, MEMORY):
+            choices = [(index, m) for index, m in measures.items() if m and m.resource == resource]
+            if choices:
+                index, measure = min(choices, key=lambda pair: _rank(pair[1]))
+                columns[index] = _Column(header[index], {}, measure, [])
+                if len(choices) > 1:
+                    self._assumed.append(f"of {len(choices)} similar columns, {header[index]!r} is read")
+        if not columns and VALUE in roles:
+            return {roles.index(VALUE): _Column(header[roles.index(VALUE)], {}, Measure(), [])}
+        if len(columns) < 2 and (others := [repr(header[index]) for index, m in measures.items() if m is None]):
+            problem = f"{listed(others, 2)}: not usage in cores or bytes"
+            if not columns:
+                remedy = "expected a CPU column or a memory column, such as cpu_cores, cpu_milli or memory_mib"
+                raise self._table.error(self._table.header_line, f"{problem}; {remedy}")
+            self._unknown.append(f"skipped {problem}")
+        return columns
+
+    def _find_pod_columns(self, roles: Sequence[str]) -> dict[int, _Column]:
+        headings = {index: heading for index, heading in enumerate(self._table.header) if not roles[index]}
+        columns = {i: _Column(text, *legend, []) for i, text in headings.items() if (legend := parse_legend(text))}
+        if any(map(names_resource, headings.values())) and not (self._title and self._title.resource is not None):
+            stated = {index: column for index, column in columns.items() if column.measure.resource is not None}
+            columns = stated or {index: column for index, column in columns.items() if "-" in column.heading}
+        if not columns:
+            problem = "no column says which pod was measured; add a column pod, or name each column after its pod"
+            raise self._table.error(self._table.header_line, problem)
+        if skipped := [repr(heading) for index, heading in headings.items() if heading and index not in columns]:
+            self._assumed.append(f"skipped {listed(skipped, 3)}: not the usage of a pod")
+        return columns
+
+    def add(self, part: CsvTable) -> None:
+        """Convert the cells of *part*. Scripts repeat the header of kubectl top, and Grafana repeats legends."""
+        first = {heading: index for index, heading in reversed(list(enumerate(part.header)))}
+        header = [text if first[text] == index else f"{text} #{index + 1}" for index, text in enumerate(part.header)]
+        lines = [row for row in part.rows if "CPU(cores)" not in row[1]]
+        part = replace(part, header=header, asked=[header[index] for index in self._columns], rows=lines)
+        rows = [cells for _, cells in lines]
+        for distinct, indices in ((self._times, self._time_columns), (self._labels, [*self._label_columns.values()])):
+            columns = [map(itemgetter(index), rows) for index in indices]
+            distinct.add(part, zip(*columns, strict=True) if columns else [()] * len(rows))
+        for index, column in self._columns.items():
+            texts, cells = part.amounts(header[index]), {}
+            for text in dict.fromkeys(texts):
+                try:
+                    cells[text] = _parse_cell(text, column.measure.resource)
+                except ValueError as error:
+                    raise part.error(lines[texts.index(text)][0], f"column {column.heading!r}: {error}") from None
+            column.parts.append(np.array([cells[text] for text in texts], _CELL))
+
+    def finish(self) -> UsageFile:
+        """Return the series of all parts."""
+        by_measure, label_sets = defaultdict[Measure, list[_Samples]](list), []
+        for labels, measure, samples in self._split_series():
+            label_sets.append(labels)
+            by_measure[self._complete(measure, samples)].append(samples)
+        # A table of several metrics may have two for one resource.
+        best = {measure.resource: _rank(measure)[:2] for measure in sorted(by_measure, key=_rank, reverse=True)}
+        measures = [m for m in by_measure if m.resource is not None and _rank(m)[:2] == best[m.resource]]
+        series = [entry for measure in measures for entry in self._convert(measure, by_measure[measure])]
+        has_bare_names = any(labels.keys().isdisjoint(("pod", "workload")) for labels in label_sets)
+        return UsageFile(
+            series=series,
+            has_times=bool(self._time_columns),
+            has_bare_names=has_bare_names,
+            may_be_containers=has_bare_names and "namespace" not in self._label_columns,
+            assumed=tuple(self._assumed),
+            unknown=tuple(self._unknown),
+            clusters=find_clusters(label_sets),
         )
-    return UsageFile(series=series, has_times=bool(time))
+
+    def _split_series(self) -> Iterator[tuple[Mapping[str, str], Measure, _Samples]]:
+        """Yield each combination of a column and the labels of rows. Without times, each further row is later."""
+        codes = self._labels.by_row()
+        if not len(codes):
+            return
+        all_times_s = self._parse_times_s()[self._times.by_row()] if self._time_columns else None
+        groups = np.split(np.argsort(codes, kind="stable"), np.cumsum(np.bincount(codes))[:-1])
+        columns = [(column, np.concatenate(column.parts)) for column in self._columns.values()]
+        for values, line, rows in zip(self._labels.values, self._labels.lines, groups, strict=True):
+            times_s = np.arange(len(rows), dtype=float) * LOOKBACK_S if all_times_s is None else all_times_s[rows]
+            in_row = {role: value for role, value in zip(self._label_columns, values, strict=True) if value}
+            for column, cells in columns:
+                labels, measure = _describe_series(column, in_row)
+                subject = _subject(labels)
+                if measure and subject:
+                    yield labels, measure, _Samples(subject, column.heading, times_s, cells[rows])
+                elif measure and not np.isnan(cells["value"][rows]).all():
+                    raise self._table.error(line, "the row has no pod, workload or node")
+
+    def _parse_times_s(self) -> NDArray[np.float64]:
+        """Return the Unix seconds of each distinct time. A column for the date matters only beside a time of day."""
+        texts = [" ".join(cells) if ":" in cells[-1][:3] else cells[-1] for cells in self._times.values]
+        times_s = parse_times_s(texts)
+        for index in np.flatnonzero(np.isnan(times_s))[:1]:
+            problem = f"expected a timestamp such as 2026-03-09T21:00:00Z or Unix seconds, got {texts[index]!r}"
+            raise self._table.error(self._times.lines[index], problem)
+        if (days := np.diff(np.sort(times_s)).max(initial=0) / DAY_S) > MAX_PAUSE_DAYS:
+            stray = int(np.abs(times_s - np.median(times_s)).argmax())
+            problem = f"the time {texts[stray]!r} is {days:,.0f} days from the others; correct or remove the row"
+            raise self._table.error(self._times.lines[stray], problem)
+        is_offset_ms = self._table.header[self._time_columns[-1]].rstrip(")]").endswith("ms") and times_s.max() < 1e9
+        return times_s / 1000 if is_offset_ms else times_s
+
+    def _complete(self, measure: Measure, samples: _Samples) -> Measure:
+        """Return *measure* with the resource that the cells or the file's name state, unless it has no values."""
+        if measure.resource is not None or not (samples.cells["value"] >= 0).any():
+            return measure
+        resources = set(np.unique(samples.cells["resource"]).tolist()) - {_PLAIN}
+        if self._title and self._title.resource is not None and resources <= {self._title.resource}:
+            return self._title
+        if self._title and len(resources) == 1 and self._title.resource is None:
+            return Measure(resources.pop())
+        if not np.nanmax(samples.cells["value"]):
+            return measure
+        problem = f"column {samples.heading!r} does not say whether it is CPU or memory usage"
+        remedy = "name the file cpu_cores.csv, cpu_milli.csv, memory_bytes.csv or memory_mib.csv"
+        raise self._table.error(self._table.header_line, f"{problem}; {remedy}")
+
+    def _convert(self, measure: Measure, all_samples: Sequence[_Samples]) -> Iterator[UsageSeries]:
+        """Yield *all_samples* in millicores or bytes."""
+        resource = CPU if measure.resource == CPU else MEMORY
+        scale = UNITS[resource][self._choose_unit(measure, all_samples)]
+        for subject, heading, times_s, cells in all_samples:
+            values = np.where(cells["resource"] == _PLAIN, scale * cells["value"], cells["value"])
+            if measure.is_counter:
+                order = np.argsort(times_s)
+                times_s, values = counter_rates(times_s[order], values[order])
+                if not self._time_columns or (values < 0).sum() > 1 + len(values) / 10:
+                    problem = f"column {heading!r} is no counter over time; if it is a rate, name it cpu_cores"
+                    raise self._table.error(self._table.header_line, problem)
+            yield UsageSeries(subject, resource, times_s, values)
+
+    def _choose_unit(self, measure: Measure, all_samples: Sequence[_Samples]) -> str:
+        """Return the unit of the cells that have none. Raises ScenarioError if it is ambiguous or implausible."""
+        heading, base = all_samples[0].heading, "cores" if measure.resource == CPU else "bytes"
+        if measure.unit in LOOSE_UNITS:
+            self._assumed.append(f"{heading!r} is read as {LOOSE_UNITS[measure.unit]}, which kubectl top prints")
+            return LOOSE_UNITS[measure.unit].lower()
+        if measure.unit not in ("", base) or measure.is_counter:
+            return measure.unit
+        cells = np.concatenate([samples.cells for samples in all_samples])
+        values = cells["value"][cells["value"] > 0]
+        if not len(values) or (cells["resource"] != _PLAIN).any():  # Kubernetes writes 1 beside 250m.
+            return base
+        is_stated = bool(measure.unit) or heading.lower() == "cpu"
+        if measure.resource == CPU:
+            is_plausible, examples = _may_be_cores(values, is_stated=is_stated), ("250m", "cpu_milli or cpu_cores")
+        else:
+            is_plausible = values.max() >= (MIN_STATED_BYTES if is_stated else MIN_UNSTATED_BYTES)
+            examples = "512Mi", "memory_mib or memory_kib"
+        if not is_plausible:
+            place = "column" if names_resource(heading) else "file"
+            problem = f"the unit of {heading!r} is unclear: values up to {values.max():g} may not be {base}"
+            remedy = f"add a unit ({examples[0]}), or name the {place} {examples[1]}"
+            raise self._table.error(self._table.header_line, f"{problem}; {remedy}")
+        if not is_stated and measure.resource == CPU:
+            self._assumed.append("states no unit for CPU; assumed to be cores from the size of the values")
+        return base
 
 
-def _headings(cells: Sequence[str]) -> list[str]:
-    """Normalise headings, as in ``cpu_cores`` for ``CPU (cores)``. kubectl's NAME becomes ``pod`` or ``container``."""
-    names = ["_".join(re.findall(r"[a-z0-9]+", cell.lower())) for cell in cells]
-    if names[-3:] == ["name", "cpu_cores", "memory_bytes"]:
-        names[-3] = "container" if "pod" in names else "pod"
-    return names
+def _rank(measure: Measure) -> tuple[bool, bool, bool]:
+    """Order the measures of one resource, best first."""
+    return measure.is_counter, not measure.is_preferred, not measure.unit
 
 
-def _amount_columns(headings: Sequence[str]) -> dict[str, tuple[int, int]]:
-    """Map the CPU and memory *headings* to their resource and unit multiplier.
-
-    Raises ValueError for none or duplicates.
-    """
-    columns = {name: _AMOUNTS[name] for name in headings if name in _AMOUNTS}
-    resources = [_AMOUNTS[name][0] for name in headings if name in _AMOUNTS]
-    if not resources or len(set(resources)) < len(resources):
-        raise ValueError(f"expected one CPU column and one memory column, chosen from {', '.join(_AMOUNTS)}")
-    return columns
+def _may_be_cores(values: NDArray[np.float64], *, is_stated: bool) -> bool:
+    """Return False if *values* look like millicores or percentages. Measured cores are hardly ever whole numbers."""
+    if not is_stated:
+        return bool(np.median(values) < 1 and values.max() <= MAX_WHOLE_CORES)
+    return bool((values % 1).any() or values.max() <= MAX_WHOLE_CORES or len(np.unique(values)) < 3)
 
 
-def _subject(row: Mapping[str, str]) -> UsageSubject:
-    """Return the pod, workload or node that *row* measures. Raises ValueError if it names none."""
-    for name in ("pod", "workload"):
-        if row.get(name):
-            namespace, _, object_name = row[name].rpartition("/")
-            namespace = row.get("namespace") or namespace
-            return UsageSubject(namespace=namespace, container=row.get("container", ""), **{name: object_name})
-    if not row.get("node"):
-        raise ValueError("the row has no pod, workload or node")
-    return UsageSubject(node=row["node"])
+def _parse_cell(text: str, resource: int | None) -> tuple[float, int]:
+    """Return the value of a cell and the resource that its unit implies, which must be *resource* if that is known."""
+    if text.lower() in NOT_KNOWN:
+        return math.nan, _PLAIN
+    if text.endswith("%"):
+        raise ValueError(f"{text!r} is a share of an unknown amount; export cores or bytes instead")
+    if match := _AMOUNT.fullmatch(text):
+        value, unit = float(match[1]), match[2].lower()
+        implied = CPU if unit in UNITS[CPU] and match[2] != "M" else MEMORY
+        if not unit and value < MAX_USAGE:
+            return value, _PLAIN
+        if resource in (None, implied) and value * UNITS[implied].get(unit, math.nan) < MAX_USAGE:
+            return value * UNITS[implied][unit], implied
+    raise ValueError(
+        f"implausible usage {text[:40]!r}; expected a value such as {'512Mi' if resource == MEMORY else '250m'}"
+    )
 
 
-@lru_cache(maxsize=1 << 14)
-def _amount(cell: str, scale: int) -> float:
-    """Parse a number or quantity and multiply it by *scale*. Return NaN if it is unknown. Raises ValueError."""
-    if cell.lower() in NOT_KNOWN:
-        return math.nan
-    cell = re.sub(r" ?([KMGT]i)B$", r"\1", cell) if cell.endswith("iB") else cell  # as Grafana exports them
-    try:
-        amount = float(cell)
-    except ValueError:
-        if scale not in (1, 1000) or (scale == 1 and cell.endswith("m")):
-            raise ValueError(f"expected a plain number in the column's unit, got {cell!r}") from None
-        amount = float(quantity) if (quantity := parse_quantity(cell)) < MAX_USAGE else MAX_USAGE
-    if not 0 <= scale * amount < MAX_USAGE:
-        raise ValueError(f"implausible usage value {cell!r}")
-    return scale * amount
+def _describe_series(column: _Column, in_row: Mapping[str, str]) -> tuple[dict[str, str], Measure | None]:
+    """Combine what *column* and the labels *in_row* say. The measure is None if the values are not usage."""
+    labels = {**in_row, **column.labels}
+    if column.measure.resource is not None:
+        return labels, column.measure
+    if SERIES in labels:
+        more, measure = parse_legend(labels[SERIES]) or ({}, None)
+        return labels | more, measure
+    return labels, parse_measure(f"{in_row.get(METRIC, '')} {in_row.get('unit', '')}")
 
 
-@lru_cache(maxsize=1 << 14)
-def _unix_s(cell: str) -> float:
-    """Parse ISO 8601 (UTC by default), Unix seconds or Unix milliseconds into Unix seconds. Raises ValueError."""
-    if re.fullmatch(r"\d{1,10}(\.\d*)?|\d{10},\d+|\d{13}", cell):
-        return float(cell.replace(",", ".")) / (1000 if cell.isdecimal() and len(cell) == 13 else 1)
-    try:
-        time = datetime.fromisoformat(cell.replace("/", "-"))
-    except ValueError:
-        raise ValueError(f"expected a timestamp such as 2026-03-09T21:00:00Z or Unix seconds, got {cell!r}") from None
-    return (time if time.tzinfo else time.replace(tzinfo=UTC)).timestamp()
+def _subject(labels: Mapping[str, str]) -> UsageSubject | None:
+    """Return the pod, workload or node that *labels* name. A container alone may be named after its workload."""
+    for role in ("pod", NAME, "workload", "container"):
+        if role in labels:
+            namespace, _, name = labels[role].rpartition("/")
+            subject = UsageSubject(namespace=labels.get("namespace", namespace), container=labels.get("container", ""))
+            return subject._replace(workload=name) if role == "workload" else subject._replace(pod=name)
+    return UsageSubject(node=labels["node"]) if "node" in labels else None

@@ -74,7 +74,7 @@ def test_credentials_are_sent_and_never_quoted(server, monkeypatch):
     for name, value in {USER: "ops", PASSWORD: "s3c/ret", HEADERS: "X-Scope-OrgID: shop\nX-Key: k3y\n"}.items():
         monkeypatch.setenv(name, value)
     server.max_points, server.error = 0, f"denied s3c/ret {BASIC} k3y"
-    with pytest.raises(ScenarioError, match=r"denied … … …$"):
+    with pytest.raises(ScenarioError, match=r"denied … … …; select"):
         query_usage(server.url)
     sent = [server.last_headers[name] for name in ("Authorization", "X-Scope-OrgID", "X-Key")]
     assert sent == [f"Basic {BASIC}", "shop", "k3y"]

@@ -1,0 +1,91 @@
+"""Match the measured levels of file systems to the PVCs and nodes of a cluster."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+import numpy as np
+
+from gxsim.loader.usage_formats.prometheus import KUBELET_MOUNTPOINTS
+from gxsim.loader.usage_formats.series import (
+    DISK_AVAILABLE,
+    DISK_CAPACITY,
+    DISK_RESOURCES,
+    DISK_USED,
+    UsageFile,
+    UsageSeries,
+    UsageSubject,
+    merge_series,
+)
+from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.model.k8s.cluster import Cluster
+from gxsim.model.k8s.metrics import DiskUsage, MeasuredUsage, Series
+from gxsim.util.units import listed
+
+
+def with_disks(
+    measured: MeasuredUsage, cluster: Cluster, files: Iterable[UsageFile], notes: list[Note]
+) -> MeasuredUsage:
+    """Add the PVCs and node disks in *files* to *measured*. *notes* receives those that cannot be used."""
+    by_subject = defaultdict[UsageSubject, dict[int, list[UsageSeries]]](dict)
+    for series in (series for file in files for series in file.series if series.resource in DISK_RESOURCES):
+        by_subject[series.subject].setdefault(series.resource, []).append(series)
+    if not by_subject:
+        return measured
+    claims, nodes = _pvc_keys(cluster), _node_names(cluster)
+    volumes, mounts, unused = {}, defaultdict[str, dict[str, DiskUsage]](dict), set[str]()
+    for subject, parts in by_subject.items():
+        merged = {resource: merge_series(series) for resource, series in parts.items()}
+        disk = _combine({resource: series for resource, series in merged.items() if len(series.values)})
+        host = subject.node.partition(":")[0].lower()
+        node = nodes.get(host) or nodes.get(host.partition(".")[0])
+        if disk and subject.pvc and subject.key in claims:
+            volumes[subject.key] = disk
+        elif disk and node:
+            mounts[node][subject.mountpoint] = disk
+        else:
+            unused.add(subject.key)
+    node_disks = {
+        node: disks[path] for node, disks in mounts.items() for path in KUBELET_MOUNTPOINTS[::-1] if path in disks
+    }
+    if unused:
+        reason = "no matching PVC or node in the input, or no used bytes"
+        subject_of_note = f"disk usage of {listed(sorted(unused), 3)}"
+        notes.append(
+            Note(category=NO_EFFECT, subject=subject_of_note, reason=reason, first=not (volumes or node_disks))
+        )
+    return replace(measured, volumes=volumes, node_disks=node_disks)
+
+
+def _pvc_keys(cluster: Cluster) -> set[str]:
+    """Return the PVCs in the input, and those that its pods use or its StatefulSets create."""
+    keys = {claim.key for claim in cluster.claims}
+    keys.update(key for pod in cluster.pods for key in pod.template.claim_keys)
+    for workload in cluster.workloads:
+        for claim in workload.claim_templates:
+            keys.update(f"{workload.namespace}/{claim.name}-{workload.name}-{n}" for n in range(workload.replicas))
+    return keys
+
+
+def _node_names(cluster: Cluster) -> dict[str, str]:
+    """Map the names under which an exporter may know a node to the node's own."""
+    names = defaultdict[str, set[str]](set)
+    for node in cluster.nodes:
+        for alias in (node.name.partition(".")[0], node.labels.get("kubernetes.io/hostname", ""), *node.addresses):
+            names[alias].add(node.name)
+    aliases = {alias: min(nodes) for alias, nodes in names.items() if len(nodes) == 1 and alias.strip("0123456789")}
+    return aliases | {node.name: node.name for node in cluster.nodes}
+
+
+def _combine(metrics: Mapping[int, Series]) -> DiskUsage | None:
+    """Derive the used bytes, which a resize does not change. Blocks reserved for root are not part of the capacity."""
+    used, available, capacity = (metrics.get(resource) for resource in (DISK_USED, DISK_AVAILABLE, DISK_CAPACITY))
+    if used is None and available and capacity:
+        used = Series(available.times_s, np.interp(available.times_s, *capacity) - available.values)
+    if used is None:
+        return None
+    if available:
+        return DiskUsage(
+            used=used, capacity_bytes=float(np.interp(available.times_s[-1], *used) + available.values[-1])
+        )
+    return DiskUsage(used=used, capacity_bytes=float(capacity.values[-1]) if capacity else None)

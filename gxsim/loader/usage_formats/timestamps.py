@@ -1,0 +1,48 @@
+"""Parse the times in a table of usage, as shells, spreadsheets and Grafana write them. The default zone is UTC."""
+
+import math
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.model.spec.request_paths import DAY_S
+
+LAST_UNIX_S = 1e11
+_CLOCK = re.compile(r"(\d\d?):(\d\d):(\d\d(?:\.\d+)?)")
+_ZONE_NAME = re.compile(r" (?![AP]M)[A-Z]{3,4}\b( m=\S+)?")  # as date and Go print it
+_CLOCK_FORMATS = ("%H:%M:%S", "%H:%M", "%I:%M:%S %p", "%I:%M %p")
+_FORMATS = ("%a %b %d {} %Y", "%a %d %b %Y {}", "%d.%m.%Y {}", "%Y-%m-%d {}")
+
+
+def parse_times_s(cells: Sequence[str]) -> NDArray[np.float64]:
+    """Return the Unix seconds of *cells*, with NaN for those that are no time.
+
+    Times of day continue over midnight. Of the two readings of 03/04/2026, that with the shorter period counts.
+    """
+    if cells and all(clocks := [_CLOCK.fullmatch(cell) for cell in cells]):
+        times_s = np.array([clock.groups() for clock in clocks if clock], float) @ (3600, 60, 1)
+        return np.unwrap(times_s, period=DAY_S)
+    orders = ("%m-%d-%Y {}", "%d-%m-%Y {}") if cells and re.match(r"\d\d?[/-]", cells[0]) else ("%m-%d-%Y {}",)
+    readings = [np.array([_parse_time_s(cell, order) for cell in cells]) for order in orders]
+    return min(readings, key=lambda times_s: (np.isnan(times_s).sum(), np.ptp(times_s) if cells else 0))
+
+
+def _parse_time_s(cell: str, date_order: str) -> float:
+    if re.fullmatch(r"\d{1,10}(\.\d*)?|\d{10},\d+|\d{13}(\.\d*)?|\d{16}|\d{19}", cell):
+        time_s = float(cell.replace(",", "."))
+        while time_s >= LAST_UNIX_S:  # milliseconds, microseconds or nanoseconds
+            time_s /= 1000
+        return time_s
+    text = _ZONE_NAME.sub("", cell).replace("/", "-").replace(", ", " ")
+    text = re.sub(r"[_ T](\d\d)-(\d\d)-(\d\d)$", r" \1:\2:\3", text)  # as in file names
+    with suppress(ValueError):
+        time = datetime.fromisoformat(re.sub(r" (?=[+-]\d\d:?\d\d$)", "", text))
+        return (time if time.tzinfo else time.replace(tzinfo=UTC)).timestamp()
+    for layout in (date.format(clock) for date in (date_order, *_FORMATS) for clock in _CLOCK_FORMATS):
+        with suppress(ValueError):
+            return datetime.strptime(text, layout).replace(tzinfo=UTC).timestamp()
+    return math.nan
