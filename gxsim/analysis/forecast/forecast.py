@@ -15,7 +15,8 @@ from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.forecast import storage_tables
 from gxsim.analysis.forecast.growth import PodGrowthForecast, forecast_pod_growth, parse_growth_rate
 from gxsim.analysis.forecast.load_growth import LoadForecast, forecast_load
-from gxsim.analysis.forecast.urgency import find_filling, judge_storage
+from gxsim.analysis.forecast.trends import TrendForecast, forecast_trends
+from gxsim.analysis.forecast.urgency import find_filling, has_any_date, judge_storage
 from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.size_limits import check_forecast
@@ -37,6 +38,8 @@ from gxsim.simulation.storage.forecast import (
     restart_times_by_pvc,
 )
 from gxsim.simulation.storage.growth_drivers import MONTH_DAYS, RandomDraws, TrafficGrowth, traffic_growths
+from gxsim.simulation.storage.measured_growth import MEASURED_DATA
+from gxsim.simulation.storage.plan import has_storage_growth
 from gxsim.simulation.storage.retention import ShorterRetention, find_shorter_retentions
 from gxsim.simulation.storage.rpo_rto import (
     DoubleDiskFailure,
@@ -76,6 +79,8 @@ class StorageForecast(CommandResult):
         When the kubelet starts image garbage collection on the disk that fills up first.
     retentions : sequence of ShorterRetention
         How many backups to keep where they fill a disk or volume, and when it is full then.
+    trends : TrendForecast or None
+        When measured storage, memory and load reach their limits. Set only with usage over time.
     """
 
     levels: Forecast
@@ -97,14 +102,35 @@ class StorageForecast(CommandResult):
     load_growth: LoadForecast | None = None
     image_limit: ImageLimit | None = None
     retentions: Sequence[ShorterRetention] = ()
+    trends: TrendForecast | None = None
 
     @property
     def verdict(self) -> Verdict:
-        """The highest urgency: of storage, and of growing pods or load if those were asked for."""
+        """The highest urgency: of storage, of measured trends, and of growing pods or load if those were asked for."""
         growth, verdict = self.pod_growth or self.load_growth, judge_storage(self.levels)
         if growth is not None:
             verdict = max(growth.verdict, verdict) if find_filling(self.levels) else growth.verdict
+        if self.trends and self.has_only_trends:
+            verdict = max(verdict, self.trends.verdict) if has_any_date(self.levels) else self.trends.verdict
+        elif self.trends and self.trends.reached:
+            verdict = max(verdict, self.trends.verdict)
         return qualify_verdict(verdict, self.beginning.gaps)
+
+    @property
+    def has_only_trends(self) -> bool:
+        """True if neither the Model nor an argument gives any growth."""
+        is_configured = any(name != MEASURED_DATA for row in self.levels.rows for name in row.holds)
+        return not (self.pod_growth or self.load_growth or is_configured)
+
+    @property
+    def is_trend_first(self) -> bool:
+        """True if a measured trend reaches its limit before any configured growth does, or there is no such growth."""
+        if self.trends is None or not self.trends.reached:
+            return self.trends is not None and self.has_only_trends
+        others = [float(self.levels.dates[FULL, row, P50]) for row in find_filling(self.levels)]
+        if (growth := self.pod_growth or self.load_growth) and growth.first_month is not None:
+            others.append(growth.first_month * MONTH_DAYS)
+        return self.trends.reached[0].days[1] <= min(others, default=np.inf)
 
     @property
     def is_storage_first(self) -> bool:
@@ -125,6 +151,7 @@ class StorageForecast(CommandResult):
         return tables_by_name(
             *(self.pod_growth.tables.values() if self.pod_growth else ()),
             *(self.load_growth.tables.values() if self.load_growth else ()),
+            *([self.trends.table] if self.trends else ()),
             storage_tables.disks_table(self.levels, self.assumes),
             storage_tables.levels_table(self.levels),
             storage_tables.purchases_table(self.purchases),
@@ -154,7 +181,8 @@ def forecast(
 ) -> StorageForecast:
     """Forecast when disks and volumes fill up, and the impact of losing their data.
 
-    Data growth comes from ``growth`` in a Model.
+    Data growth comes from ``growth`` in a Model, or from measured history. With usage over time, also forecast when
+    memory and load reach their limits.
 
     Parameters
     ----------
@@ -213,11 +241,18 @@ def forecast(
     load_growth = forecast_load(today.placed, load_rate, whole_days) if load_rate else None
     if load_growth:
         beginning = beginning.with_notes(load_growth.notes).touching(Action.COUNT | Action.MEASURE)
-    if (pod_growth or load_growth) and not (model.growth or model.host_growth):
-        return replace(_without_storage(beginning, whole_days), pod_growth=pod_growth, load_growth=load_growth)
+    trends = forecast_trends(placed, whole_days, namespace, with_load=not (rate or load_rate))
+    if trends and (loads := [limit for limit in trends.limits if limit.cause]):
+        notes = dict.fromkeys(note for limit in loads if limit.days[1] <= whole_days for note in limit.notes)
+        beginning = beginning.with_notes(notes).touching(Action.COUNT | Action.MEASURE, namespace=namespace)
+    if (pod_growth or load_growth or trends) and not has_storage_growth(state, model):
+        return replace(
+            _without_storage(beginning, whole_days), pod_growth=pod_growth, load_growth=load_growth, trends=trends
+        )
     levels = storage.forecast_storage(
         state, model, streams, horizon_days=whole_days, paths=paths, from_traffic=from_traffic
     )
+    levels = trends.refine_dates(levels) if trends else levels
     restarts = restart_times_by_pvc(state, model)
     exposed = compute_exposures(state, model, RandomDraws(streams, paths), levels.pvc_levels_bytes())
     pairs = find_double_disk_failures(state, model, exposed)
@@ -244,6 +279,7 @@ def forecast(
         without_store=workloads_without_store(state, model),
         pod_growth=pod_growth,
         load_growth=load_growth,
+        trends=trends,
     )
     answer = _restrict_to_scope(answer, scope) if namespace else answer
     rows, headline_rows = answer.levels.rows, answer.levels.headline_rows()

@@ -46,6 +46,7 @@ from gxsim.analysis.review.diff_rules.failure_domains import ChangeScope
 from gxsim.analysis.review.diff_rules.failures import failure_findings
 from gxsim.analysis.review.diff_rules.ignored_edits import demote_unedited_hooks, duplicate_findings, schema_findings
 from gxsim.analysis.review.diff_rules.image_availability import lost_image_findings
+from gxsim.analysis.review.diff_rules.measured import measured_findings
 from gxsim.analysis.review.diff_rules.overload import overload_findings
 from gxsim.analysis.review.diff_rules.pdbs_and_quotas import pdb_and_quota_findings
 from gxsim.analysis.review.diff_rules.placement import placement_findings
@@ -490,6 +491,7 @@ def _findings(
         new_database_findings,
         new_dns_name_findings,
         overload_findings,
+        measured_findings,
         new_startup_cycle_findings,
     )
     findings = [finding for rule in (*rules, *further) for finding in rule(change)]

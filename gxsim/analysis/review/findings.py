@@ -114,8 +114,16 @@ CATALOGUE = {
     "memory-limit": Rule(
         "Measured memory is near the limit",
         "Raise the memory limit of {name}, or find the leak",
+        commands=(CHECK, DIFF),
+        error="The change lowers a memory limit below the measured peak.",
+        warning="A container or pod uses at least 90% of its memory limit, or the usage lacks a container whose limit "
+        "is lowered.",
+    ),
+    "disk-full": Rule(
+        "A PVC or a node's disk is filling up, according to its measured history",
+        "Resize the storage of {name}, or delete data",
         commands=(CHECK,),
-        warning="A container or pod uses at least 90% of its memory limit.",
+        warning="It may be full within two weeks, or is 90% full and its history is too short for a trend.",
     ),
     "flapping": Rule(
         "Running pods keep restarting",
@@ -126,9 +134,9 @@ CATALOGUE = {
     "hpa-at-max": Rule(
         "An HPA is held at maxReplicas, so more load adds no pods",
         "Raise maxReplicas in the HPA of {name}",
-        commands=(CHECK,),
+        commands=(CHECK, DIFF),
         warning="A workload runs at a maxReplicas above minReplicas and above 1, unless the HPA's status says that it "
-        "is not limited. In whatif, --grow asks for more than maxReplicas.",
+        "is not limited. Measured memory drives it there. In whatif, --grow asks for more than maxReplicas.",
     ),
     "restart": Rule(
         "A running pod could not be recreated because of admission, scheduling, a volume or the kubelet",
@@ -317,8 +325,10 @@ CATALOGUE = {
         "A probe is removed, cannot run or detects failures later",
         "Restore a working probe in {name}",
         commands=(CHECK, DIFF),
-        error="A probe is removed, or a liveness probe names a port that its container lacks.",
-        warning="A readiness or liveness probe detects a failure later than before.",
+        error="A probe is removed, a liveness probe names a port that its container lacks, or a probe kills pods "
+        "before the start time that the snapshot shows.",
+        warning="A readiness or liveness probe detects a failure later than before, or leaves little margin over that "
+        "start time.",
     ),
     "toleration": Rule(
         "Pods stay longer on a failed node",

@@ -59,6 +59,7 @@ def forecast(
 
     Shows what is full first and what to resize. With --growth, also shows when CPU, memory or pod slots run out.
     With --load, shows when workloads are overloaded: with all nodes up, a node down and a zone down.
+    With --prometheus, fits trends to storage, memory and load, and shows the earliest limit.
 
     Exits with 0 even if something fills up.
     """

@@ -21,6 +21,10 @@ _SEMVER = re.compile(r"(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(?:-([0-9A-Za-z.-
 _DOMAIN = re.compile(r"""\b(attributes|capacity)\s*\[\s*["']([^"']+)["']\s*\]""")
 _BIND = re.compile(r"\bcel\.bind\(\s*(\w+)\s*,([^,()]+),")
 _UNSUPPORTED_SYNTAX = re.compile(r"\.\?|\[\?")  # optional values, which Kubernetes accepts
+MAX_COST = 1_000_000  # CELSelectorExpressionMaxCost; each iteration of a macro costs at least 1
+MAX_MAP_SIZE = 32  # assumed for what is no literal, such as the attributes of a device
+_STRING = re.compile(r""" "(?:\\.|[^"\\])*" | '(?:\\.|[^'\\])*' """, re.VERBOSE)
+_MACRO_OR_BRACKET = re.compile(r"\.\s*(?:all|exists|exists_one|existsOne|map|filter)\s*\(|[][(){},]")
 
 
 class SelectorError(ValueError):
@@ -37,6 +41,8 @@ def is_selected(expression: str, device: Device) -> bool:
     """Return the value of *expression* for *device*. Raises SelectorError."""
     from cel import Context
 
+    if _estimate_iterations(expression) > MAX_COST:  # The library cannot be interrupted.
+        raise SelectorError("its nested loops may exceed the cost limit of Kubernetes")
     program = _compile(expression)
     try:
         result = program.execute(Context({"device": _as_variable(device, expression)}, _functions(expression)))
@@ -47,6 +53,27 @@ def is_selected(expression: str, device: Device) -> bool:
     if not isinstance(result, bool):
         raise SelectorError("the result is not a Boolean")
     return result
+
+
+@cache
+def _estimate_iterations(expression: str) -> int:
+    """Estimate how often the innermost macro of *expression* iterates."""
+    text = _STRING.sub("s", expression)
+    largest, most = max(MAX_MAP_SIZE, text.count(",")), 1
+    iterations, commas, literal = [1], [0], (0, 0)  # per open bracket; the end and length of the last list literal
+    for token in _MACRO_OR_BRACKET.finditer(text):
+        if token[0] == ",":
+            commas[-1] += 1
+        elif token[0] not in ")]}":
+            size = literal[1] if literal[0] == token.start() else largest
+            iterations.append(iterations[-1] * (size if token[0].startswith(".") else 1))
+            commas.append(0)
+            most = max(most, iterations[-1])
+        elif len(commas) > 1:
+            iterations.pop()
+            if (count := commas.pop()) and token[0] == "]":
+                literal = token.end(), count + 1
+    return most
 
 
 @cache

@@ -310,8 +310,7 @@ class ReplayResults:
         return [{"time": format_utc(self.start_unix_s + time_s), "time_s": time_s} for time_s in self._times_s.tolist()]
 
     def _load_milli(self, workload: str) -> NDArray[np.float64]:
-        factor = self.demand.factors[self.demand.rows[workload]]
-        return self.series[workload].held_at(self.start_unix_s + self._times_s) * factor
+        return self.demand.loaded_series(self.demand.rows[workload]).held_at(self.start_unix_s + self._times_s)
 
     @cached_property
     def _simulated(self) -> dict[str, NDArray[np.int64]]:

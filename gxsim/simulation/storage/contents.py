@@ -22,15 +22,15 @@ from gxsim.simulation.storage.volume_locations import container_counts, empty_di
 
 
 def initial_disk_contents(state: ClusterState, model: Model) -> DiskContents | None:
-    """Return the initial contents and growth rates of the disks; None if *model* configures no growth.
+    """Return the initial contents and growth rates of the disks; None if none are configured or measured.
 
     Rates are those of the first day. Data retained for at most a day, such as WAL, is in its steady state. Container
     and emptyDir data goes with its pod, and a PVC grows only while its pod runs. Everything else on a node always
     grows.
     """
-    if not (model.growth or model.host_growth):
+    if not (model.growth or model.host_growth or state.cluster.measured.volumes):
         return None
-    planned = build_storage_plan(state, model, RangeMedians())
+    planned = build_storage_plan(state, model, RangeMedians(), measures_nodes=False)
     amounts, rates = _first_day(planned)
     pvc_rates = {row.name: float(rates[i]) for i, row in enumerate(planned.rows) if row.kind == "volume" and row.node}
     container, container_rate = _level_and_rate_per_unit(model.host_growth, "container")

@@ -26,6 +26,7 @@ from gxsim.simulation.storage.growth_drivers import (
     scrape_interval_s,
     with_traffic_growth,
 )
+from gxsim.simulation.storage.measured_growth import measured_source
 from gxsim.simulation.storage.unused_images import UnusedImages, unused_image_bytes
 from gxsim.simulation.storage.volume_locations import (
     VolumeLocation,
@@ -122,6 +123,12 @@ class PlanScope:
         return dataclasses.replace(self, locations=colocated, nodes=[location.node])
 
 
+def has_storage_growth(state: ClusterState, model: Model) -> bool:
+    """Return True if *model* configures growth, or the level of any PVC or disk is measured."""
+    measured = state.cluster.measured
+    return bool(model.growth or model.host_growth or measured.volumes or measured.node_disks)
+
+
 def _growth_hint(state: ClusterState) -> str:
     """Return a hint with a command that writes a minimal Model with growth for the largest PVC or the nodes."""
     used = [location for location in find_volume_locations(state, network=True) if location.workload]
@@ -131,7 +138,8 @@ def _growth_hint(state: ClusterState) -> str:
         field, entry = "growth", f'name: data, namespace: "{largest.namespace}", workload: "{largest.workload}"'
     spec = f"{{{field}: [{{{entry}, perDay: [100Mi, 500Mi], source: guess}}]}}"
     model = f"{{apiVersion: {API_VERSION}, kind: Model, metadata: {{name: growth}}, spec: {spec}}}"
-    how = f"Add {field} with your own perDay to your Model. To create one, run this and add -f growth.yaml"
+    how = f"Use --prometheus URL, or add {field} with your own perDay to your Model."
+    how += " To create one, run this and add -f growth.yaml"
     return f"{how}: echo '{model}' > growth.yaml"
 
 
@@ -142,13 +150,14 @@ def build_storage_plan(
     *,
     from_traffic: bool = False,
     disks: PlanScope | None = None,
+    measures_nodes: bool = True,
 ) -> StoragePlan:
-    """Build the storage plan of *state*, or of the part in *disks*. Raise ScenarioError if *model* has no growth.
+    """Build the storage plan of *state*, or of the part in *disks*. Raise ScenarioError if no growth is known.
 
     Growth that is given only per write always follows the traffic. With *from_traffic*, all growth with a per-write
-    rate does.
+    rate does. A run clears *measures_nodes*: it needs to know which pod or image owns the data on a node.
     """
-    if not (model.growth or model.host_growth):
+    if not has_storage_growth(state, model):
         raise ScenarioError("model", f"no growth is configured. {_growth_hint(state)}")
     builder = _PlanBuilder(state, disks or PlanScope.from_state(state), draws, model.control_plane.etcd_quota_bytes)
     for growth in with_traffic_growth(model, every=from_traffic).growth:
@@ -157,6 +166,9 @@ def build_storage_plan(
         builder.add_samples(model.monitoring, model.monitoring.store)
     for host in model.host_growth:
         builder.add_host_growth(host)
+    builder.add_measured_volumes(model.growth)
+    if measures_nodes:
+        builder.add_measured_nodes()
     for number, location in enumerate(builder.locations):
         for backup in location.backups(model.backups):
             builder.add_backup(number, backup)
@@ -183,7 +195,7 @@ class _PlanBuilder:
         self, state: ClusterState, disks: PlanScope, draws: RandomDraws | RangeMedians, etcd_quota_bytes: int | None
     ):
         self.state, self.draws, self.etcd_quota_bytes = state, draws, etcd_quota_bytes
-        self.disks, self.locations, self.counts = disks, disks.locations, disks.counts
+        self.disks, self.locations, self.counts = disks, list(disks.locations), disks.counts
         self._in_namespace = defaultdict[str, list[int]](list)
         for number, location in enumerate(self.locations):
             self._in_namespace[location.namespace].append(number)
@@ -237,6 +249,39 @@ class _PlanBuilder:
             if all(self.state.nodes[node].labels.get(key) == value for key, value in host.node_selector.items()):
                 times = float(self.counts[host.each][node]) if host.each in self.counts else 1.0
                 self.fill(("node", node), driver, times)
+
+    def add_measured_volumes(self, configured: Sequence[Growth]) -> None:
+        """Add what is measured of network volumes, unless it is *configured*.
+
+        For a local volume, the kubelet may report the whole file system that it shares with others.
+        """
+        for number, location in enumerate(self.locations):
+            disk = self.state.cluster.measured.volumes.get(location.claim)
+            if disk is None or location.node != NETWORK:
+                continue
+            if any(any(growth.level_bytes) or growth.age_s for growth in configured if location.matches_growth(growth)):
+                continue
+            self.locations[number] = dataclasses.replace(
+                location, size_bytes=round(disk.capacity_bytes or location.size_bytes)
+            )
+            self._fill_measured(
+                ("place", number), measured_source(disk, self.draws, grows=("place", number) not in self._filled)
+            )
+
+    def add_measured_nodes(self) -> None:
+        """Add what is measured of the node disks that no ``hostGrowth`` fills."""
+        size_bytes = self.disks.size_bytes.astype(float)
+        for node in self.disks.nodes:
+            disk = self.state.cluster.measured.node_disks.get(self.state.nodes[node].name)
+            if disk and ("node", node) not in self._filled:
+                size_bytes[node] = disk.capacity_bytes or size_bytes[node]
+                self._fill_measured(("node", node), measured_source(disk, self.draws))
+        self.disks = dataclasses.replace(self.disks, size_bytes=size_bytes)
+
+    def _fill_measured(self, target: FillTarget, source: DataSource | None) -> None:
+        if source:
+            self._drivers.append(source)
+            self.fill(target, len(self._drivers) - 1)
 
     def add_samples(self, monitoring: Monitoring, store: SampleStore) -> None:
         """Add the samples of Prometheus, whose volume follows from its series and scrape intervals."""

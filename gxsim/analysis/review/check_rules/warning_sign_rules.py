@@ -1,4 +1,4 @@
-"""Warn of running workloads that show strain: OOM kills, memory near its limit, restarts and an HPA at its maximum."""
+"""Warn of signs of strain: OOM kills, memory near its limit, restarts, an HPA at its maximum and filling disks."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -25,10 +25,11 @@ from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.simulation.bootstrap.snapshot import is_crash_looping, to_simulation_time_s
 from gxsim.util.units import counted, human_bytes, human_duration
 
-OOM_KILLED, FLAPPING = "oom-killed", "flapping"
-NAMES = OOM_KILLED, MEMORY_LIMIT, FLAPPING, HPA_AT_MAX
+OOM_KILLED, FLAPPING, DISK_FULL = "oom-killed", "flapping", "disk-full"
+NAMES = OOM_KILLED, MEMORY_LIMIT, FLAPPING, HPA_AT_MAX, DISK_FULL
 
 RECENT_S = 24 * 3600.0
+FULL_WITHIN_DAYS = 14
 MIN_RESTARTS = 5
 START_UP_S = 15 * 60.0  # new pods often restart until their dependencies are up
 SETTLED_INTERVALS = 3  # a pod has settled once it has run for this many of its mean intervals between restarts
@@ -50,6 +51,29 @@ def warning_sign_findings(inspection: Inspection) -> Iterator[Finding]:
             slow_start_finding(workload, template, observed) if observed and observed.response_s(template) else None,
         )
         yield from map(inspection.with_cause_location, filter(None, findings))
+    if inspection.cluster.measured.volumes or inspection.cluster.measured.node_disks:
+        yield from map(inspection.with_cause_location, _filling_disks(state))
+
+
+def _filling_disks(state: ClusterState) -> Iterator[Finding]:
+    """Warn of the PVCs and node disks that may fill soon, or are nearly full without a history that says otherwise."""
+    from gxsim.analysis.forecast.trends import LimitKind, find_storage_limits  # start-up time
+
+    for limit in find_storage_limits(state):
+        (earliest_days, days, _), share = limit.days, limit.level / limit.limit
+        noun = "PVC" if limit.kind is LimitKind.VOLUME else "disk"
+        why = f"{human_bytes(limit.level)} of {human_bytes(limit.limit)} used"
+        if not days:
+            text = f"{noun} is full"
+        elif limit.trend and earliest_days <= FULL_WITHIN_DAYS and days <= 2 * FULL_WITHIN_DAYS:
+            when = counted(round(days), "day") if days >= 2 else counted(math.ceil(24 * days), "hour")
+            text, why = f"{noun} is full in about {when}", f"{why}, growing {human_bytes(limit.trend.per_day[1])} a day"
+        elif limit.trend is None and share >= NEAR_LIMIT:
+            text, why = f"{noun} is {math.floor(100 * share)}% full", f"{why}; the history is too short for a date"
+        else:
+            continue
+        key = limit.object.kind, limit.object.namespace, limit.object.name
+        yield Finding.on(key, DISK_FULL, WARNING, text, why=why, weight=1 / (1 + days))
 
 
 def _age_s(state: ClusterState, unix_s: float | None) -> float:

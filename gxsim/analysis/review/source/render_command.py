@@ -7,14 +7,17 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, NamedTuple
+from threading import TIMEOUT_MAX, Thread
+from typing import IO, Any, NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.files.reader import read_documents
+from gxsim.loader.files.size_limits import LIMIT_FACTOR, format_limit
 from gxsim.loader.render.chart_releases import WORKLOAD_KINDS
 from gxsim.loader.render.random_values import mask_differences
 from gxsim.loader.render.tools import TIMEOUT_S, to_json
@@ -24,6 +27,7 @@ from gxsim.util.memory_files import MemoryFile, mounted
 OUTPUT = "<render command>"  # the name of its output in reports
 _ARGUMENT = Argument("render_command")
 _ERROR_LINES = 10
+MAX_OUTPUT_MIB = 256 * LIMIT_FACTOR
 
 
 class RenderCommand(NamedTuple):
@@ -106,26 +110,56 @@ def _run(render: RenderCommand, folder: Path, side: str) -> bytes:
         shell=shell is None,
         cwd=folder,
         env=os.environ | {"PWD": os.path.abspath(folder)},
+        bufsize=0,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         start_new_session=True,
     ) as process:
         try:
-            output, errors = process.communicate(timeout=render.timeout_s)
-        except subprocess.TimeoutExpired:
+            output, errors = _communicate(process, render.timeout_s)
+        except (subprocess.TimeoutExpired, TimeoutError):
             _kill(process)
             problem = f"did not finish in {render.timeout_s:g} s on the {side} side; allow more with "
             raise ScenarioError(_ARGUMENT, problem, Argument("render_timeout_s")) from None
         except BaseException:  # its own session does not get the terminal's Ctrl-C
             _kill(process)
             raise
+    if max(len(output), len(errors)) > MAX_OUTPUT_MIB << 20:
+        raise ScenarioError(
+            _ARGUMENT, f"printed too much on the {side} side; the MiB can be {format_limit(MAX_OUTPUT_MIB)}"
+        )
     if process.returncode:
         error = ScenarioError(_ARGUMENT, f"failed with exit code {process.returncode} on the {side} side")
         for line in errors.decode(errors="replace").strip().splitlines()[-_ERROR_LINES:]:
             error.add_note(f"  {mask_urls(line)}")
         raise error
-    return output
+    return bytes(output)
+
+
+def _communicate(process: subprocess.Popen[bytes], timeout_s: float) -> list[bytearray]:
+    """Wait for *process* and return its output and errors. It is killed once either exceeds the limit."""
+
+    def read(stream: IO[bytes], data: bytearray) -> None:
+        with suppress(OSError, ValueError):  # The stream is closed after a timeout.
+            while len(data) <= MAX_OUTPUT_MIB << 20 and (chunk := stream.read(1 << 16)):
+                data += chunk
+        if len(data) > MAX_OUTPUT_MIB << 20:
+            _kill(process)
+
+    deadline_s, outputs = time.monotonic() + min(timeout_s, TIMEOUT_MAX), [bytearray(), bytearray()]
+    readers = [
+        Thread(target=read, args=pair, daemon=True)
+        for pair in zip((process.stdout, process.stderr), outputs, strict=True)
+    ]
+    for reader in readers:
+        reader.start()
+    for reader in readers:
+        reader.join(deadline_s - time.monotonic())
+        if reader.is_alive():
+            raise TimeoutError
+    process.wait(max(deadline_s - time.monotonic(), 0))
+    return outputs
 
 
 def _kill(process: subprocess.Popen[bytes]) -> None:
