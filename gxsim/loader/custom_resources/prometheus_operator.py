@@ -196,7 +196,7 @@ class _MonitoringServer:
         """Build the server and its sidecars. An entry of ``spec.containers`` overrides the one of the same name."""
         server = self.server
         requests = {**server.requests, **mapping_at(self.spec, "resources", "requests")}
-        default_image = f"quay.io/prometheus/{server.name}:{self.spec.get('version', 'latest')}"
+        default_image = f"quay.io/prometheus/{server.name}:{self.spec.get('version', '')}".removesuffix(":")
         containers: dict[str, Object] = {
             server.name: {
                 "image": self.spec.get("image") or default_image,

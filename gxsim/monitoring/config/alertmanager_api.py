@@ -63,7 +63,9 @@ def _minor_version(server: AlertmanagerServer) -> int | None:
     An operator object that names no image is assumed to run a current version.
     """
     texts = [str(_spec(server).get(name) or "") for name in ("image", "tag", "version")]
-    texts = [server.program.container.image, *texts] if server.program else texts
+    texts = (
+        [server.program.container.image, *texts] if server.program and ":" in server.program.container.image else texts
+    )
     if server.owner and not any(texts):
         return _V1_REMOVED_IN_MINOR
     tags = (text.partition("@")[0].rpartition(":")[2] for text in texts)

@@ -153,12 +153,12 @@ def _match_entry(
     if reached := [
         server
         for server in servers
-        if _addresses_pods(sender, entry, server, services[server])
+        if (not _lacks_pods(objects, server) and _addresses_pods(sender, entry, server, services[server]))
         or _matches_any_endpoint(entry, _assumed_endpoints(objects, server))
     ]:
         yield from ((server, entry) for server in reached)
         return
-    nearby = [server for server in _servers_in_namespaces(entry, servers) if not _lacks_pods(server)]
+    nearby = [server for server in _servers_in_namespaces(entry, servers) if not _lacks_pods(objects, server)]
     if servers and not nearby:
         return
     hosts = [host for discovery in entry.discoveries for host in map(_host, discovery.targets)]
@@ -194,15 +194,15 @@ def _namespaces(entry: ScrapeConfig) -> list[str]:
     return sorted({namespace for discovery in entry.discoveries for namespace in discovery.namespaces})
 
 
-def _lacks_pods(server: AlertmanagerServer) -> bool:
-    """Return True if *server* is managed by the operator and its pods are not in the input."""
-    return server.owner is not None and server.program is None
+def _lacks_pods(objects: MonitoringObjects, server: AlertmanagerServer) -> bool:
+    """Return True if *server* is managed by the operator and its pods are not in the input, or only generated."""
+    return server.owner is not None and (server.program is None or server.owner.identity in objects.with_generated_pods)
 
 
 def _assumed_endpoints(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Mapping[str, str]]:
     """Return the endpoint labels of an operator-managed *server* whose pods the input lacks."""
     try:
-        return endpoint_labels(objects, server.owner) if server.owner and _lacks_pods(server) else []
+        return endpoint_labels(objects, server.owner) if server.owner and _lacks_pods(objects, server) else []
     except ScenarioError:
         return []
 
@@ -275,7 +275,12 @@ def _may_forward(objects: MonitoringObjects, server: AlertmanagerServer, service
             return True
     except ScenarioError:
         return True
-    return any(service.selects(template) for service in services for template in objects.cluster.templates)
+    others = [
+        template
+        for template in objects.cluster.templates
+        if not server.program or template is not server.program.template
+    ]
+    return any(service.selects(template) for service in services for template in others)
 
 
 def _selecting_services(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Service]:

@@ -16,6 +16,7 @@ from gxsim.loader.files.monitoring_files import (
     OPERATOR_KINDS,
     RULES,
     detect_monitoring_format,
+    find_simulated_servers,
     has_rules_outside_groups,
     is_operator_object,
 )
@@ -116,6 +117,7 @@ class MonitoringObjects:
         self.notes = list[Note]()
         self.exports = dict[str, str]()
         self.monitors, self.idle = list[MonitorSelection](), list[IdleObject]()
+        self.with_generated_pods = find_simulated_servers(documents)
         self.used = set[StoredFile | Document]()
         self._by_kind = defaultdict[str, dict[tuple[str, str], Document]](dict)
         for document in filter(_is_relevant, documents):
