@@ -16,7 +16,6 @@ from gxsim.loader.apply.feature_gates import drop_gated_fields
 from gxsim.loader.apply.inferred_workloads import (
     infer_live_workloads,
     notes_on_admission_mutations,
-    notes_on_default_namespace,
 )
 from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.apply.missing_pvcs import with_missing_storage
@@ -372,7 +371,6 @@ def build_case(
 
 def _with_assumptions(cluster: Cluster, objects: Sequence[Document]) -> tuple[Cluster, list[Note]]:
     """Fill in the replicas, PVCs and StorageClasses that *objects* omit. Return the cluster and the notes."""
-    namespace_notes = notes_on_default_namespace(cluster, _keys_without_namespace(objects))
     cluster, storage = with_missing_storage(infer_live_workloads(cluster, _keys_without_replicas(objects)))
     cluster, scaled = with_autoscaled_replicas(cluster)
     cluster, required = with_required_objects(cluster)
@@ -384,7 +382,7 @@ def _with_assumptions(cluster: Cluster, objects: Sequence[Document]) -> tuple[Cl
     ]
     uncertain += [*notes_on_fractional_bytes(cluster), *notes_on_missing_drivers(cluster)]
     uncertain += notes_on_unprovisionable_pvcs(cluster)
-    return cluster, [*storage, *namespace_notes, *uncertain, *scaled, *required]
+    return cluster, [*storage, *uncertain, *scaled, *required]
 
 
 def admit_manifests(
@@ -481,16 +479,6 @@ def _keys_without_replicas(objects: Iterable[Document]) -> set[tuple[str, str, s
         spec, metadata = value.get("spec"), value.get("metadata")
         if isinstance(spec, dict) and isinstance(metadata, dict) and spec.get("replicas") is None:
             keys.add((str(value.get("kind")), object_namespace(value), str(metadata.get("name"))))
-    return keys
-
-
-def _keys_without_namespace(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
-    """Return the kind, ``"default"`` and name of each object that omits its namespace."""
-    keys = set()
-    for value in (document.outline for document in objects):
-        metadata = value.get("metadata") if isinstance(value, dict) else None
-        if isinstance(metadata, dict) and metadata.get("name") and not metadata.get("namespace"):
-            keys.add((str(value.get("kind")), "default", str(metadata["name"])))
     return keys
 
 

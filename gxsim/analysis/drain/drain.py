@@ -7,6 +7,7 @@ from functools import partial
 import numpy as np
 
 from gxsim.analysis.core.arguments import parse_seconds, select_nodes
+from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.input_summary import SingleRun, summarise_input
@@ -134,7 +135,8 @@ def drain(
     """
     max_drain_s = parse_seconds("timeout_s", timeout_s)
     check_runs(runs)
-    case = with_settled_hpas(resolve_case(case, autoscaling=autoscaling)).with_seed(seed)
+    case = with_nodes_assumed(resolve_case(case, autoscaling=autoscaling))
+    case = with_settled_hpas(case).with_seed(seed)
     if selector:
         nodes = [*as_list(nodes), *select_nodes(case.cluster.nodes, selector)]
     if not nodes:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import partial
 
 from gxsim.analysis.core.arguments import parse_seconds
+from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
 from gxsim.analysis.core.entry_nodes import entry_node_notes
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
@@ -148,7 +149,8 @@ def upgrade(
     if not isinstance(surge, int) or surge < 0:
         raise ScenarioError(Argument("surge"), f"expected a number of nodes, 0 or more, got {surge!r}")
     check_runs(runs)
-    case = with_settled_hpas(resolve_case(case, autoscaling=autoscaling)).with_seed(seed)
+    case = with_nodes_assumed(resolve_case(case, autoscaling=autoscaling))
+    case = with_settled_hpas(case).with_seed(seed)
     advance = progress or (lambda fraction: None)
     policies = _find_drain_policies(case.cluster.nodes, None if timeout_s is DEFAULT_TIMEOUT_S else max_drain_s)
     suite = resolve_suite(case, suite, max_downtime)

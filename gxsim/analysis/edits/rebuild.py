@@ -5,11 +5,13 @@ from collections.abc import Container, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from itertools import filterfalse
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.kube.apiserver.admission_context import build_admission_context
 from gxsim.kube.apiserver.kinds import Identity
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.demand.workloads import build_demand
 from gxsim.kube.state.selection import namespaces_with_known_pods
+from gxsim.loader.apply.assumed_storage import with_working_storage
 from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.apply.missing_pvcs import with_missing_storage
 from gxsim.loader.apply.pod_security import ClusterBeforeEdit, drop_rejected_pods, with_pod_security
@@ -67,6 +69,8 @@ def build_edited_cluster(
     edited |= _find_servicelb_daemonsets(edited, (*present.workloads, *cluster.workloads))
     nodes = (replace(node, source=SOURCE) if node.source == f"{SOURCE}:1" else node for node in cluster.nodes)
     cluster, notes = with_missing_storage(replace(cluster, nodes=tuple(nodes)))
+    if has_assumed_nodes(present):
+        cluster, notes = replace(with_working_storage(cluster, present), nodes=present.nodes), []
     notes += [
         *notes_on_unknown_priorities(cluster),
         *notes_on_fractional_bytes(cluster),

@@ -137,6 +137,15 @@ class Revision:
         """The Case for analysing this revision, including the notes on its edits."""
         if self.earlier is None:
             return self.loaded
+        if not (self.has_nodes or self.loaded.cluster.pods_of_absent_nodes):  # nothing runs, so nothing is rolled out
+            case, before = self.earlier.case, self.earlier.documents
+            cluster = build_edited_cluster(
+                case.cluster, before, self.documents, model=case.model, strict=self.strict, load=self.load
+            )
+            added = (note for note in cluster.notes if not _is_replacement(note, self.loaded.cluster.notes))
+            return replace(
+                case, cluster=cluster, objects=tuple(self.documents), notes=tuple(dict.fromkeys((*case.notes, *added)))
+            )
         case = self._placed_with_removals.case
         rejections = (
             Note(category=LEFT_OUT, subject=f"the change of {update.subject}", reason=update.why, first=True)

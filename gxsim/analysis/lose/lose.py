@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from gxsim.analysis.core.arguments import check_namespace, parse_seconds, select_nodes
+from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.core.case import resolve_case, with_settled_hpas
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import SingleRun
@@ -133,7 +134,8 @@ def lose(
     if isinstance(case, SimulationStart):  # lets several failures share one initial state
         start, case = case, case.case
     missing_nodes = MissingNodes.REJECT if changes or at or selector else MissingNodes.PLACEHOLDERS
-    case = with_settled_hpas(resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling)).with_seed(seed)
+    case = with_nodes_assumed(resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling))
+    case = with_settled_hpas(case).with_seed(seed)
     suite = resolve_suite(case, suite, max_downtime)
     if case.cluster.has_placeholder_nodes:
         immediate = find_immediate_impact(case, as_list(targets), namespace)

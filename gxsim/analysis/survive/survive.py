@@ -9,6 +9,7 @@ from itertools import chain
 from typing import Any
 
 from gxsim.analysis.core.arguments import check_namespace, parse_seconds, unknown_label_error
+from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.failures import MAX_WARM_UP_S, Failure, FailureKind, domain_failures, fail_nodes, spot_failures
@@ -171,7 +172,8 @@ def survive(
     until_s = parse_seconds("horizon_s", horizon_s)
     failure_s = None if duration_s is None else parse_seconds("duration_s", duration_s)
     missing_nodes = MissingNodes.REJECT if changes or label or score or advise else MissingNodes.PLACEHOLDERS
-    case = with_settled_hpas(resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling))
+    case = with_nodes_assumed(resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling))
+    case = with_settled_hpas(case)
     suite = resolve_suite(case, suite, max_downtime)
     ignores_repair = failure_s is not None and suite.has_targets
     failure_s = None if ignores_repair else failure_s

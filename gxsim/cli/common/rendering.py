@@ -1,13 +1,20 @@
 """The options that say how charts and GitOps repositories are rendered."""
 
+import shlex
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import wraps
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 
+from gxsim.cli.common.output import echo
 from gxsim.cli.common.view import Command, parameters_of, set_parameters
+from gxsim.errors import ScenarioError
 from gxsim.loader.render.options import use_render_options
+from gxsim.loader.render.unrendered import collect_fetchable, mask_urls
 
 
 def _declarations(
@@ -37,8 +44,26 @@ def with_rendering(command: Command) -> Command:
     def run(**arguments: Any) -> None:
         given = {name: arguments.pop(name) for name in added}
         given["releases"] = given.pop("release", None)
-        with use_render_options(**{name: value for name, value in given.items() if value}):
+        with use_render_options(**{name: value for name, value in given.items() if value}), _suggest_fetching():
             command(**arguments)
 
     set_parameters(run, [*parameters.values(), *added.values()])
     return run
+
+
+@contextmanager
+def _suggest_fetching() -> Iterator[None]:
+    """If the command lacks charts, end its error or its output with the command line that downloads them."""
+    words = ["gxsim", *map(mask_urls, sys.argv[1:]), "--fetch-charts"]
+    line = f"To download what is missing: {shlex.join(words)}"
+    with collect_fetchable() as fetchable:
+        try:
+            yield
+        except ScenarioError as error:
+            if fetchable:
+                error.add_note(line)
+                fetchable.clear()
+            raise
+        finally:
+            if fetchable:
+                echo(line, err=True)

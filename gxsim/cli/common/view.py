@@ -8,7 +8,7 @@ from typing import Annotated, Any, NamedTuple
 
 import typer
 
-from gxsim.loader.render.options import current_render_options
+from gxsim.loader.render.options import current_render_options, prefer_namespace
 from gxsim.util.shell_command import command_words
 
 Command = Callable[..., None]
@@ -90,7 +90,8 @@ def with_view(
     def decorate(command: Command) -> Command:
         @wraps(command)
         def with_input_options(*, view: View, **arguments: Any) -> None:
-            command(**arguments, view=view._replace(input_options=_input_options(arguments)))
+            with prefer_namespace(view.namespace):
+                command(**arguments, view=view._replace(input_options=_input_options(arguments)))
 
         return with_options(with_input_options, options, "view", _make_view)
 

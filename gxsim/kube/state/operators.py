@@ -7,8 +7,9 @@ from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
-from gxsim.kube.state.ownership import live_owners
-from gxsim.model.k8s.operator_profile import ON_SAME_NODE, GroupKey, ManagedGroup
+from gxsim.kube.state.columns import NO_OWNER
+from gxsim.kube.state.ownership import live_owners, pod_top_owner
+from gxsim.model.k8s.operator_profile import ON_SAME_NODE, GroupKey, ManagedGroup, OperatorProfile
 from gxsim.model.k8s.pod import PodTemplate
 
 
@@ -41,15 +42,21 @@ def managed_pods(state: ClusterState) -> ManagedPods:
     for owner in state.owners[owners:]:
         if owner.template.operator_of:  # even if it is scaled to 0
             index.operator_pods.setdefault(owner.template.operator_of.name, ())
-    index.is_used = index.is_used or any(map(is_marked, state.templates[templates:]))
+    index.is_used = index.is_used or bool(index.operator_pods) or any(map(is_marked, state.templates[templates:]))
     for pod in range(pods, len(state.pod_names)) if index.is_used else ():
         template = template_of(state, pod)
         if group := template.managed:
             index.groups[group.key] = group
             index.members[group.key] = (*index.members.get(group.key, ()), pod)
-        elif profile := template.operator_of:
+        elif profile := template.operator_of or _operator_of_owner(state, pod):
             index.operator_pods[profile.name] = (*index.operator_pods.get(profile.name, ()), pod)
     return index
+
+
+def _operator_of_owner(state: ClusterState, pod: int) -> OperatorProfile | None:
+    """Recognise an operator's pod that was loaded before a change added the first resource for that operator."""
+    owner = pod_top_owner(state, pod)
+    return None if owner == NO_OWNER else state.owners[owner].template.operator_of
 
 
 def has_operators(state: ClusterState) -> bool:

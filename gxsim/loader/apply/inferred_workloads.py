@@ -102,35 +102,6 @@ def _with_live(workload: Workload, pods: Sequence[Pod]) -> Workload:
     return replace(workload, live=replace(workload, template=template, replicas=replicas))
 
 
-def notes_on_default_namespace(cluster: Cluster, without_namespace: Collection[Key]) -> list[Note]:
-    """Return a note for each new workload in ``default`` that the snapshot has in another namespace.
-
-    *without_namespace* has the keys of the manifests that omit the namespace. ``kubectl apply`` without ``-n`` also
-    creates them in ``default``.
-    """
-    new = [
-        workload
-        for workload in cluster.workloads
-        if not workload.uid and not workload.live and workload.full_key in without_namespace
-    ]
-    if not new:
-        return []
-    kinds = {kind for kind, _, _ in without_namespace}
-    live = {workload.full_key for workload in cluster.workloads if workload.uid and workload.kind in kinds}
-    parents = _deployments_by_replica_set(cluster)
-    live |= {key for pod in cluster.pods if pod.uid and (key := _workload_key(pod, parents))}
-    namespaces = defaultdict[tuple[str, str], list[str]](list)
-    for kind, namespace, name in sorted(live):
-        namespaces[kind, name].append(namespace)
-    notes = []
-    for workload in new:
-        if workload.full_key not in live and (elsewhere := namespaces[workload.kind, workload.name]):
-            subject = f"{workload.kind} {workload.name} is new in namespace default"
-            reason = f"the snapshot has it in {listed(elsewhere)}"
-            notes.append(Note(category=ASSUMED, subject=subject, reason=reason, source=workload.source))
-    return notes
-
-
 def _pods_by_workload(cluster: Cluster, workloads: Sequence[Workload]) -> dict[Key, list[Pod]]:
     """Group the snapshot's pods by the key of their owner among *workloads*.
 

@@ -1,18 +1,18 @@
-"""Determine the release name and namespace of charts, and the namespace of manifests that name none.
+"""Determine the release name and namespace of charts.
 
 The user's options come first, then what a snapshot shows.
 """
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.files.live_releases import HELM_CHART, HELM_NAME, HELM_NAMESPACE
-from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS, prominent_assumption
+from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.loader.render.rendering import ChartRelease, Rendering
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
@@ -137,54 +137,3 @@ def metadata_value(document: Document, *path: str) -> str:
 def _note(subject: str, reason: str, *, first: bool) -> Note:
     about = ABOUT_PLACEHOLDERS if first else ""
     return Note(category=ASSUMED, subject=subject, reason=reason, about=about, first=first)
-
-
-_SUBJECT = "manifests without a namespace"
-
-
-def infer_namespace(documents: Sequence[Document], asked: str) -> tuple[str, Note] | None:
-    """Choose the namespace for manifests that name none, with a note on why; None means ``default``.
-
-    It is the namespace in which the snapshot runs their workloads, and *asked* chooses among several. If the snapshot
-    has none of them it is *asked*, unless a manifest names that namespace explicitly.
-    """
-    unnamed = [*_without_namespace(documents)]
-    if asked == DEFAULT_NAMESPACE:
-        return None
-    if shown := [namespaces for _, namespaces in unnamed if namespaces]:
-        common = set.intersection(*shown)
-        if asked in common or (len(common) == 1 and DEFAULT_NAMESPACE not in common):
-            namespace = asked if asked in common else min(common)
-            reason = f"applied in {namespace}, where the snapshot has their workloads"
-            return namespace, Note(category=ASSUMED, subject=_SUBJECT, reason=reason)
-    elif (
-        unnamed
-        and asked
-        and not any(metadata_value(document, "namespace") == asked for document in documents if not document.is_live)
-    ):
-        return asked, Note(category=ASSUMED, subject=_SUBJECT, reason=f"applied in {asked}, as requested")
-    return None
-
-
-def notes_on_namespaces(documents: Sequence[Document]) -> Iterator[Note]:
-    """Note each workload manifest without a namespace that the snapshot runs outside ``default``."""
-    for workload, others in _without_namespace(documents):
-        if others and DEFAULT_NAMESPACE not in others:
-            reason = f"no namespace, so counted in default and again in {' and '.join(sorted(others))} of the snapshot"
-            yield prominent_assumption(
-                f"{workload.kind} {metadata_value(workload, 'name')}", f"{reason}; set metadata.namespace"
-            )
-
-
-def _without_namespace(documents: Sequence[Document]) -> Iterator[tuple[Document, set[str]]]:
-    """Yield each workload manifest without a namespace, with the namespaces in which the snapshot has that workload."""
-    workloads, running = (
-        [document for document in documents if document.kind in WORKLOAD_KINDS],
-        defaultdict[object, set[str]](set),
-    )
-    for document in (document for document in workloads if document.is_live):
-        running[document.kind, metadata_value(document, "name")].add(metadata_value(document, "namespace"))
-    for document in (
-        document for document in workloads if not document.is_live and not metadata_value(document, "namespace")
-    ):
-        yield document, running[document.kind, metadata_value(document, "name")]

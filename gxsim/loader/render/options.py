@@ -41,6 +41,7 @@ class RenderOptions(NamedTuple):
         }
 
 
+_ASKED: ContextVar[str] = ContextVar("asked namespace", default="")
 _OPTIONS: ContextVar[RenderOptions] = ContextVar("render options")
 
 
@@ -79,3 +80,18 @@ def current_render_options() -> RenderOptions:
 def is_excluded(path: Path) -> bool:
     """Return True if the user excludes *path*."""
     return current_render_options().excluded.has(path)
+
+
+@contextmanager
+def prefer_namespace(namespace: str) -> Iterator[None]:
+    """Choose *namespace* in this context if a snapshot has a workload in several. ``default`` turns inference off."""
+    token = _ASKED.set(namespace)
+    try:
+        yield
+    finally:
+        _ASKED.reset(token)
+
+
+def preferred_namespace() -> str:
+    """Return the namespace set by ``prefer_namespace``, or "" outside that context."""
+    return _ASKED.get()

@@ -2,7 +2,9 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from enum import Enum
 from pathlib import Path
@@ -16,6 +18,7 @@ if TYPE_CHECKING:
     from gxsim.loader.render.checkout import Checkout
 
 ANYWHERE = "*"  # the pattern of a release whose path is unknown
+_FETCHABLE: ContextVar[list["Unrendered"]] = ContextVar("fetchable")
 _URL = re.compile(r"\S*(?:://|@)\S+")
 _RENDER_IT = "pass its output with -f or diff --render-command"
 _CONTENT_HASH = re.compile(r"-[2456789bcdfghkmt]{10}$")  # encode in kustomize api/hasher/hasher.go
@@ -158,10 +161,26 @@ def may_hide(entries: Iterable[Unrendered], release: tuple[str, str, str], value
     return any(entry.key == release and identify_object(value) not in entry.rendered for entry in entries)
 
 
+@contextmanager
+def collect_fetchable() -> Iterator[list[Unrendered]]:
+    """Yield a list that receives what is reported as unrendered in this context and only needs a download."""
+    token = _FETCHABLE.set([])
+    try:
+        yield _FETCHABLE.get()
+    finally:
+        _FETCHABLE.reset(token)
+
+
+def _record_fetchable(unrendered: Iterable[Unrendered]) -> None:
+    causes = UnrenderedCause.NOT_CACHED, UnrenderedCause.DAMAGED_CACHE, UnrenderedCause.REMOTE_BASE
+    _FETCHABLE.get([]).extend(entry for entry in unrendered if entry.cause in causes)
+
+
 def notes_on_unrendered(unrendered: Sequence[Unrendered]) -> list[Note]:
     """Return a leading note with the count and the most common fix, and a note for each entry."""
     if not unrendered:
         return []
+    _record_fetchable(unrendered)
     count = len({entry.key for entry in unrendered})
     [(cause, _)] = Counter(entry.cause for entry in unrendered).most_common(1)
     subject = f"the pods of {unrendered[0].subject if count == 1 else f'{count} releases'}"
@@ -183,6 +202,7 @@ def notes_on_unrendered(unrendered: Sequence[Unrendered]) -> list[Note]:
 
 def unrendered_error(unrendered: Sequence[Unrendered], consequence: str) -> ScenarioError:
     """Build an error that states the *consequence* of the *unrendered* releases, and lists what is missing."""
+    _record_fetchable(unrendered)
     count = len({entry.key for entry in unrendered})
     releases = unrendered[0].subject if count == 1 else f"{count} releases"
     error = ScenarioError("", f"{consequence}, because {releases} could not be rendered")

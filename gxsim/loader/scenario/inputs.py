@@ -103,6 +103,8 @@ class InputDocuments:
             self.digests |= digests
         self._note_non_objects(non_objects)
         self.objects = self._finish_rendering(rendered, self.objects)
+        if not self.whole:
+            self.objects = _with_namespaces(self.objects, self.notes)
 
     def read_rendered(self, paths: Sequence[Input], earlier: Sequence[Document]) -> list[Document]:
         """Return the documents at *paths* after rendering, without classifying them. Raises ScenarioError."""
@@ -306,7 +308,16 @@ def read_additions(
     documents = inputs.read_rendered(paths, earlier)
     if inputs.unrendered:
         raise unrendered_error(inputs.unrendered, "the pods to add are unknown")
-    return documents
+    return _with_namespaces(documents, notes, earlier)
+
+
+def _with_namespaces(documents: list[Document], notes: list[Note], earlier: Sequence[Document] = ()) -> list[Document]:
+    """Return *documents* with inferred namespaces, if they are manifests beside a snapshot."""
+    if len({document.is_live for document in (*earlier, *documents)}) < 2:
+        return documents
+    from gxsim.loader.render.namespaces import with_inferred_namespaces  # start-up time
+
+    return with_inferred_namespaces(documents, notes, earlier)
 
 
 def is_manifest(document: Document) -> bool:

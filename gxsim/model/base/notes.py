@@ -33,11 +33,13 @@ ABOUT_PATHS = "paths"  # defaults for missing paths, populations or stations
 ABOUT_SIMULATION = "playing"  # how faults are simulated, in an answer that combines several scenarios
 # Every answer about Service outages depends on these, whatever the cause.
 ABOUT_OUTAGES = (ABOUT_SERVICES, ABOUT_START_UPS, ABOUT_PULLS, ABOUT_ATTACHMENTS, ABOUT_USAGE)
+CAPACITY_NOT_JUDGED = "Capacity was not judged: the input has no nodes, so three ample zones are assumed"
 
 
 class NoteCode(Enum):
     """Identifies the notes that later steps act on."""
 
+    ASSUMED_NODES = auto()  # the input has no nodes, so gxsim made some up
     CONTROL_PLANE_CONTINUES = auto()  # it is assumed to outlive the removal of its nodes
     DUPLICATE = auto()  # an object is given twice with different content
     GATED_FIELD = auto()  # the API server drops a field, because its feature gate is off

@@ -270,6 +270,8 @@ def _lesser_clause(result: LossAnswer, rows: Sequence[ImpactRow]) -> str:
         if not result.certainly_missing:
             return f"causes no outage, but {counted(missing, 'pod')} may not be replaced"
         return f"causes no outage, but {counted(missing, 'pod')} {plural(missing, 'is', 'are')} not replaced"
+    if counts.keys() == {Effect.LOSES_MEMBER}:
+        return "causes no outage, but redundancy is lost"
     if count := counts.total() - counts[Effect.AT_RISK]:
         return f"causes no outage, but disrupts {counted(count, 'workload')}"
     if count := counts[Effect.AT_RISK]:
@@ -316,6 +318,9 @@ def _facts(result: LossAnswer) -> Iterator[str]:
         yield f"{listed(broken, 2)} cannot restart even without the failure; see gxsim check."
     if thin := list(dict.fromkeys(filter(None, result.missing_pods.columns["leaves"]))):
         yield f"Quorum: {thin[0]}."
+    if stores := [impact for impact in result.impacts if impact.effect is Effect.FAILS_OVER and not impact.dependency]:
+        pause = approximate_duration(max(impact.downtime_s or 0.0 for impact in stores))
+        yield f"{listed([impact.name for impact in stores], 2)} may pause for {pause} to elect a new leader."
     coming = (lag for lag in result.lags.rows() if lag["to_s"] is None and lag["limit_s"] > result.played_s)
     for lag in islice(sorted(coming, key=lambda lag: lag["limit_s"]), 1):
         after = approximate_duration(lag["limit_s"] - result.lost_s)

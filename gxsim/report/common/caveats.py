@@ -13,6 +13,7 @@ from gxsim.model.base.notes import (
     ABOUT_SERVICES,
     ABOUT_START_UPS,
     ASSUMED,
+    CAPACITY_NOT_JUDGED,
     CATEGORIES,
     LEFT_OUT,
     NO_EFFECT,
@@ -74,7 +75,9 @@ def describe_planned(beginning: InputSummary) -> Iterator[str]:
 
 
 def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator[str]:
-    """Yield a sentence on skipped objects, and one on the kinds that the input lacks."""
+    """Yield a sentence each on assumed nodes, on skipped objects and on the kinds that the input lacks."""
+    if any(note.code is NoteCode.ASSUMED_NODES for note in beginning.notes):
+        yield f"{CAPACITY_NOT_JUDGED}."
     left_out = [note for note in beginning.notes if note.category == LEFT_OUT]
     if invalid := next((note for note in left_out if note.code is NoteCode.INVALID_SELECTOR), None):
         left_out.remove(invalid)

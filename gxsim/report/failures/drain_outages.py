@@ -92,6 +92,8 @@ CAUSE_LABELS = {
 OTHER_EFFECTS = {  # the effect and its cause
     Effect.HANGS: ("hangs", "its storage has lost quorum"),
     Effect.LOSES_DEPENDENCY: ("degraded", ""),
+    Effect.LOSES_MEMBER: ("member down", "its group carries on"),
+    Effect.FAILS_OVER: ("fails over", "a store may have to elect a new leader"),
     Effect.DENIED: ("cannot connect", "denied by a NetworkPolicy"),
 }
 POD_EFFECTS = {

@@ -473,6 +473,8 @@ def _describe_lesser(result: LossAnswer, impact: Impact) -> tuple[str, str, str]
             return "at risk", cause, reason
         case Effect.OVERLOADED if impact.is_overload:
             return overload_label(impact, until_the_end(result)), overload_cause(impact), reason
+        case Effect.LOSES_MEMBER if impact.dependency:
+            return "member down", f"{impact.dependency.name} carries on", reason
         case Effect.HANGS:
             return "hangs", "its storage has lost quorum", ""
         case Effect.PODS_MISSING if impact.verdict is not Verdict.OK and not details["is_outage"]:

@@ -195,20 +195,20 @@ def without_namespace(name: str = "web") -> dict:
     return {**web_deployment(replicas=1), "metadata": {"name": name}}
 
 
-def test_a_manifest_without_a_namespace_is_new_beside_the_live_one_and_the_notes_say_so(snapshot: Path) -> None:
+def test_a_manifest_without_a_namespace_updates_the_live_one_and_the_notes_say_so(snapshot: Path) -> None:
     file = snapshot.with_name("web.json")
     file.write_text(json.dumps(without_namespace()))
     found = gxsim.place([snapshot, file])
-    assert len(found.pods()) == 4
+    assert len(found.pods()) == 1
     notes = {note.subject: note.reason for note in found.beginning.notes}
-    assert notes["Deployment web is new in namespace default"] == Like("... shop")
+    assert notes["manifests without a namespace"] == Like("applied in shop...")
 
 
 @pytest.mark.parametrize("metadata", [{"name": "other"}, {"name": "web", "namespace": "default"}])
 def test_a_new_name_or_a_stated_namespace_needs_no_note(snapshot: Path, metadata: dict) -> None:
     file = snapshot.with_name("web.json")
     file.write_text(json.dumps({**without_namespace(), "metadata": metadata}))
-    assert not [note for note in gxsim.place([snapshot, file]).case.notes if "is new in namespace" in note.subject]
+    assert not [note for note in gxsim.place([snapshot, file]).case.notes if "without a namespace" in note.subject]
 
 
 def test_claims_tell_of_the_provisioner_where_volumes_and_classes_lack(tmp_path: Path) -> None:

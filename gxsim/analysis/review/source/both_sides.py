@@ -9,15 +9,16 @@ from typing import NamedTuple, Protocol
 from gxsim.analysis.core.case import Input
 from gxsim.analysis.review.source.source_lines import RenderedSources
 from gxsim.errors import ScenarioError
+from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.apply.existing import with_existing_objects
 from gxsim.loader.case import Case
 from gxsim.loader.files.default_namespace import use_default_namespace
 from gxsim.loader.files.files import override_folders
-from gxsim.loader.render.chart_releases import (
+from gxsim.loader.render.namespaces import (
     infer_namespace,
     notes_on_namespaces,
 )
-from gxsim.loader.render.options import use_render_options
+from gxsim.loader.render.options import prefer_namespace, use_render_options
 from gxsim.loader.render.placeholders import (
     missing_variables,
     placeholder_note,
@@ -91,7 +92,8 @@ def load_both_sides(
             except ScenarioError:  # for example, a Placement or static pod names a removed node
                 return before, new_case(given, [node.name for node in before.cluster.nodes])
 
-    before, after = both(variables)
+    with prefer_namespace(DEFAULT_NAMESPACE):  # one side alone may not show the namespace
+        before, after = both(variables)
     repaired = _find_repaired(before.unrendered, after.unrendered)
     old_gaps = tuple(entry for entry in before.unrendered if entry not in repaired)
     new_gaps = after.unrendered
@@ -102,8 +104,9 @@ def load_both_sides(
         missing |= missing_variables(after.objects, after.notes, before.objects)
         applied = infer_namespace([*before.objects, *after.objects], asked)
     namespace, *notes = applied or ("",)
-    if missing or namespace or old_skipped or new_skipped:
-        with use_default_namespace(namespace):
+    is_doubled = any(notes_on_namespaces(after.objects))  # then the loader tries each folder by itself
+    if missing or namespace or is_doubled or old_skipped or new_skipped:
+        with use_default_namespace(namespace), prefer_namespace(asked):
             before, after = both({**missing, **(variables or {})})
     notes += [note for rendering in (*sources.new, *sources.old) for note in rendering.notes]
     notes += [placeholder_note(f"${{{name}}}", text, "--set-var") for name, text in missing.items()]
