@@ -3,9 +3,10 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.core.gaps import touches_of_node_failures
 from gxsim.analysis.core.verdict import Verdict, qualify_verdict
 from gxsim.loader.objects.declared_pods import find_creator_of_pods
-from gxsim.model.base.notes import Gap, GapReason, NoteCode
+from gxsim.model.base.notes import Action, Gap, GapReason, NoteCode
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.common.caveats import ranked_caveats
 from gxsim.report.render import render
@@ -34,9 +35,9 @@ def reasons(result):
     return [gap.reason for gap in render(result).beginning.gaps]
 
 
-def store(image="example.org/store:1", peers="store-0.store,store-1.store,store-2.store"):
+def store(image="example.org/store:1", peers="store-0.store,store-1.store,store-2.store", on="abc"):
     containers = [container(image=image, args=[f"--join={peers}"])]
-    return running(builders.stateful_set("shop/store", containers=containers), "abc")
+    return running(builders.stateful_set("shop/store", containers=containers), on)
 
 
 def eviction_webhook(resources=("pods/eviction",), **fields):
@@ -223,3 +224,9 @@ def test_a_skipped_helm_hook_is_no_caveat(tmp_path):
 @pytest.mark.parametrize(("key", "is_unsafe"), [("kube-system/scheduler-metrics", False), ("shop/old", True)])
 def test_a_service_whose_pods_the_manifests_cannot_show_does_not_fail_survive(tmp_path, key, is_unsafe):
     assert gxsim.survive(manifests(tmp_path, service(key)), sizes=1, jobs=1).is_unsafe is is_unsafe
+
+
+@pytest.mark.parametrize(("on", "is_gap"), [("aabc", True), ("aabcd", False)])
+def test_half_of_the_members_on_one_node_may_be_its_quorum(tmp_path, on, is_gap):
+    touches = touches_of_node_failures(gxsim.place(snapshot(tmp_path, *store(on=on))).state)
+    assert any(touch.objects for touch in touches if touch.actions is Action.STOP_MAJORITY) == is_gap

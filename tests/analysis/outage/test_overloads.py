@@ -180,3 +180,12 @@ def test_the_screen_clears_no_failure_that_overloads(tmp_path: Path) -> None:
             found = find_overloads(sweep.simulate(failure).timeline, case.model, case.began_unix_s, sweep.begin_s)
             outcomes.add((sweep.screen.may_overload(failure.nodes), any(not o.is_preexisting for o in found)))
     assert outcomes == {(False, False), (True, False), (True, True)}
+
+
+def test_the_screen_sees_an_overload_on_one_of_the_remaining_nodes(tmp_path: Path) -> None:
+    neighbour = web(3000, on=["b1"], request="3", limit=None, key="shop/neighbour")
+    case = load_cluster(tmp_path, *web(900, on=["a1", "b1"], limit=None), *neighbour, nodes=["a1", "b1", "c1"])
+    sweep = FailureSweep(SimulationStart(case), duration_s=600)
+    failure = sweep.node_sets(1)[0]
+    assert sweep.screen.may_overload(failure.nodes)
+    assert overloads(sweep.evaluate(failure))

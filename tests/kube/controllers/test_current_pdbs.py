@@ -2,8 +2,9 @@
 
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.runner import SimulationStart, create_simulation
-from gxsim.kube.controllers.disruption.pdb import CurrentPDBs, pdbs_with_current_status
+from gxsim.kube.controllers.disruption.pdb import CurrentPDBs, desired_healthy, pdbs_with_current_status
 from gxsim.util.rng import Streams
+from tests.support.builders import write_list
 from tests.support.small_runs import Object, app, node, stop, write
 
 
@@ -29,3 +30,15 @@ def test_the_statuses_follow_failed_pods_and_scaled_workloads(tmp_path):
         simulation.at(time_s, compare)
     simulation.run(900)
     assert {(3, 1), (1, 0), (4, 1)} <= seen
+
+
+def test_percentages_round_up(tmp_path):
+    objects = [
+        node("a"),
+        *app("web", 3),
+        *app("api", 3),
+        pdb("web", minAvailable="50%"),
+        pdb("api", maxUnavailable="50%"),
+    ]
+    pdbs = resolve_case(write_list(tmp_path / "cluster.json", objects)).cluster.disruption_budgets
+    assert {budget.name: desired_healthy(budget, 3) for budget in pdbs} == {"web": 2, "api": 1}

@@ -274,6 +274,13 @@ def test_spot_to_spot_is_unknown_without_spot_prices(tmp_path):
     assert outcomes(state) == {"a": {KeepCause.UNKNOWN_PRICE}}
 
 
+def test_two_cheaper_nodes_are_no_replacement(tmp_path):
+    """This has no original. Karpenter launches at most one node for a consolidation."""
+    closed = karpenter_pool("closed", [DEAR], taints=(Taint("no", "", "NoSchedule"),))
+    objects = [karpenter_node("a", "dear", cpu="8"), *app(on=("a", "a"), cpu="3")]
+    assert outcomes(load_state(tmp_path, objects, karpenter_pool(types=[CHEAP]), closed)) == {"a": {KeepCause.NO_FIT}}
+
+
 def test_a_dearer_node_is_no_replacement(tmp_path):
     """Replace: won't replace on-demand node if on-demand replacement is more expensive"""
     unavailable = karpenter_pool(
