@@ -483,6 +483,8 @@ class ClusterCommands:
         max_replicas: bool = False,
         new_nodes: bool = False,
         resilience: bool = False,
+        suite: SuiteInput = None,
+        max_downtime: str | float | None = None,
         autoscaling: bool = True,
     ) -> Reply:
         """Find the cheapest nodes to add, or the nodes that can be removed.
@@ -493,7 +495,7 @@ class ClusterCommands:
             Machine types or node shapes to choose from.
         shapes_file, survive, growth, scale, load, apply, set, add_node, remove_node, usage, max_replicas, new_nodes
             As for ``gxsim.size``. ``survive="node"`` plans for N-1. *growth* and *load* may also be factors.
-        resilience, autoscaling
+        resilience, suite, max_downtime, autoscaling
             As for ``gxsim.size``.
 
         Examples
@@ -524,6 +526,8 @@ class ClusterCommands:
                 max_replicas=max_replicas,
                 new_nodes=new_nodes,
                 resilience=resilience,
+                suite=suite,
+                max_downtime=max_downtime,
                 autoscaling=autoscaling,
             )
             return Reply(result)

@@ -28,6 +28,8 @@ from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.remediation.resilience import BASELINE, Resilience, count_affordable_nodes
 from gxsim.analysis.remediation.scopes import AllFailures
 from gxsim.analysis.size.pools import build_pools
+from gxsim.analysis.size.verification import SavingsVerifier
+from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
 from gxsim.loader.files.fields import as_list
@@ -168,7 +170,7 @@ def advise(
     original = Revision.first(case)
     state = original.start.state
     before = Resilience(original.start, most or count_affordable_nodes(original.start))
-    offered = as_list(shapes) or find_similar_machine_types(state, worker_nodes(before))
+    offered = as_list(shapes) or find_similar_machine_types(state, worker_nodes(original))
     pools, notes = build_pools(offered, case.cluster, needs_zones=False) if offered else ([], [])
     with step(SIMULATE, "node and zone failures") as progress:
         for done, failure in enumerate(before.failures):
@@ -178,10 +180,11 @@ def advise(
     plan = plan_failures(scope, simulates_decisions=True, most=tries or None)
     tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, scope.work), MAX_TRIES))
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
+    verifier = SavingsVerifier(case, resolve_suite(case))
     trials = [
         *list_outage_trials(plan, scope),
-        *(try_lower_requests(before, original, requests, tries=tries) if usage else ()),
-        *try_cost_changes(before, original, offered, tries=tries),
+        *(try_lower_requests(verifier, original, requests, tries=tries) if usage else ()),
+        *try_cost_changes(verifier, original, offered, tries=tries),
     ]
     summary = original.placed.beginning.with_notes(notes).with_dependencies(before.outages(BASELINE).health.graph)
     summary = summary.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))

@@ -3,9 +3,9 @@
 import math
 import re
 import shlex
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from functools import partial, reduce
+from functools import partial
 
 from gxsim.analysis.advise.node_replacement import NodeReplacement
 from gxsim.analysis.advise.trials import (
@@ -13,6 +13,7 @@ from gxsim.analysis.advise.trials import (
     NO_GAIN,
     NONE_APPLIES,
     NOT_TRIED,
+    NOT_VERIFIED,
     PRICE,
     TRY_LIMIT_HINT,
     UNKNOWN,
@@ -22,15 +23,19 @@ from gxsim.analysis.advise.trials import (
     build_recommendation,
     saving_cells,
 )
+from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.core.edit import Edit
+from gxsim.analysis.core.failures import zone_failures
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.placement.cost import summarise_cost
-from gxsim.analysis.remediation.resilience import NODE, ZONE, Resilience
+from gxsim.analysis.size.changes import apply_together, change_input
+from gxsim.analysis.size.feasibility import find_shortage
 from gxsim.analysis.size.future_pods import FuturePods
 from gxsim.analysis.size.limit import LOSS, STAYING
+from gxsim.analysis.size.problem import NO_ZONE, SizingProblem
 from gxsim.analysis.size.result import REMOVED, SCHEDULED, Sizing
-from gxsim.analysis.size.size import size
+from gxsim.analysis.size.verification import SavingsVerifier
 from gxsim.analysis.size.worker_pool import WorkerPool, describe_worker_pool
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState
@@ -55,10 +60,10 @@ SIZE_IN_NAME = {
 FEWER_NODES = "fewer nodes"
 
 
-def worker_nodes(before: Resilience) -> list[Node]:
+def worker_nodes(original: Revision) -> list[Node]:
     """Return all nodes except those that may run the control plane."""
-    control_plane = find_protected_nodes(before.start.state, before.start.case.model)
-    return [node for row, node in enumerate(before.start.state.nodes) if row not in control_plane]
+    control_plane = find_protected_nodes(original.start.state, original.start.case.model)
+    return [node for row, node in enumerate(original.start.state.nodes) if row not in control_plane]
 
 
 def find_similar_machine_types(state: ClusterState, workers: Sequence[Node]) -> list[str]:
@@ -98,20 +103,20 @@ def _allocatable(machine: MachineType) -> tuple[int, int, int]:
     return int(machine.allocatable_cpu_milli), int(machine.allocatable_memory_mib) * 2**20, int(machine.max_pods)
 
 
-def try_cost_changes(before: Resilience, original: Revision, shapes: Sequence[str], *, tries: int) -> Iterator[Trial]:
+def try_cost_changes(
+    verifier: SavingsVerifier, original: Revision, shapes: Sequence[str], *, tries: int
+) -> Iterator[Trial]:
     """Try removing nodes, and replacing the workers with up to *tries* of the *shapes*.
 
     Yield a recommendation or a rejection for each attempt. Each proposal keeps capacity for a node failure, and for a
     zone failure if the cluster has that today.
 
-    *before* holds the failure simulations of the unchanged cluster, and *original* is that cluster in editable form.
+    *original* is the unchanged cluster in editable form.
     """
-    zones = [failure for failure in before.failures if failure.kind == ZONE]
-    survives_zones = bool(zones) and all(map(before.has_capacity_without, zones))
-    survive = [NODE, ZONE] if survives_zones else [NODE]
+    survive = find_survived_failures(original)
     later = FuturePods(original.placed)
-    trials = {FEWER_NODES: partial(_try_removing_nodes, before, original, tries=tries)}
-    trials |= {f"nodes {shape}": partial(_try_shape, before, original, shape) for shape in shapes[:tries]}
+    trials = {FEWER_NODES: partial(_try_removing_nodes, verifier, original, tries=tries)}
+    trials |= {f"nodes {shape}": partial(_try_shape, verifier, original, shape) for shape in shapes[:tries]}
     with step(SIMULATE, "other nodes") as progress:
         for done, (description, trial) in enumerate(trials.items()):
             progress.advance(done, len(trials))
@@ -122,16 +127,45 @@ def try_cost_changes(before: Resilience, original: Revision, shapes: Sequence[st
     yield from (NoAdvice(PRICE, NOT_TRIED, TRY_LIMIT_HINT, change=f"nodes {shape}") for shape in shapes[tries:])
 
 
+def find_survived_failures(original: Revision) -> FailureTolerance:
+    """Return a node failure, and a zone failure if all running pods fit after each one today."""
+    state = original.start.state
+    pending = set(map(state.pod_key, state.pending_pods()))
+    has_zones = bool(zone_failures(state))
+    return FailureTolerance(
+        1, has_zones and not find_shortage(state, original.case.profile, FailureTolerance(zone=True), pending)
+    )
+
+
+def _survive_options(survive: FailureTolerance) -> list[str]:
+    return _repeat_option("--survive", ["node", "zone"] if survive.zone else ["node"])
+
+
+def _propose(
+    original: Revision,
+    survive: FailureTolerance,
+    verifier: SavingsVerifier | None,
+    shapes: Sequence[str] = (),
+    *,
+    max_replicas: bool = False,
+) -> Sizing:
+    """Let ``size`` remove nodes, or plan a new cluster of *shapes*."""
+    case = change_input(original.case, defaultdict(tuple), max_replicas=max_replicas).case
+    if (sizing := SizingProblem(case, shapes, verifier, new_nodes=bool(shapes)).solve(survive)) is None:
+        raise ScenarioError("size", NO_ZONE)
+    return sizing
+
+
 def _try_removing_nodes(
-    before: Resilience, original: Revision, *, survive: Sequence[str], later: FuturePods, tries: int
+    verifier: SavingsVerifier, original: Revision, *, survive: FailureTolerance, later: FuturePods, tries: int
 ) -> Iterator[Trial]:
     """Try removing the nodes that ``size`` finds unnecessary, in up to *tries* attempts.
 
     If that does harm, retry with only those that can be drained, or else with half of them. *survive* names the
     failures to keep capacity for, and *later* checks that Job pods and HPA scale-ups still fit.
     """
-    sizing = size(original.case, survive=survive)
-    names, command = [row["shape"] for row in sizing.rows_of(REMOVED)], ["size", *_repeat_option("--survive", survive)]
+    sizing = _propose(original, survive, verifier)
+    names, command = [row["shape"] for row in sizing.rows_of(REMOVED)], ["size", *_survive_options(survive)]
     if not names:
         yield NoAdvice(PRICE, NO_GAIN, _explain_no_removal(sizing), change=FEWER_NODES)
     for _ in range(tries):
@@ -139,9 +173,9 @@ def _try_removing_nodes(
             return
         description = _describe_removal(names)
         swap = NodeReplacement(
-            original, _apply_together(original, description, parse_edits({"remove_node": names})), later
+            original, apply_together(original, description, parse_edits({"remove_node": names})), later
         )
-        yield (trial := _evaluate_replacement(before, swap, description, shown=command))
+        yield (trial := _evaluate_replacement(verifier, swap, description, survive=survive, shown=command))
         if isinstance(trial, Recommendation) or trial.verdict != HARMS:
             return
         undrainable = swap.undrainable_nodes()
@@ -179,11 +213,11 @@ def _explain_no_removal(sizing: Sizing) -> str:
 
 
 def _try_shape(
-    before: Resilience,
+    verifier: SavingsVerifier,
     original: Revision,
     shape: str,
     *,
-    survive: Sequence[str],
+    survive: FailureTolerance,
     later: FuturePods,
     max_replicas: bool = False,
 ) -> Iterator[Trial]:
@@ -191,7 +225,7 @@ def _try_shape(
 
     If HPAs could then no longer reach ``maxReplicas``, retry with enough nodes for that.
     """
-    workers, nodes = worker_nodes(before), before.start.state.nodes
+    workers, nodes = worker_nodes(original), original.start.state.nodes
     pool, no_advice = (
         describe_worker_pool(workers, original.case.cluster),
         partial(NoAdvice, PRICE, change=f"nodes {shape}"),
@@ -200,7 +234,7 @@ def _try_shape(
         yield no_advice(NONE_APPLIES, why)
         return
     labelled = pool.add_labels(shape, nodes)
-    sizing = size(original.case, labelled, survive=survive, new_nodes=True, max_replicas=max_replicas)
+    sizing = _propose(original, survive, None, [labelled], max_replicas=max_replicas)
     if not (rows := sizing.rows_of(SCHEDULED)):
         why = f" for {sizing.shortage.workload}" if sizing.shortage else ""
         yield no_advice(HARMS, f"no number of these nodes is enough{why}")
@@ -218,14 +252,14 @@ def _try_shape(
     if sizing.bound and not sizing.is_proven:
         gap = 1 - sizing.bound / sizing.cost_of(SCHEDULED)
         caveats.append(f"tighter packing may need fewer nodes ({gap:.1%} above the lower bound)")
-    shown = ["size", "--shape", labelled, "--new-nodes", *_repeat_option("--survive", survive)]
+    shown = ["size", "--shape", labelled, "--new-nodes", *_survive_options(survive)]
     if max_replicas:
         shown.append("--max-replicas")
-    swap = NodeReplacement(original, _apply_together(original, description, steps), later)
-    yield (trial := _evaluate_replacement(before, swap, description, shown=shown, caveats=caveats))
+    swap = NodeReplacement(original, apply_together(original, description, steps), later)
+    yield (trial := _evaluate_replacement(verifier, swap, description, survive=survive, shown=shown, caveats=caveats))
     is_harm = isinstance(trial, NoAdvice) and trial.verdict == HARMS
     if is_harm and not max_replicas and later.describe_capped_hpas(swap.changed_later):
-        yield from _try_shape(before, original, shape, survive=survive, later=later, max_replicas=True)
+        yield from _try_shape(verifier, original, shape, survive=survive, later=later, max_replicas=True)
 
 
 def _explain_unreplaceable(workers: Sequence[Node], pool: WorkerPool) -> str:
@@ -244,31 +278,35 @@ def _repeat_option(option: str, values: Sequence[str]) -> list[str]:
     return [word for value in values for word in (option, value)]
 
 
-def _apply_together(original: Revision, name: str, steps: Sequence[Edit]) -> Revision:
-    """Apply all *steps* as a single edit, so that each pod moves only once."""
-    return original.apply_edits(
-        [Edit(name=name, apply=partial(reduce, lambda documents, edit: edit.apply(documents), steps))]
-    )
-
-
 def _evaluate_replacement(
-    before: Resilience, swap: NodeReplacement, description: str, *, shown: Sequence[str], caveats: Sequence[str] = ()
+    verifier: SavingsVerifier,
+    swap: NodeReplacement,
+    description: str,
+    *,
+    survive: FailureTolerance,
+    shown: Sequence[str],
+    caveats: Sequence[str] = (),
 ) -> Trial:
     """Recommend the node replacement *swap*, or reject it if it does harm or saves no money.
 
     New nodes are recommended only if they are known to cost less. *shown* holds the words of the gxsim command that
     reproduces the result.
     """
-    no_advice, start = partial(NoAdvice, PRICE, change=description), swap.changed.start
+    no_advice = partial(NoAdvice, PRICE, change=description)
     saved = saving_cells(swap.old, swap.new)
     amount = saved["saved_per_month"]
     if amount is not None and amount <= 0:
         more = f"{format_money(-amount, saved['currency'])} a month more" if amount else "the same"
         return no_advice(NO_GAIN, f"they cost {more}")
     harm = next(swap.harms(), "") or next(swap.later.describe_regressions(swap.changed_later), "")
-    if harm := harm or before.find_regression(before.after_change(start)):
-        saves = "" if amount is None else f"it would save {format_money(amount, saved['currency'])} a month, but "
+    saves = "" if amount is None else f"it would save {format_money(amount, saved['currency'])} a month, but "
+    if harm:
         return no_advice(HARMS, saves + harm)
+    verification = verifier.verify(verifier.prepare(swap.changed.case), survive)
+    if verification.added:
+        return no_advice(HARMS, f"{saves}{verification.added}")
+    if verification.unknown:
+        return no_advice(UNKNOWN, saves + NOT_VERIFIED)
     if amount is None and swap.new:
         return no_advice(UNKNOWN, f"the saving is unknown: {swap.explain_unknown_saving()}")
     return build_recommendation(
@@ -276,6 +314,7 @@ def _evaluate_replacement(
         (amount is not None, amount or 0.0),
         change=description,
         **saved,
+        checked=verification.scope,
         cost_per_month=summarise_cost(swap.new)["cost_per_month"] if swap.new else None,
         caveat=Joined((*([swap.explain_unknown_saving()] if amount is None else ()), *swap.caveats(), *caveats), "; "),
         command=shown[0],

@@ -5,13 +5,16 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Any
 
+from gxsim.analysis.advise.cost_changes import find_survived_failures
 from gxsim.analysis.advise.trials import (
     HARMS,
     HEADROOM,
     NO_GAIN,
     NONE_APPLIES,
     NOT_TRIED,
+    NOT_VERIFIED,
     TRY_LIMIT_HINT,
+    UNKNOWN,
     NoAdvice,
     Trial,
     build_recommendation,
@@ -22,7 +25,6 @@ from gxsim.analysis.headroom.quality import measure_quality
 from gxsim.analysis.headroom.request_advice import LOWER
 from gxsim.analysis.headroom.requested_increment import median_pod
 from gxsim.analysis.placement.increments import PodIncrement
-from gxsim.analysis.remediation.resilience import Resilience
 from gxsim.analysis.remediation.safety import check_edit
 from gxsim.analysis.size.right_sizing import (
     KEEP_FOR_PEAK,
@@ -31,8 +33,9 @@ from gxsim.analysis.size.right_sizing import (
     propose_requests,
     requests_assignments,
     requests_patch,
-    with_peak,
+    with_peaks,
 )
+from gxsim.analysis.size.verification import SavingsVerifier
 from gxsim.errors import ScenarioError
 from gxsim.model.base.table import Joined, Table
 from gxsim.model.k8s.cluster import Cluster, Workload
@@ -40,11 +43,11 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import human_bytes, human_cpu, listed
 
 
-def try_lower_requests(before: Resilience, original: Revision, usage: Table, *, tries: int) -> Iterator[Trial]:
+def try_lower_requests(verifier: SavingsVerifier, original: Revision, usage: Table, *, tries: int) -> Iterator[Trial]:
     """Try lower requests for up to *tries* workloads of the table *usage*, in its order.
 
-    Yield a recommendation or a rejection for each workload whose requests *usage* advises lowering. *before* holds the
-    failure simulations of the unchanged cluster, and *original* is that cluster in editable form.
+    Yield a recommendation or a rejection for each workload whose requests *usage* advises lowering. *original* is the
+    unchanged cluster in editable form.
     """
     rows = [row for row in usage.rows() if LOWER in (row["cpu_advice"], row["memory_advice"])]
     if not rows:
@@ -56,15 +59,18 @@ def try_lower_requests(before: Resilience, original: Revision, usage: Table, *, 
         if workload.kind in WORKLOADS and not check_edit(workload)
     }
     with step(SIMULATE, "lower requests", lambda: tried / min(tries, len(rows))):
-        room, peaks = _measure_headroom(original, median), cluster.measured.max_memory_bytes
-        for row in (with_peak(row, peaks.get(row["workload"], 0)) for row in rows):
+        room = _measure_headroom(original, median)
+        hpas = {f"{hpa.target[1]}/{hpa.target[2]}": hpa for hpa in cluster.autoscalers}
+        for row in (with_peaks(row, cluster, hpas.get(row["workload"])) for row in rows):
             if (workload := workloads.get(row["workload"])) is None:
                 why = "no Deployment, StatefulSet or DaemonSet in the input sets the requests of its pods"
                 yield NoAdvice(HEADROOM, NONE_APPLIES, why, row["workload"])
             elif LOWER not in (row["cpu_advice"], row["memory_advice"]):
-                yield NoAdvice(HEADROOM, NONE_APPLIES, _explain_memory_kept(row), row["workload"])
-            elif not (requests := propose_requests(workload, row)):
+                yield NoAdvice(HEADROOM, NONE_APPLIES, _explain_request_kept(row), row["workload"])
+            elif not (requests := propose_requests(workload, row, hpas.get(workload.key))):
                 why = "most of its request comes from init containers, sidecars or admission"
+                if workload.key in hpas:
+                    why = "with lower requests, its HPA would add pods or no longer scale down"
                 yield NoAdvice(HEADROOM, NONE_APPLIES, why, row["workload"])
             elif tried >= tries:
                 yield NoAdvice(
@@ -73,12 +79,15 @@ def try_lower_requests(before: Resilience, original: Revision, usage: Table, *, 
             else:
                 caveats = [*_caveats(cluster, workload, row)]
                 yield _evaluate_requests(
-                    before, original, workload, requests=requests, median=median, room=room, caveats=caveats
+                    verifier, original, workload, requests=requests, median=median, room=room, caveats=caveats
                 )
                 tried += 1
 
 
-def _explain_memory_kept(row: Mapping[str, Any]) -> str:
+def _explain_request_kept(row: Mapping[str, Any]) -> str:
+    if row["memory_advice"] != KEEP_FOR_PEAK:
+        request, peak = human_cpu(row["requests_cpu_milli"]), human_cpu(round(row["peak_milli"]))
+        return f"its CPU stays at {request} for a peak of {peak}"
     request, peak = human_bytes(row["requests_memory_bytes"]), human_bytes(row["peak_bytes"])
     return f"its memory stays at {request} for a peak of {peak}"
 
@@ -109,7 +118,7 @@ def _caveats(cluster: Cluster, workload: Workload, row: Mapping[str, Any]) -> It
     if row["p95_cpu_milli"] is None:
         yield "usage is a single sample; check that its peaks are no higher"
     if row["memory_advice"] == KEEP_FOR_PEAK:
-        yield _explain_memory_kept(row)
+        yield _explain_request_kept(row)
     if containers[1:]:
         yield "its containers keep their proportions, whatever each uses"
     if any(hpa.target == workload.full_key for hpa in cluster.autoscalers):
@@ -123,7 +132,7 @@ def _caveats(cluster: Cluster, workload: Workload, row: Mapping[str, Any]) -> It
 
 
 def _evaluate_requests(
-    before: Resilience,
+    verifier: SavingsVerifier,
     original: Revision,
     workload: Workload,
     *,
@@ -151,8 +160,11 @@ def _evaluate_requests(
     if (headroom_n1, headroom) <= room[::-1]:
         why = "its rollout is paused or waits for pods to be deleted" if rollout.held else "no more pods fit"
         return no_advice(NO_GAIN, why)
-    if harm := before.find_regression(before.after_change(changed.start)):
-        return no_advice(HARMS, harm)
+    verification = verifier.verify(verifier.prepare(changed.case), find_survived_failures(original))
+    if verification.added:
+        return no_advice(HARMS, str(verification.added))
+    if verification.unknown:
+        return no_advice(UNKNOWN, NOT_VERIFIED)
     if interrupted := [gap.name for gap in rollout.interrupted]:
         caveats = [f"the rollout briefly takes down {listed(interrupted, 2)}", *caveats]
     return build_recommendation(
@@ -162,6 +174,7 @@ def _evaluate_requests(
         object=workload.key,
         workload=workload.key,
         change=description,
+        checked=verification.scope,
         room=room[0],
         room_with_change=headroom,
         room_n1=room[1],

@@ -43,6 +43,7 @@ GAINS = TableSchema(
         Column("caveat", str, "Preconditions and side effects"),
         Column("command", str, "The gxsim command that simulates the change, without input options"),
         Column("options", str, "The shell-quoted options of that command that apply the change"),
+        Column("checked", str, "For fewer nodes or lower requests: the failures and replay that show no new harm"),
     ),
     GIVEN_BY,
 )
@@ -60,6 +61,7 @@ NO_ADVICE = TableSchema(
     GIVEN_BY,
 )
 HARMS, NO_GAIN, UNKNOWN, NONE_APPLIES, NOT_TRIED = "harms", "no gain", "unknown", "no change applies", "not tried"
+NOT_VERIFIED = "some failures are beyond the work budget"
 TRY_LIMIT_HINT = "raise --tries to include it"
 
 

@@ -166,11 +166,7 @@ def find_load_limits(
     placer = LoadPlacer(state, model, profile, scope)
     if not placer.follows.any():
         return None
-
-    def probe_at(index: int) -> _Probe:
-        return _Probe(placer, placer.place(FACTORS[index]), index)
-
-    limits = {NOW: _search(probe_at, probe_at(TODAY))}
+    limits = {NOW: _find_limit_now(placer)}
     if failures:
         stopping = [*failures.control_plane_down, *failures.webhook_down]
         nodes = [fail_nodes(state, nodes) for nodes in (*failures.schedulable, *failures.bounded, *stopping)]
@@ -191,6 +187,23 @@ def find_load_limits(
         is_multiplied=bool(demand.load),
         notes=tuple(_narrow_gap(note, limiting) for note in notes),
     )
+
+
+def find_load_factor(state: ClusterState, model: Model, profile: SchedulerProfile) -> float | None:
+    """Return the largest load factor with all nodes up and no new ones, or None if too little usage is known."""
+    if measure_coverage(state, model, LoadScope()) <= MIN_COVERAGE:
+        return None
+    fixed = state.copy()
+    fixed.cluster = replace(state.cluster, node_pools=())
+    placer = LoadPlacer(fixed, model, profile, LoadScope())
+    return _find_limit_now(placer).factor if placer.follows.any() else None
+
+
+def _find_limit_now(placer: LoadPlacer) -> LoadLimit:
+    def probe_at(index: int) -> _Probe:
+        return _Probe(placer, placer.place(FACTORS[index]), index)
+
+    return _search(probe_at, probe_at(TODAY))
 
 
 def find_lasting_overload(

@@ -21,6 +21,7 @@ from gxsim.analysis.scenario.simulate import LazyRun
 from gxsim.kube.node_pools.scale_up import PROVISION_TIMEOUT_S
 from gxsim.kube.state.node_pools import ScaleDownActivity
 from gxsim.loader.case import Case
+from gxsim.model.base.notes import Action
 from gxsim.model.base.table import SOONEST_S, Table
 from gxsim.simulation.dependencies.outages import find_outages
 from gxsim.simulation.results.node_pools import pool_tables
@@ -99,7 +100,7 @@ def replay(case: Input, *, seed: int | None = None, namespace: str = "") -> Repl
         tables=results.tables | tables_by_name(impacts_table(impacts), *pool_tables(state)),
         impacts=impacts,
         verdicts=verdicts,
-        beginning=summary,
+        beginning=summary.touching(Action.MEASURE),
         unfollowed_hpas=results.unfollowed_hpas,
         undecided_pools=results.undecided_pools,
         missed_faults=results.missed_faults,

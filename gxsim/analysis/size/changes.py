@@ -4,12 +4,13 @@ Node pools stand still and nothing is preempted, so that the plan shows all node
 an HPA whose maxReplicas is too low for the requested growth gets a higher one.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial, reduce
 from operator import is_
 from typing import Any
 
-from gxsim.analysis.core.case import without_autoscaling
+from gxsim.analysis.core.case import with_settled_hpas, without_autoscaling
 from gxsim.analysis.core.edit import Edit, Patch
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.rebuild import build_edited_cluster
@@ -21,6 +22,7 @@ from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.demand.workloads import build_demand
 from gxsim.loader.case import Case
 from gxsim.loader.objects.hpa import KIND as HPA_KIND
+from gxsim.loader.objects.hpa import with_replicas_for_demand
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, Note
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.metrics import LoadFactors
@@ -50,12 +52,14 @@ def change_input(
     variables: Mapping[str, str] | None = None,
     *,
     right_size: bool = False,
+    kept: Collection[str] = (),
     max_replicas: bool = False,
     strict: bool = False,
 ) -> ChangedInput:
     """Apply *changes*, keyed as for ``whatif`` and in its order. Raises ScenarioError.
 
-    Requests are right-sized before replicas change, and HPAs go to *max_replicas* last.
+    Requests are right-sized before replicas change, except those of the workloads *kept*. HPAs go to
+    *max_replicas* last.
     """
 
     def apply(current: Case, *names: str) -> Case:
@@ -64,7 +68,7 @@ def change_input(
 
     original = daemon_sets_first(case)
     case = apply(original, "apply", "set")
-    right_sizing = plan_right_sizing(place_case(case)) if right_size else None
+    right_sizing = plan_right_sizing(place_case(case), kept) if right_size else None
     scaled = apply(_apply_edits(case, right_sizing.edits if right_sizing else ()), "scale")
     notes = [*notes_on_growth(changes["grow"], Revision.first(scaled).growth_basis)] if changes["grow"] else []
     grown, caps = _grow_past_maxima(scaled, parse_edits({name: changes[name] for name in ("grow", "load")}))
@@ -128,6 +132,21 @@ def _apply_edits(case: Case, edits: Sequence[Edit], *, strict: bool = False) -> 
     return replace(case, cluster=cluster, objects=tuple(last.documents), notes=notes)
 
 
+def apply_together(original: Revision, name: str, steps: Sequence[Edit]) -> Revision:
+    """Apply all *steps* as a single edit, so that each pod moves only once."""
+    return original.apply_edits(
+        [Edit(name=name, apply=partial(reduce, lambda documents, edit: edit.apply(documents), steps))]
+    )
+
+
+def scale_to_recorded_peak(case: Case) -> Case:
+    """Return *case* with the replicas that its HPAs run at the busy time. Those that do not fit are Pending."""
+    if not with_replicas_for_demand(case.cluster, case.model)[1]:
+        return case
+    without_preemption = replace(case, profile=replace(case.profile, preemption=False))
+    return replace(without_new_nodes(without_preemption, with_settled_hpas), profile=case.profile)
+
+
 def without_new_nodes(case: Case, change: Callable[[Case], Case]) -> Case:
     """Apply *change* to *case* while its node pools stand still, so that the plan shows all nodes that are needed."""
     if not case.cluster.node_pools:
@@ -140,8 +159,9 @@ def without_new_nodes(case: Case, change: Callable[[Case], Case]) -> Case:
 
 def _max_replica_scales(case: Case) -> list[str]:
     """Return a ``scale`` argument that sets each active HPA's workload to its maxReplicas."""
-    active = {workload.full_key for workload in case.cluster.workloads if workload.replicas}
-    hpas = (hpa for hpa in case.cluster.autoscalers if hpa.target in active)
+    replicas = {workload.full_key: workload.replicas for workload in case.cluster.workloads}
+    hpas = (hpa for hpa in case.cluster.autoscalers if hpa.target in replicas)
+    hpas = (hpa for hpa in hpas if replicas[hpa.target] or hpa.wakes_from_zero)
     return [f"{hpa.target[1]}/{hpa.target[0].lower()}/{hpa.target[2]}={hpa.max_replicas}" for hpa in hpas]
 
 

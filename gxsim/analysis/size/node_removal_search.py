@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 from typing import NamedTuple
 
 import numpy as np
@@ -20,13 +20,17 @@ from gxsim.analysis.core.reschedule import (
     pods_on_nodes,
     simulate_rescheduling,
 )
+from gxsim.analysis.core.work_budget import DEFAULT_WORK, estimate_work
 from gxsim.analysis.drain.node_removal import describe_data_loss, describe_obstacle, find_running_jobs
 from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.placement.movable import find_removable_nodes
 from gxsim.analysis.placement.starved_pods import find_cpu_shortages
+from gxsim.analysis.size.changes import apply_together
 from gxsim.analysis.size.feasibility import Shortage, find_overload, find_shortage, find_unattached_pods
 from gxsim.analysis.size.fewest_nodes import COST_ROUNDING, ConsolidationSearch
+from gxsim.analysis.size.verification import SavingsVerifier, Verification, Violation
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError, find_webhook_denial
 from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations, find_observed_denial
 from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
@@ -35,7 +39,8 @@ from gxsim.loader.case import Case
 from gxsim.model.k8s.denial import Denial
 from gxsim.util.progress import SIMULATE, step
 
-MAX_SIMULATED_POD_REMOVALS = 6000  # pods times removals, up to which each removal is also simulated in full
+DRAIN_WORK = DEFAULT_WORK // 6  # Beyond this, the removals are rolled out together instead of one by one.
+MAX_RETRIES = 3  # with other nodes, after a removal that puts replicas together
 MAX_CONSECUTIVE_SHORTAGES = 8  # after which the search of a large cluster stops
 
 
@@ -55,6 +60,8 @@ class RemovalPlan(NamedTuple):
     packing: ClusterState | None = None
     is_interrupted: bool = False
     refusal: str = ""  # why no further node is removed, if the cause is not a shortage
+    verification: Verification | None = None
+    violation: Violation | None = None  # that the next removal would add
 
 
 def plan_node_removal(
@@ -65,20 +72,23 @@ def plan_node_removal(
     costs: Floats,
     survive: FailureTolerance,
     ignored: Collection[str],
+    verifier: SavingsVerifier,
 ) -> RemovalPlan:
     """Remove nodes from *state* one by one: the most expensive by *costs* first, then the emptiest.
 
     Control-plane nodes, entry points, NotReady nodes and nodes with a local PV or a pinned pod are kept. *probe* is the
     packing problem of all pods, used for the bound. Pods in *ignored* may be Pending. Ctrl-C returns the nodes found so
-    far, once they pass the failure check.
+    far, once they pass the *verifier*. *state* is *case* at its peak.
     """
     if shortage := find_shortage(state, case.profile, survive, ignored):
         return RemovalPlan([], state, shortage, None)
     removable = find_removable_nodes(state, case.model, ())
     candidates = [node for node in np.flatnonzero(removable).tolist() if can_be_emptied(state, node)]
     packings, unsafe = ConsolidationSearch(probe, candidates, costs, survive), _find_unsafe_nodes(state, candidates)
-    simulates = int(np.count_nonzero(state.pod_active)) * len(packings.removed) <= MAX_SIMULATED_POD_REMOVALS
-    new_search = partial(_RemovalSearch, case, state, costs, survive, ignored, unsafe=unsafe, simulates=simulates)
+    simulates = estimate_work(state) * len(packings.removed) <= DRAIN_WORK
+    new_search = partial(
+        _RemovalSearch, case, state, costs, survive, ignored, unsafe=unsafe, simulates=simulates, verifier=verifier
+    )
     search = new_search()
     plan = None
     with step(SIMULATE, "removable nodes", lambda: min(1.0, search.saved / (packings.bound or 1))) as progress:
@@ -86,6 +96,8 @@ def plan_node_removal(
             for _ in search.remove_nodes(candidates, packings.bound):
                 progress.subject = f"removable nodes, gap {1 - (costs.sum() - packings.bound) / search.cost_left:.1%}"
             plan = search.verified_plan()
+            for _ in range(MAX_RETRIES if simulates else 0):
+                plan = search.retry_with_other_nodes(plan, candidates, packings.bound)
             packing = None if plan.refusal else packings.find_packing(float(costs[plan.nodes].sum()))
             if (
                 packing
@@ -143,13 +155,15 @@ class _RemovalSearch:
         *,
         unsafe: Mapping[int, str],
         simulates: bool,
+        verifier: SavingsVerifier,
     ):
-        self._unsafe = unsafe
+        self._unsafe, self._verifier = unsafe, verifier
+        self._kept: set[int] = set()  # nodes whose removal the verifier has rejected
         self._revisions = [Revision.first(case)] if simulates else []  # by the number of removed nodes
         self.case, self.costs, self.survive, self.ignored = case, costs, survive, ignored
         self._removed, self._states = list[int](), {0: state}  # checkpoints, by the number of removed nodes
         self._shortage: Shortage | None = None
-        self._admission, self._blocker = _ReplacementAdmission(state), ""
+        self._describe_rejection, self._blocker = cache(_ReplacementAdmission(state).describe_rejection), ""
 
     @property
     def saved(self) -> float:
@@ -166,14 +180,14 @@ class _RemovalSearch:
 
         In a large cluster, the failure check is deferred to ``verified_plan``.
         """
-        state, costs, removed, profile = self._states[0], self.costs, self._removed, self.case.profile
+        state, costs, removed, profile = self._states[len(self._removed)], self.costs, self._removed, self.case.profile
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
         checkpoint_interval, shortages = max(1, len(nodes) // 40), 0
         with_jobs = {state.node_index[name] for name in find_running_jobs(state, state.node_index)}
         for node in sorted(nodes, key=lambda node: (-costs[node], node in with_jobs, load[node], -node)):
             if self.saved + costs[node] > max_saved * COST_ROUNDING or not can_be_emptied(state, node):
                 continue
-            if blocker := self._unsafe.get(node) or self._admission.describe_rejection(node):
+            if blocker := self._unsafe.get(node) or self._describe_rejection(node):
                 self._blocker = blocker
                 continue
             drained = simulate_rescheduling(state, [node], profile, disruption=Disruption.DRAIN)
@@ -213,52 +227,85 @@ class _RemovalSearch:
         if not self._revisions:
             return ""
         revision = self._revisions[-1].apply_edits(parse_edits({"remove_node": name}))
-        outcome = revision.rolled_out
-        if outage := next((gap for gap in outcome.interruptions if gap.is_permanent), None):
-            return f"{outage.name} stays down"
-        if outcome.unready:
-            return f"pods of {outcome.unready[0]['workload']} do not become Ready"
-        if obstacle := next(iter(outcome.removals[0].obstacles), None):
-            return describe_obstacle(name, obstacle.pod, obstacle.why)
-        self._revisions.append(revision)
-        return ""
+        if not (damage := _describe_drain_damage(revision)):
+            self._revisions.append(revision)
+        return damage
 
-    def verified_plan(self) -> RemovalPlan:
-        """Return a plan with as many of the removals so far as leave a cluster that survives every required failure.
+    def verified_plan(self, fallback: RemovalPlan | None = None) -> RemovalPlan:
+        """Return a plan with as many of the removals so far as pass all checks, or else *fallback*, which has fewer.
 
-        It must also have no new admission rejection or Multi-Attach error, and carry a changed load. Only the saved
-        intermediate states are tried, latest first.
+        It steps back through the saved states, in growing strides once the verifier has rejected some.
         """
-        state, states, shortage, blocker = self._states[0], self._states, self._shortage, self._blocker
-        revisions = self._revisions
-        for count in sorted(states, reverse=True)[:-1]:
-            current = revisions[count].placed.state if revisions else states[count]
-            if problem := _describe_new_rejection(state, current) or _describe_new_attach_error(state, current):
-                blocker, shortage = problem, None
-                continue
-            if overload := find_overload(current, self.case, self.survive):
-                blocker, shortage = f"{overload.workloads[0].workload} is overloaded", None
-                continue
-            failure = find_shortage(current, self.case.profile, self.survive, self.ignored)
-            if not (failure := failure or (self._check_next_removal(revisions[count]) if revisions else None)):
-                return RemovalPlan(self._removed[:count], current, shortage, None, refusal=blocker)
-            blocker, shortage = "", failure
-        return RemovalPlan([], state, shortage, None, refusal=blocker)
+        best = fallback or RemovalPlan([], self._states[0], None, None)
+        counts = sorted(count for count in self._states if count >= len(best.nodes))
+        obstacle: Shortage | Violation | str = self._shortage or self._blocker
+        low, high, rejections = 0, len(counts), 0
+        while high - low > 1:
+            position = max(high - 2 ** max(rejections - 1, 0), (low + high) // 2)
+            outcome = self._check(counts[position])
+            if isinstance(outcome, RemovalPlan):
+                low, best = position, outcome
+            else:
+                high, obstacle = position, outcome
+                rejections += isinstance(outcome, Violation)
+        if isinstance(obstacle, Shortage):
+            return best._replace(
+                shortage=obstacle, refusal=self._blocker if high == len(counts) else "", violation=None
+            )
+        violation = obstacle if isinstance(obstacle, Violation) else None
+        return best._replace(shortage=None, refusal=str(obstacle), violation=violation)
 
-    def _check_next_removal(self, revision: Revision) -> Shortage | None:
-        """Return a shortage if ``whatif`` would leave pods Pending after removing any one further node from *revision*.
+    def _check(self, count: int) -> RemovalPlan | Shortage | Violation | str:
+        """Return the plan with the first *count* removals, or what rules it out. The cheap checks come first."""
+        nodes, revision = self._removed[:count], self._revisions[count] if self._revisions else None
+        if revision is None:
+            if obstacle := self._screen(self._states[count]):
+                return obstacle
+            edits = parse_edits({"remove_node": [self._states[0].nodes[node].name for node in nodes]})
+            revision = apply_together(Revision.first(self.case), "remove nodes", edits)
+            if damage := _describe_drain_damage(revision):
+                return damage
+        changed = self._verifier.prepare(revision.case)
+        state = revision.placed.state if changed.peak.case is changed.case else changed.peak.state
+        if obstacle := self._screen(state):
+            return obstacle
+        verification = self._verifier.verify(changed, self.survive)
+        return verification.added or RemovalPlan(nodes, state, None, None, verification=verification)
 
-        Its controllers recreate pods in a different order than the quick check. Large clusters are not checked.
-        """
-        state, profile = revision.placed.state, self.case.profile
-        nodes = np.flatnonzero(find_removable_nodes(state, self.case.model, ())).tolist()
-        if int(np.count_nonzero(state.pod_active)) * len(nodes) > MAX_SIMULATED_POD_REMOVALS:
-            return None
-        for name in (state.nodes[node].name for node in nodes if can_be_emptied(state, node)):
-            after = revision.apply_edits(parse_edits({"remove_node": name})).placed.state
-            if shortage := find_shortage(after, profile, FailureTolerance(), self.ignored):
-                return shortage._replace(lost=name)
-        return None
+    def _screen(self, state: ClusterState) -> Shortage | str | None:
+        """Return what rules out *state* without a run: admission, a Multi-Attach error, a changed load or requests."""
+        initial = self._states[0]
+        if problem := _describe_new_rejection(initial, state) or _describe_new_attach_error(initial, state):
+            return problem
+        if overload := find_overload(state, self.case, self.survive):
+            return f"{overload.workloads[0].workload} is overloaded"
+        return find_shortage(state, self.case.profile, self.survive, self.ignored)
+
+    def retry_with_other_nodes(self, plan: RemovalPlan, nodes: Collection[int], max_saved: float) -> RemovalPlan:
+        """If an outage ended *plan*, keep the node whose removal brought it about, and go on with the other *nodes*."""
+        count = len(plan.nodes)
+        if not plan.violation or plan.violation.impact.effect not in (Effect.DOWN, Effect.AT_RISK):
+            return plan
+        self._kept.add(self._removed[count])
+        del self._removed[count:], self._revisions[count + 1 :]
+        self._states = {removed: state for removed, state in self._states.items() if removed <= count}
+        self._shortage, self._blocker = None, plan.refusal
+        for _ in self.remove_nodes(set(nodes) - self._kept - set(plan.nodes), max_saved):
+            pass
+        return self.verified_plan(plan)
+
+
+def _describe_drain_damage(revision: Revision) -> str:
+    """Describe the lasting damage of the node removals in *revision*, or return an empty string."""
+    outcome = revision.rolled_out
+    if outage := next((gap for gap in outcome.interruptions if gap.is_permanent), None):
+        return f"{outage.name} stays down"
+    if outcome.unready:
+        return f"pods of {outcome.unready[0]['workload']} do not become Ready"
+    for removal in outcome.removals:
+        for obstacle in removal.obstacles:
+            return describe_obstacle(obstacle.node, obstacle.pod, obstacle.why)
+    return ""
 
 
 class _ReplacementAdmission:

@@ -15,9 +15,10 @@ from gxsim.analysis.drain.node_removal import find_running_jobs
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
 from gxsim.analysis.placement.unschedulable import explain_denial
+from gxsim.analysis.size.changes import scale_to_recorded_peak
 from gxsim.analysis.size.feasibility import find_shortage
 from gxsim.analysis.size.limit import LOSS, LimitFinder
-from gxsim.analysis.size.mix_search import MixSearch
+from gxsim.analysis.size.mix_search import MixSearch, MixSearchResult
 from gxsim.analysis.size.node_removal_search import plan_node_removal
 from gxsim.analysis.size.pool_limits import POOL_LIMITS, PoolLimits
 from gxsim.analysis.size.pools import NodePool, NodePools, build_pools, strip_nodes, with_network_disks
@@ -31,6 +32,7 @@ from gxsim.analysis.size.result import (
     removal_to_sizing,
     summarise_placement,
 )
+from gxsim.analysis.size.verification import SavingsVerifier, Verification
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.usage import find_worst_overuse
@@ -44,13 +46,18 @@ from gxsim.util.progress import PLACE, SIMULATE, step
 from gxsim.util.units import counted, listed
 
 NO_ZONE = "no node and no shape has a zone"
+MAX_EXTRA_NODES = 4  # that are tried if a new cluster has a violation that today's has not
 
 
 class SizingProblem:
-    """Sizes one Case with the given *shapes* for different failures, sharing the work that they have in common."""
+    """Sizes one Case with the given *shapes* for different failures, sharing the work that they have in common.
 
-    def __init__(self, case: Case, shapes: Sequence[str], *, new_nodes: bool):
-        self._case, self._shapes, self._new_nodes = case, shapes, new_nodes
+    It plans for the recorded peak. The *verifier* checks each saving; it is None if there is no cluster to compare.
+    """
+
+    def __init__(self, case: Case, shapes: Sequence[str], verifier: SavingsVerifier | None, *, new_nodes: bool):
+        self._case, self._shapes, self._new_nodes = scale_to_recorded_peak(case), shapes, new_nodes
+        self._off_peak, self._verifier = case, verifier
         self._searches: dict[tuple[tuple[str, int], ...], _PoolSearch] = {}
 
     def solve(self, tolerance: FailureTolerance) -> Sizing | None:
@@ -104,7 +111,9 @@ class SizingProblem:
                 if (pod.uid or pod.owner or pod.unschedulable) and not pod.node_name
             }
             case = self._without_nodes if self._new_nodes else case
-            self._searches[key] = _PoolSearch(replace(case, notes=(*case.notes, *notes)), pools, stuck)
+            self._searches[key] = _PoolSearch(
+                replace(case, notes=(*case.notes, *notes)), pools, stuck, self._off_peak, self._verifier
+            )
         return self._searches[key]
 
     @cached_property
@@ -116,9 +125,20 @@ class SizingProblem:
 
 
 class _PoolSearch:
-    """Sizes one Case with a fixed set of node *pools*. *stuck* names the pods that the snapshot shows as Pending."""
+    """Sizes one Case with a fixed set of node *pools*. *stuck* names the pods that the snapshot shows as Pending.
 
-    def __init__(self, case: Case, pools: Sequence[NodePool], stuck: Collection[str]):
+    *case* is *off_peak* at its peak. Nodes are removed from the latter, as an operator would do it.
+    """
+
+    def __init__(
+        self,
+        case: Case,
+        pools: Sequence[NodePool],
+        stuck: Collection[str],
+        off_peak: Case,
+        verifier: SavingsVerifier | None,
+    ):
+        self._off_peak, self._verifier = off_peak, verifier
         self._case, self._pools, self._stuck = case, NodePools(case, pools), stuck
         self._probe, self._ignored, self._notes = _build_probe(self._pools, stuck)
         self._additions: dict[FailureTolerance, Sizing] = {}
@@ -161,23 +181,35 @@ class _PoolSearch:
             if with_disks is case
             else _build_probe(NodePools(with_disks, self._pools.pools), self._stuck)[0]
         )
-        plan = plan_node_removal(case, state, probe, costs=costs, survive=tolerance, ignored=self._ignored)
+        assert self._verifier is not None
+        plan = plan_node_removal(
+            self._off_peak, state, probe, costs=costs, survive=tolerance, ignored=self._ignored, verifier=self._verifier
+        )
         finder = LimitFinder(plan.state, case.profile, tolerance, self._ignored)
         limit = finder.for_shortage(plan.shortage) if plan.shortage else finder.for_remaining_nodes(case.model)
+        if plan.violation:
+            limit = None
         if plan.bound is None and limit and limit.kind == LOSS:  # a single node, and no failure was requested
             limit = None
         answer = removal_to_sizing(
             plan, nodes, tolerance, summarise_placement(placed, notes).with_change(state, plan.state), prices
         )
         jobs = set[str]().union(*find_running_jobs(state, [nodes[node].name for node in plan.nodes]).values())
-        return replace(answer, limit=limit, interrupted_jobs=tuple(sorted(jobs)), refusal=plan.refusal)
+        return replace(
+            answer,
+            limit=limit,
+            interrupted_jobs=tuple(sorted(jobs)),
+            refusal=plan.refusal,
+            verification=plan.verification,
+        )
 
     def _plan_addition(self, tolerance: FailureTolerance, notes: list[Note]) -> Sizing:
         """Find the cheapest nodes to add so that *tolerance* is survived."""
         costs, prices = _node_costs([pool.node for pool in self._pools.pools], notes)
         result = MixSearch(self._pools, self._probe, costs=costs, survive=tolerance, ignored=self._ignored).run()
         notes += _notes_on_disks(self._pools.pools, self._probe)
-        answer = addition_to_sizing(result, self._pools, tolerance, notes, prices)
+        verification = None if self._pools.present else self._verify_new_cluster(result, tolerance)
+        answer = replace(addition_to_sizing(result, self._pools, tolerance, notes, prices), verification=verification)
         if answer.state is None or result.scheduled is None or result.is_interrupted:
             return answer
         finder = LimitFinder(answer.state, self._case.profile, tolerance, self._ignored)
@@ -192,6 +224,26 @@ class _PoolSearch:
             probe.state.pod_key(pod) in waiting for group in unpinned for pod in group.pods
         )
         return replace(answer, limit=limit, keeps_room=reserves_capacity)
+
+    def _verify_new_cluster(self, result: MixSearchResult, tolerance: FailureTolerance) -> Verification | None:
+        """Verify the nodes that replace today's. If a few more of them avoid a new violation, put that in *result*."""
+        if self._verifier is None or result.scheduled is None or result.is_interrupted:
+            return None
+        counts, first = list(result.scheduled), None
+        for _ in range(1 + MAX_EXTRA_NODES):
+            case = self._pools.case(counts)
+            verification = self._verifier.verify(self._verifier.prepare(case), tolerance)
+            if not verification.added:
+                if first:
+                    result.scheduled, result.placed = tuple(counts), place_case(case)
+                    result.packed = result.packing = result.runner_up = None
+                return verification
+            first = first or verification
+            growable = [index for index, pool in enumerate(self._pools.pools) if 0 < counts[index] < pool.max_nodes]
+            if not growable:
+                break
+            counts[min(growable, key=counts.__getitem__)] += 1
+        return first
 
 
 def _describe_rejected_replacements(state: ClusterState | None) -> dict[str, str]:

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.binpacking.kinds import FailureTolerance
+from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes, reschedule_stranded_pods
@@ -24,6 +25,7 @@ from gxsim.analysis.size.limit import SizeLimit, surviving_nodes
 from gxsim.analysis.size.mix_search import Counts, MixSearchResult
 from gxsim.analysis.size.node_removal_search import RemovalPlan
 from gxsim.analysis.size.pools import NodePool, NodePools
+from gxsim.analysis.size.verification import Verification, Violation
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import Overuse, UsageCoverage
 from gxsim.loader.case import Case
@@ -95,6 +97,14 @@ class Sizing(CommandResult):
         The HPAs whose maxReplicas must be raised to run the replicas of the plan.
     requests, usage, with_old_requests
         With ``usage=True``: the new requests, the number of pods with known usage, and the result without right-sizing.
+    patches, withheld
+        The patches that set the new requests, and the violations for which other requests stay as they are.
+    verification : Verification or None
+        What a saving was checked under, as in the table ``checks``.
+    load_factors : tuple of float, or None
+        The multiple of today's load that the cluster carries with all nodes up, before and after a saving.
+    currencies : tuple of str
+        The currencies of the shapes to choose from. With several, the plan only has the fewest nodes.
     resilience, levels
         With ``resilience=True``, a table with one row per failure, and the full result for each row by its name.
     """
@@ -129,14 +139,20 @@ class Sizing(CommandResult):
     requests: Table | None = None
     usage: UsageCoverage | None = None
     with_old_requests: "Sizing | None" = field(default=None, repr=False)
+    patches: tuple[Patch, ...] = ()
+    withheld: tuple[Violation, ...] = field(default=(), repr=False)
+    verification: Verification | None = field(default=None, repr=False)
+    load_factors: tuple[float, float] | None = None
+    currencies: tuple[str, ...] = ()
+    planned: Case | None = field(default=None, repr=False, compare=False)  # the input with the nodes to add
     resilience: Table | None = None
     levels: Mapping[str, "Sizing"] = field(default_factory=dict, repr=False)
     case: Case | None = field(default=None, repr=False, compare=False)  # the input, before any change
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        devices = self.devices
-        return {**super(Sizing, self).tables, **({devices.name: devices} if devices else {})}
+        further = self.devices, self.verification.table if self.verification else None
+        return {**super(Sizing, self).tables, **{table.name: table for table in further if table}}
 
     @property
     def devices(self) -> Table | None:
@@ -162,9 +178,11 @@ class Sizing(CommandResult):
             is_blocked=self.state is None,
             is_degraded=not self.passed,
             is_at_risk=self.needs_nodes or self.lacks_n_minus_1 or bool(self.replica_caps or self.overload),
-            is_uncertain=self.lacks_usage,
+            is_uncertain=self.lacks_usage or len(self.currencies) > 1,
             has_warnings=self.overuse is not None or self.is_interrupted or bool(self.new_architectures),
         )
+        if self.verification:
+            verdict = max(verdict, self.verification.verdict)
         return qualify_verdict(verdict, self.beginning.gaps)
 
     @property
@@ -313,6 +331,8 @@ def addition_to_sizing(
         state=reschedule_stranded_pods(placed.state, placed.case.profile) if result.scheduled else None,
         is_priced=bool(prices),
         price_dates=_price_dates(pool.node for pool in pools.pools),
+        currencies=tuple(sorted({price.currency for pool in pools.pools if (price := checked_price(pool.node))})),
+        planned=placed.case,
         bound=result.bound,
         counts=tuple(map(int, result.scheduled or ())),
         shortage=result.shortage,

@@ -2,9 +2,11 @@
 
 import math
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
+
+import numpy as np
 
 from gxsim.analysis.core.edit import Edit, Patch
 from gxsim.analysis.edits.edits import WORKLOADS
@@ -26,10 +28,13 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.hpa import UTILIZATION, HorizontalPodAutoscaler
+from gxsim.model.k8s.metrics import CpuSeries
 from gxsim.model.k8s.pod import Container
 
 MARGIN = 1.25  # assumed ratio of a new request to the usage
-KEEP_FOR_PEAK = "stays"  # the advice for a memory request that only a peak justifies
+KEEP_FOR_PEAK = "stays"  # the advice for a request that only a peak justifies
+DAY_S = 86_400
+MAX_SCALE_DOWN_RATIO = 0.85  # of usage to target; an HPA ignores ratios from 0.9, its default tolerance
 MEBIBYTE = 2**20
 ROUNDING_STEPS = {"cpu": 10, "memory": 16 * MEBIBYTE}  # requests are rounded up to these millicores and bytes
 Requests = dict[str, dict[str, int]]  # by resource and container
@@ -67,10 +72,15 @@ class RightSizing:
     usage: UsageCoverage
 
     @property
+    def patches(self) -> tuple[Patch, ...]:
+        return tuple(
+            requests_patch(resize.workload, resize.requests, ("Fix: right-size requests",)) for resize in self.resizes
+        )
+
+    @property
     def edits(self) -> list[Edit]:
         """One edit that sets all new requests, or none if they are right already."""
-        patches = [requests_patch(resize.workload, resize.requests) for resize in self.resizes]
-        return [Edit.from_patches("right-size requests", patches)] if patches else []
+        return [Edit.from_patches("right-size requests", self.patches)] if self.resizes else []
 
     @property
     def table(self) -> Table:
@@ -78,8 +88,8 @@ class RightSizing:
         return NEW_REQUESTS.table(map(_build_row, self.resizes))
 
 
-def plan_right_sizing(placed: Placed) -> RightSizing:
-    """Lower the requests that are far above usage, and raise those below it.
+def plan_right_sizing(placed: Placed, kept: Collection[str] = ()) -> RightSizing:
+    """Lower the requests that are far above usage, and raise those below it, except in the workloads *kept*.
 
     Workloads that an operator manages keep theirs. So does the memory of a workload that was OOMKilled, whose real peak
     was never measured.
@@ -87,13 +97,13 @@ def plan_right_sizing(placed: Placed) -> RightSizing:
     state, configured = placed.state, placed.case.model.usage
     cluster = state.cluster
     editable = (workload for workload in cluster.workloads if workload.kind in WORKLOADS and not check_edit(workload))
-    workloads = {workload.key: workload for workload in editable}
+    workloads = {workload.key: workload for workload in editable if workload.key not in kept}
     hpas, oom_killed = {hpa.target: hpa for hpa in cluster.autoscalers}, set(_find_oom_killed(cluster))
     resizes = []
     for usage in request_advice(state, configured).rows():
         if (workload := workloads.get(usage["workload"])) is None:
             continue
-        row = with_peak(usage, cluster.measured.max_memory_bytes.get(workload.key, 0))
+        row = with_peaks(usage, cluster, hpas.get(workload.full_key))
         if workload.key in oom_killed and row["memory_advice"] == LOWER:
             row["memory_advice"] = KEEP_FOR_PEAK
         if requests := propose_requests(workload, row, hpas.get(workload.full_key), advice=(LOWER, RAISE)):
@@ -108,14 +118,34 @@ def _find_oom_killed(cluster: Cluster) -> Iterator[str]:
             yield from owning_workloads(pod, parents)
 
 
-def with_peak(row: Mapping[str, Any], peak_bytes: int) -> dict[str, Any]:
-    """Add the peak memory to a usage *row*, and withdraw the advice to lower memory if the peak needs it.
+def with_peaks(row: Mapping[str, Any], cluster: Cluster, hpa: HorizontalPodAutoscaler | None) -> dict[str, Any]:
+    """Add the peaks per pod to a usage *row*, and withdraw the advice to lower a request that they need.
 
-    A pod that lacks CPU during a peak is only slow. One that lacks memory is evicted or killed.
+    A pod that lacks CPU is only slow, so a CPU peak counts if it recurs. One that lacks memory is evicted or killed.
     """
+    peak_bytes = cluster.measured.max_memory_bytes.get(row["workload"], 0)
     peak_bytes = max(peak_bytes, row["usage_memory_bytes"], reference_usage(row, "memory_bytes"))
-    is_needed = row["memory_advice"] == LOWER and row["requests_memory_bytes"] <= MAX_REQUEST_TO_USAGE * peak_bytes
-    return {**row, "peak_bytes": peak_bytes, "memory_advice": KEEP_FOR_PEAK if is_needed else row["memory_advice"]}
+    peak_milli, quiet_milli = float(reference_usage(row, "cpu_milli")), 0.0
+    if series := cluster.measured.cpu_series.get(row["workload"]):
+        series = series.for_replicas(row["pods"])
+        assert series.pods is not None
+        pod_milli = series.total_milli / np.maximum(series.pods, 1)
+        quiet_milli = float(pod_milli.min())
+        if hpa and _hpa_request_ratio(hpa, "cpu"):  # more replicas carry the peak
+            pod_milli = series.total_milli / hpa.max_replicas
+        peak_milli = max(peak_milli, _find_recurring_peak(CpuSeries(times_s=series.times_s, total_milli=pod_milli)))
+    extended = {**row, "peak_bytes": peak_bytes, "peak_milli": peak_milli, "quiet_milli": quiet_milli}
+    for (amount, (_, resource, _)), peak in zip(RESOURCES.items(), (peak_milli, peak_bytes), strict=True):
+        if row[f"{resource}_advice"] == LOWER and row[f"requests_{amount}"] <= MAX_REQUEST_TO_USAGE * peak:
+            extended[f"{resource}_advice"] = KEEP_FOR_PEAK
+    return extended
+
+
+def _find_recurring_peak(series: CpuSeries) -> float:
+    """Return the highest usage that two days reach, or that of the busy time, which may recur beyond the series."""
+    _, firsts = np.unique((series.times_s - series.times_s[0]) // DAY_S, return_index=True)
+    daily_milli = np.sort(np.maximum.reduceat(series.total_milli, firsts))
+    return max(series.find_busy_time()[1], float(daily_milli[:-1].max(initial=0.0)))
 
 
 def propose_requests(
@@ -127,16 +157,19 @@ def propose_requests(
 ) -> Requests:
     """Compute the requests that the usage *row* calls for, where its advice is among *advice*.
 
-    The target is ``MARGIN`` times the usage (the peak, for memory). Under an *hpa* with a utilization target, it is the
-    request at which the usage meets that target, because a lower one would only add replicas.
+    The target is ``MARGIN`` times the peak. Under an *hpa* with a utilization target, it is the request at which the
+    peak meets that target, because a lower one would only add replicas. The HPA must also be able to scale down.
     """
     proposed = Requests()
     for amount, (_, resource, _) in RESOURCES.items():
         if (direction := row[f"{resource}_advice"]) not in advice:
             continue
-        used = row["peak_bytes"] if resource == "memory" else reference_usage(row, amount)
+        used = row["peak_bytes"] if resource == "memory" else row["peak_milli"]
         ratio = _hpa_request_ratio(hpa, resource) or MARGIN
         total = max(ratio, 1.0) * used if resource == "memory" else ratio * used
+        if hpa and _hpa_request_ratio(hpa, resource) and (resource == "memory" or direction == LOWER):
+            quiet = reference_usage(row, amount) if resource == "memory" else row["quiet_milli"]
+            total = max(total, ratio * quiet / _find_scale_down_ratio(hpa))
         if changed := _divide_request(workload.template.containers, resource, total, is_raise=direction == RAISE):
             proposed[resource] = changed
     return proposed
@@ -147,6 +180,15 @@ def _hpa_request_ratio(hpa: HorizontalPodAutoscaler | None, resource: str) -> fl
     metrics = hpa.metrics if hpa else ()
     targets = [metric.target for metric in metrics if (metric.name, metric.target_type) == (resource, UTILIZATION)]
     return 100 / min(targets) if targets else None
+
+
+def _find_scale_down_ratio(hpa: HorizontalPodAutoscaler) -> float:
+    """Return the ratio of usage to target up to which *hpa* returns to its minimum.
+
+    It wants ceil(replicas * ratio) pods, so the last step down is the hardest.
+    """
+    fewest = max(hpa.min_replicas, 1)
+    return min(fewest / (fewest + 1), MAX_SCALE_DOWN_RATIO)
 
 
 def _divide_request(containers: Sequence[Container], resource: str, total: float, *, is_raise: bool) -> dict[str, int]:

@@ -1,7 +1,7 @@
 """Find the cheapest nodes to add for a set of workloads, or the existing nodes that can be removed."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -9,17 +9,23 @@ from pathlib import Path
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.rollout import roll_out
+from gxsim.analysis.headroom.load_limits import find_load_factor
 from gxsim.analysis.size.changes import ChangedInput, change_input, without_new_nodes
 from gxsim.analysis.size.feasibility import find_overload
 from gxsim.analysis.size.pools import load_shapes
 from gxsim.analysis.size.problem import NO_ZONE, SizingProblem
 from gxsim.analysis.size.resilience_table import add_resilience_table
 from gxsim.analysis.size.result import Sizing
+from gxsim.analysis.size.verification import SavingsVerifier, Violation
+from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import accepts_in_memory
+from gxsim.model.base.notes import Action
 from gxsim.util.gc_tuning import collector_paused
+
+MAX_WITHHELD = 3  # workloads that keep their requests one by one, before all do
 
 
 @collector_paused()
@@ -41,6 +47,8 @@ def size(
     max_replicas: bool = False,
     new_nodes: bool = False,
     resilience: bool = False,
+    suite: SuiteInput = None,
+    max_downtime: str | float | None = None,
     node_shapes: str | Sequence[str] = (),
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
@@ -51,6 +59,9 @@ def size(
 
     If the input's nodes are enough, find those that can be removed instead. If prices are missing or in different
     currencies, the number of nodes is minimised.
+
+    The plan holds the recorded peak. A saving is offered only if it adds no outage, overload or missed target, in
+    simulated failures and in a replay of the usage.
 
     Parameters
     ----------
@@ -77,6 +88,8 @@ def size(
         Plan a new cluster, without the input's nodes.
     resilience : bool, default False
         Add the ``resilience`` table and its plot: the cost of surviving no failure, one node, two nodes and a zone.
+    suite, max_downtime : optional
+        Recovery targets that a saving must keep, as for ``survive``.
     node_shapes, scheduler, variables, strict : optional
         See ``place``.
     autoscaling : bool, default True
@@ -120,24 +133,56 @@ def size(
     changes = {name: as_list(value) for name, value in given.items()}
     change = partial(change_input, case, changes, variables, max_replicas=max_replicas, strict=strict)
 
-    def solve(changed: ChangedInput, *, with_levels: bool) -> Sizing:
-        if not (texts or changed.case.cluster.nodes):
-            example = Argument("shape", "m6i.xlarge")
-            raise ScenarioError("size", "the input has no node; give a shape, such as ", example)
-        problem = SizingProblem(changed.case, texts, new_nodes=new_nodes)
+    today = change()
+    if not (texts or today.case.cluster.nodes):
+        raise ScenarioError("size", "the input has no node; give a shape, such as ", Argument("shape", "m6i.xlarge"))
+    targets = resolve_suite(case, suite, max_downtime)
+    verifier = SavingsVerifier(today.case, targets) if today.case.cluster.nodes else None
+
+    def solve(changed: ChangedInput, *, with_levels: bool = resilience) -> Sizing:
+        problem = SizingProblem(changed.case, texts, verifier, new_nodes=new_nodes)
         if (answer := problem.solve(tolerance)) is None:
             raise ScenarioError(Argument("survive", "zone"), f"{NO_ZONE}; give one, such as zone=a")
         answer = replace(answer, grown=changed.grown, replica_caps=changed.caps, is_loss_asked=any(tolerance))
         answer = _with_overload(answer, changed.case)
+        is_resized = changed.right_sizing and changed.right_sizing.resizes
+        if (is_resized or targets.has_targets) and verifier and answer.state and not answer.verification:
+            planned = verifier.prepare(answer.planned or changed.case)
+            answer = replace(answer, verification=verifier.verify(planned, answer.survive))
         return add_resilience_table(answer, problem) if with_levels and not answer.is_interrupted else answer
 
-    changed = change(right_size=usage)
-    answer = replace(solve(changed, with_levels=resilience), case=case)
-    if (right_sizing := changed.right_sizing) is None:
-        return answer
-    is_compared = right_sizing.resizes and not answer.is_interrupted
-    unchanged = solve(change(), with_levels=False) if is_compared else None
-    return replace(answer, requests=right_sizing.table, usage=right_sizing.usage, with_old_requests=unchanged)
+    answer = _right_size(lambda kept: change(right_size=True, kept=kept), solve) if usage else solve(today)
+    if answer.requests and not answer.is_interrupted:
+        answer = replace(answer, with_old_requests=solve(today, with_levels=False))
+    if usage or answer.verification:
+        answer = replace(answer, beginning=answer.beginning.touching(Action.MEASURE))
+    if verifier and answer.verification and answer.state:
+        before = find_load_factor(verifier.today.peak.state, case.model, case.profile)
+        after = find_load_factor(answer.state, case.model, case.profile)
+        answer = replace(answer, load_factors=None if before is None or after is None else (before, after))
+    return replace(answer, case=case)
+
+
+def _right_size(change: Callable[[Collection[str]], ChangedInput], solve: Callable[[ChangedInput], Sizing]) -> Sizing:
+    """Size the cluster with new requests. While they add a violation, more workloads keep theirs.
+
+    *change* right-sizes all but the given workloads.
+    """
+    kept: set[str] = set()
+    withheld: list[Violation] = []
+    while True:
+        changed = change(kept)
+        answer, plan = solve(changed), changed.right_sizing
+        assert plan is not None
+        added = answer.verification.added if answer.verification else None
+        if added is None or not plan.resizes:
+            return replace(
+                answer, requests=plan.table, usage=plan.usage, patches=plan.patches, withheld=tuple(withheld)
+            )
+        withheld.append(added)
+        resized = {resize.workload.key for resize in plan.resizes}
+        is_culprit_known = added.impact.name in resized and len(withheld) <= MAX_WITHHELD
+        kept |= {added.impact.name} if is_culprit_known else resized
 
 
 def _with_overload(answer: Sizing, case: Case) -> Sizing:

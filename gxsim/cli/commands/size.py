@@ -5,9 +5,11 @@ from typing import Annotated
 
 import typer
 
+from gxsim.cli.common.advice import write_patches
 from gxsim.cli.common.capacity import PageFolder, show_capacity
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import Files, NoAutoscaling, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.shell_command import command_words
 
@@ -38,6 +40,8 @@ def size(
     plot: Annotated[
         Path | None, typer.Option("--plot", help="Draw --resilience to this .svg, .png or .pdf file.")
     ] = None,
+    suite: Suites = None,
+    max_downtime: MaxDowntime = None,
     out: PageFolder = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
@@ -50,8 +54,8 @@ def size(
 ) -> None:
     """Find the cheapest nodes that fit all pods.
 
-    Shows how many nodes to add, or which can be removed. Every plan is verified with the simulated kube-scheduler.
-    With --usage, shows the nodes and money that right-sized requests free.
+    Shows how many nodes to add, or which can be removed. Every saving is verified with simulated failures at the
+    recorded peak, and with a replay. With --usage, requests are right-sized first, and --out writes their patches.
 
     Exits with 1 if no number of these nodes lets all pods run within the limits of their node pools.
     """
@@ -72,6 +76,8 @@ def size(
         max_replicas=max_replicas,
         new_nodes=new_nodes,
         resilience=resilience or plot is not None,
+        suite=suite,
+        max_downtime=max_downtime,
         node_shapes=node_shape or (),
         scheduler=scheduler_config,
         variables=variables_of(set_var),
@@ -82,9 +88,22 @@ def size(
         from gxsim.report.charts.picture_file import write_picture
 
         write_picture(result.plot, plot)
-    options = [*command_words([], {"--shape": shape, "--shapes": [shapes], "--growth": growth})[1:]]
+    options = [
+        *command_words(
+            [],
+            {
+                "--shape": shape,
+                "--shapes": [shapes],
+                "--growth": growth,
+                "--suite": suite,
+                "--max-downtime": [max_downtime],
+            },
+        )[1:]
+    ]
     options += [flag for flag, is_set in (("--usage", usage), ("--max-replicas", max_replicas)) if is_set]
     is_changed = any(changes.values()) or max_replicas or bool(result.requests)
     assert result.case is not None
     show_capacity(result, size_answer(result, options, is_changed=is_changed), result.case, out, view)
+    if out is not None and usage:
+        write_patches(result.patches, out, result.case)
     raise typer.Exit(0 if result.passed else 1)

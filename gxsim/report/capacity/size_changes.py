@@ -1,6 +1,6 @@
 """Report what a plan of ``size`` changes besides nodes: requests and the maxReplicas of HPAs."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from gxsim.analysis.edits.replica_growth import ReplicaCap, describe_raising_maximum
 from gxsim.analysis.size.result import Sizing
@@ -10,7 +10,7 @@ from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Fix
 from gxsim.report.common.gaps import ADD_USAGE
 from gxsim.report.text.formatting import counted
-from gxsim.report.text.grid import Grid, headings, row
+from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.units import human_bytes, human_cpu
 
 NO_USAGE = "Requests cannot be right-sized: no pod usage was measured."
@@ -37,11 +37,13 @@ def right_sizing_fixes(result: Sizing) -> Iterator[Fix]:
     if result.lacks_usage:
         yield Fix(ADD_USAGE)
     elif result.requests:
-        yield Fix(f"First set the new requests of {counted(len(result.requests), 'workload')} (-v lists them).")
+        yield Fix(f"First set the new requests of {counted(len(result.requests), 'workload')}; --out writes patches.")
 
 
 def right_sizing_facts(result: Sizing) -> Iterator[str]:
-    """Yield where the usage behind the new requests is thin."""
+    """Yield where the usage behind the new requests is thin, and why others are withheld."""
+    for violation in result.withheld[-1:]:
+        yield f"{'Some requests' if result.requests else 'Requests'} stay as they are; otherwise {violation}."
     if result.requests and (thin := sum(not known for known in result.requests.columns["has_history"])):
         samples = f"a single sample, or fewer than {MIN_P95_SAMPLES}"
         yield f"Usage of {counted(thin, 'workload')} is {samples}. Check that peaks are no higher."
@@ -53,13 +55,19 @@ def requests_grids(result: Sizing) -> Iterator[Grid]:
     """Yield the table of old and new requests, if the plan changes any."""
     if not result.requests:
         return
-    cpu, memory = ("cpu_milli", "new_cpu_milli"), ("memory_bytes", "new_memory_bytes", "peak_memory_bytes")
     rows = tuple(
         row(
-            entry["workload"], *(human_cpu(entry[name]) for name in cpu), *(human_bytes(entry[name]) for name in memory)
+            entry["workload"],
+            _format_change(entry["cpu_milli"], entry["new_cpu_milli"], human_cpu),
+            _format_change(entry["memory_bytes"], entry["new_memory_bytes"], human_bytes),
+            human_bytes(entry["peak_memory_bytes"]),
         )
         for entry in result.requests.rows()
     )
-    legend = "-o csv --table requests has the options that set them."
-    columns = headings(NEW_REQUESTS, "workload", *cpu, *memory)
-    yield Grid(name=NEW_REQUESTS.name, title="New requests per pod", legend=legend, columns=columns, rows=rows)
+    titles = ("Workload", "CPU request", "Memory request", "Peak memory")
+    columns = tuple(Heading(title, keep_if_constant=True) for title in titles)
+    yield Grid(name=NEW_REQUESTS.name, title="New requests per pod", columns=columns, rows=rows)
+
+
+def _format_change(old: int, new: int, format_amount: Callable[[int], str]) -> str:
+    return format_amount(old) if old == new else f"{format_amount(old)} → {format_amount(new)}"

@@ -156,6 +156,8 @@ def _facts(result: Improvements, pauses: Sequence[Row]) -> Iterator[str]:
         yield f"No fix yet for {counted(len(unfixed), 'outage')}: {listed([*map(name_in, unfixed)], 2)}."
     if pauses:
         yield f"Only paused (background), with a fix under -v: {listed([*map(_target, pauses)], 2)}."
+    if checked := [gain["checked"] for gain in result.gains.rows() if gain["goal"] == PRICE]:
+        yield f"The best saving adds no outage or overload in {checked[0]}."
     if result.is_by_usage and result.too_low:
         yield f"Usage exceeds the requests of {listed(result.too_low, 2)}; see gxsim headroom --usage."
     if result.unready:

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.placement.cost import is_spot_at_list_price
 from gxsim.analysis.size.feasibility import Shortage, enumerate_failures
 from gxsim.analysis.size.limit import RESOURCE, RULE, requested_shares, surviving_nodes
 from gxsim.analysis.size.pool_limits import CLUSTER_NODES
@@ -34,7 +35,9 @@ from gxsim.report.capacity.size_changes import (
     right_sizing_fixes,
 )
 from gxsim.report.capacity.size_levels import limit_label, resilience_grid
+from gxsim.report.capacity.verification import describe_problems, verification_facts
 from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences, resource_label, short_refusal
 from gxsim.report.text.formatting import counted, listed, plural
@@ -53,10 +56,18 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
     *options* are the CLI flags of this run, which a suggested ``gxsim size`` repeats. *is_changed* means that replica
     counts were overridden, so no drain of the current cluster is suggested.
     """
-    obstacles = [*_obstacles(result), *describe_overload(result.overload), *describe_caps(result.replica_caps)]
+    obstacles = [
+        *_obstacles(result),
+        *describe_overload(result.overload),
+        *describe_caps(result.replica_caps),
+        *describe_problems(result.verification),
+    ]
     headline, facts = _headline(result), list(_facts(result))
     if result.overload:
         headline, facts = f"By requests: {headline}", [*shortfall_facts(result.overload), *facts]
+    if len(result.currencies) > 1 and result.state is not None:
+        headline = f"By node count: {headline}"
+        obstacles.append(f"The cheapest plan is unknown: prices are in {listed([*filter(None, result.currencies)])}.")
     if obstacles and result.state is not None:
         headline, *facts = [obstacles[0], headline, *obstacles[1:], *facts]
     elif result.lacks_usage and result.verdict is Verdict.UNKNOWN:
@@ -77,7 +88,7 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
         next_command=_next_command(result, options, is_changed),
         caveats=list(_caveats(result)),
         details=lambda: [
-            *requests_grids(result),
+            *(requests_grids(result) if result.resilience or not _has_plan(result) else ()),
             _plans_grid(result),
             _risks_grid(result),
             *device_grids(result.devices),
@@ -200,12 +211,18 @@ def _monthly_price(nodes: Rows) -> str:
 
 def _facts(result: Sizing) -> Iterator[str]:
     yield from overuse_sentences(result.overuse)
+    if result.requests and (removed := result.rows_of(REMOVED)):
+        yield f"Nodes to remove: {listed([node['shape'] for node in removed], 6)}."
+    yield from verification_facts(result.verification)
+    if result.load_factors:
+        before, after = result.load_factors
+        yield f"Load headroom with all nodes up: {before:g}x → {after:g}x."
     if architectures := result.new_architectures:
         types, names = join_names([*architectures], 40), listed(sorted({*architectures.values()}))
         yield f"{types} {plural(len(architectures), 'is', 'are')} {names}. Check that every image supports {names}."
     if result.with_old_requests:
         yield _old_requests_fact(result.with_old_requests)
-    elif result.usage and result.usage.known and not result.requests:
+    elif result.usage and result.usage.known and not (result.requests or result.withheld):
         yield "Right-sizing changes no request."
     yield from right_sizing_facts(result)
     if result.state is not None:
@@ -261,7 +278,8 @@ def _removal_facts(result: Sizing) -> Iterator[str]:
         return
     nodes = "The remaining nodes" if result.rows_of(REMOVED) else "These nodes"
     scope = " (movable pods only)" if result.waiting_pods else ""
-    yield f"{nodes} have capacity for {_failures(result)}{scope}."
+    if not result.verification:
+        yield f"{nodes} have capacity for {_failures(result)}{scope}."
     if result.is_proven:
         return
     if result.refusal:
@@ -282,6 +300,8 @@ def _fixes(result: Sizing) -> Iterator[Fix]:
             yield Fix(f"First lower the minimum of node pool {limit['pool']} from {old} to {new}.")
         elif result.state is None:
             yield Fix(f"Raise the limit of node pool {limit['pool']} from {old} to {new}.")
+    if len(result.currencies) > 1:
+        yield Fix("Give every --shape its price in one currency, such as price=0.38USD.")
     if result.unattached:
         yield Fix("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
     if len(result.beginning.refused):
@@ -363,23 +383,34 @@ def _caveats(result: Sizing) -> Iterator[str]:
     if _ineffective_zone_spreads(state):
         yield "All nodes are in one zone, so zone spread has no effect."
     if any(result.survive) or result.resilience:
-        yield "Failures are checked for capacity only; gxsim survive simulates outages."
+        if not result.verification:
+            yield "Failures are checked for capacity only; gxsim survive simulates outages."
         checked = sum(not zone for _, zone in enumerate_failures(state, result.survive))
-        if 0 < checked < math.comb(int(np.count_nonzero(state.node_exists)), result.survive.nodes):
+        if not result.verification and 0 < checked < math.comb(
+            int(np.count_nonzero(state.node_exists)), result.survive.nodes
+        ):
             yield f"Only the {checked} largest node failures were checked."
         if result.not_replaced and not result.is_loss_asked:
             yield f"Pods of {join_names(list(result.not_replaced), 36)} cannot be recreated."
         if pinned := result.waiting_pods:
             yield f"{counted(len(pinned), 'pod')} cannot move to another node."
+    if any(map(is_spot_at_list_price, (*state.nodes, *(result.case.cluster.nodes if result.case else ())))):
+        yield SPOT_ON_DEMAND
     if result.price_dates:
         yield f"Prices are on-demand list prices of {listed(result.price_dates)}, without disks and traffic."
+
+
+def _has_plan(result: Sizing) -> bool:
+    return result.state is not None and not result.lacks_n_minus_1
 
 
 def _main_table(result: Sizing) -> Grid | None:
     if result.resilience:
         return resilience_grid(result)
-    if result.state is None or result.lacks_n_minus_1:
+    if not _has_plan(result):
         return _pending_grid(result.shortage) if result.shortage else None
+    if result.requests:
+        return next(requests_grids(result))
     nodes = result.rows_of(REMOVED if result.is_enough else SCHEDULED)
     rows = tuple(row(entry["shape"], *_amount_cells(entry)) for entry in nodes)
     columns = (Heading("Node to remove" if result.is_enough else "Shape to add"), *_amount_headings())

@@ -1,0 +1,303 @@
+"""Verify a saving before it is offered: it must add no violation at the peak, in a failure, or in a replay.
+
+A violation is an error or a missed recovery target. Today's cluster is simulated only to tell whether one is new. Node
+pools stand still on both sides, because nodes that come back are no saving.
+"""
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from functools import cached_property
+from typing import NamedTuple
+
+from gxsim.analysis.binpacking.kinds import FailureTolerance
+from gxsim.analysis.core.case import with_settled_hpas, without_autoscaling
+from gxsim.analysis.core.failures import MAX_WARM_UP_S, Failure, zone_failures
+from gxsim.analysis.core.replay_case import ReplayPeriod, choose_replay_period, prepare_replay
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.core.verdict import Verdict, derive_verdict
+from gxsim.analysis.core.work_budget import SWEEP_WORK, WorkBudget
+from gxsim.analysis.outage.comparison import find_regressions
+from gxsim.analysis.outage.damage import Damage
+from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
+from gxsim.analysis.outage.impact import Effect, Impact
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.out_of_memory import detect_out_of_memory
+from gxsim.analysis.outage.overloads import overload_impacts
+from gxsim.analysis.targets.assessment import needs_run
+from gxsim.analysis.targets.judge import Judge, Judgement, Status, disruption_of
+from gxsim.analysis.targets.suite import Suite
+from gxsim.loader.case import Case
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.suite import Disruption
+from gxsim.util.units import counted, human_duration, listed
+
+NOISE_S = 120.0  # assumed: on other nodes, a violation that exists today may last this much longer through timing alone
+
+
+class Situation(StrEnum):
+    """What a saving is checked under."""
+
+    PEAK = "peak"
+    NODE = "node"
+    NODES = "nodes"
+    ZONE = "zone"
+    DRAIN = "drain"
+    REPLAY = "replay"
+
+
+CHECKS = TableSchema(
+    "checks",
+    "What the saving was verified under, with node pools standing still. Only if there is a saving",
+    (
+        Column("situation", str, f"One of {', '.join(Situation)}. Failures and drains happen at the peak"),
+        Column("simulated", int, "Runs"),
+        Column("proven", int, "Failures whose outcome is proven without a run"),
+        Column("unknown", int, "Failures or drains whose outcome is unknown"),
+        Column("duration_s", float, "Length of the replay"),
+        Column("violations", int, "Objects with an error or a missed target, including those that have it today"),
+    ),
+    given_by=("gxsim size",),
+)
+_EFFECTS = {
+    Effect.DOWN: "goes down",
+    Effect.AT_RISK: "may go down",
+    Effect.OVERLOADED: "is overloaded",
+    Effect.OUT_OF_MEMORY: "runs out of memory",
+    Effect.PODS_MISSING: "lacks pods",
+    Effect.PENDING: "has Pending pods",
+    Effect.DATA_LOST: "loses data",
+    Effect.BLOCKS_DRAIN: "blocks a drain",
+}
+_NOUNS = {
+    Situation.NODE: "node failure",
+    Situation.NODES: "multi-node failure",
+    Situation.ZONE: "zone failure",
+    Situation.DRAIN: "rolling drain",
+}
+_OCCASIONS = {Situation.PEAK: "at the peak", Situation.DRAIN: "during drain --all", Situation.REPLAY: "in a replay"}
+
+
+class Violation(NamedTuple):
+    """An ``impact`` that is an error or misses its target, and the name of the ``failure`` that causes it, if any."""
+
+    situation: Situation
+    impact: Impact
+    failure: str = ""
+    status: Status = Status.UNTARGETED
+
+    def __str__(self) -> str:
+        effect = _EFFECTS.get(self.impact.effect, "is degraded")
+        if self.impact.is_permanent and self.failure:
+            effect += " until repair"
+        elif self.status is Status.VIOLATED:
+            effect = "misses its recovery target"
+        failure = f"zone {self.failure}" if self.situation is Situation.ZONE else self.failure
+        return f"{self.impact.name} {effect} {_OCCASIONS.get(self.situation, f'without {failure}')}"
+
+
+class Check(NamedTuple):
+    """The ``violations`` in one ``situation``, and how many of its outcomes are simulated, proven and unknown."""
+
+    situation: Situation
+    violations: Sequence[Violation]
+    simulated: int = 1
+    proven: int = 0
+    unknown: int = 0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Verification:
+    """The ``checks`` of a saving. They end at the first violation that it has ``added``, if any."""
+
+    checks: Sequence[Check]
+    added: Violation | None
+    period: ReplayPeriod | None
+    has_targets: bool
+
+    @property
+    def unknown(self) -> int:
+        """The number of failures and drains that may hide a violation."""
+        return sum(check.unknown for check in self.checks)
+
+    @property
+    def scope(self) -> str:
+        """What was checked, such as ``9 node failures and a replay of 7d``."""
+        parts = []
+        for check in self.checks:
+            if check.situation is Situation.REPLAY and self.period:
+                length = human_duration(self.period.duration_s)
+                parts.append(f"a replay of {length}" if self.period.is_whole else f"a replay of the busiest {length}")
+            elif check.situation in _NOUNS and check.simulated + check.proven:
+                parts.append(counted(check.simulated + check.proven, _NOUNS[check.situation]))
+        return listed(parts, len(parts)) if parts else "a run without failures"
+
+    def names_with(self, status: Status) -> list[str]:
+        """List the objects whose target has *status*."""
+        violations = (violation for check in self.checks for violation in check.violations)
+        return sorted({violation.impact.name for violation in violations if violation.status is status})
+
+    @property
+    def verdict(self) -> Verdict:
+        """AT_RISK if a violation is new or a target is missed, and UNKNOWN if either may be so."""
+        return derive_verdict(
+            is_at_risk=bool(self.added or self.names_with(Status.VIOLATED)),
+            is_uncertain=bool(self.unknown or self.names_with(Status.UNDECIDED)),
+        )
+
+    @property
+    def table(self) -> Table:
+        """The table ``checks``."""
+        return CHECKS.table(
+            {
+                **check._asdict(),
+                "situation": check.situation.value,
+                "duration_s": self.period.duration_s if self.period and check.situation is Situation.REPLAY else None,
+                "violations": len({violation.impact.object for violation in check.violations}),
+            }
+            for check in self.checks
+        )
+
+
+class CheckedCluster:
+    """One cluster and its checks, which are simulated on first use."""
+
+    def __init__(self, case: Case, suite: Suite, period: ReplayPeriod | None):
+        self.case, self._suite, self._period = without_autoscaling(case), suite, period
+        self._budget = WorkBudget()
+
+    @cached_property
+    def peak(self) -> SimulationStart:
+        """The cluster with the replicas of its busy time."""
+        return SimulationStart(with_settled_hpas(self.case))
+
+    @cached_property
+    def _sweep(self) -> FailureSweep:
+        return FailureSweep(self.peak, warm_up_s=MAX_WARM_UP_S)
+
+    @cached_property
+    def judge(self) -> Judge:
+        return Judge(self._suite, self._sweep.classifier)
+
+    def check(
+        self,
+        situation: Situation,
+        survive: FailureTolerance,
+        *,
+        timed: Collection[ObjectRef] = (),
+        most: int | None = None,
+    ) -> Check:
+        """Find the violations in *situation*, or in only its *most* riskiest failures.
+
+        An outage of the objects *timed* counts only if it is simulated, so that its length is known.
+        """
+        match situation:
+            case Situation.PEAK:
+                return self._at_peak
+            case Situation.DRAIN:
+                return self._in_upgrade
+            case Situation.REPLAY:
+                return self._in_replay
+
+        def is_wanted(damage: Damage) -> bool:
+            is_timed = any(impact.object in timed for impact in damage.impacts)
+            return is_timed or (bool(self._suite) and needs_run(self.judge, damage))
+
+        damages = self._sweep.cover(self._list_failures(situation, survive)[:most], self._budget, is_wanted)
+        violations: list[Violation] = []
+        for damage in damages:
+            impacts = [impact for impact in damage.impacts if damage.is_simulated or impact.object not in timed]
+            judgements = self.judge.judge(impacts, disruption_of(damage.failure.kind))
+            if situation is Situation.ZONE and not survive.zone:
+                judgements = tuple(judgement for judgement in judgements if judgement.target)
+            violations += _find_violations(situation, judgements, damage.failure.name)
+        simulated, proven = sum(d.is_simulated for d in damages), sum(d.is_proven for d in damages)
+        return Check(situation, violations, simulated, proven, len(damages) - simulated - proven)
+
+    def _list_failures(self, situation: Situation, survive: FailureTolerance) -> list[Failure]:
+        if situation is Situation.ZONE:
+            return zone_failures(self.peak.state, include_only_zone=True)
+        size = 1 if situation is Situation.NODE else survive.nodes
+        return self._sweep.rank(self._sweep.node_sets(size, MAX_EXHAUSTIVE))
+
+    @cached_property
+    def _at_peak(self) -> Check:
+        run = ObservedRun(self.peak, self._sweep.baseline, 0.0)
+        overloads = overload_impacts(run.case, run.timeline, self._sweep.begin_s)
+        counted = [replace(impact, is_preexisting=False) for impact in overloads]
+        return self._check_impacts(Situation.PEAK, [*counted, *detect_out_of_memory(run)])
+
+    @cached_property
+    def _in_upgrade(self) -> Check:
+        from gxsim.analysis.drain.targets import judge_upgrade  # start-up time
+
+        upgrade = judge_upgrade(self.peak.case, self.judge)
+        violations = [*_find_violations(Situation.DRAIN, upgrade.judgements)]
+        return Check(Situation.DRAIN, violations, unknown=int(upgrade.is_incomplete))
+
+    @cached_property
+    def _in_replay(self) -> Check:
+        from gxsim.analysis.run.replay import replay  # start-up time
+
+        case = replace(self.case, scenario=replace(self.case.scenario, faults=(), expect=()))
+        return self._check_impacts(Situation.REPLAY, replay(prepare_replay(case, self._period)).impacts)
+
+    def _check_impacts(self, situation: Situation, impacts: Iterable[Impact]) -> Check:
+        return Check(situation, [*_find_violations(situation, self.judge.judge(impacts, None))])
+
+
+def _find_violations(situation: Situation, judgements: Iterable[Judgement], failure: str = "") -> Iterator[Violation]:
+    for judgement in judgements:
+        if judgement.verdict > Verdict.WARNING:
+            impact = replace(judgement.impact, severity=judgement.verdict) if judgement.fails else judgement.impact
+            yield Violation(situation, impact, failure, judgement.status)
+
+
+class SavingsVerifier:
+    """Compares cheaper versions of the cluster *today* with it. Raises ScenarioError if a target matches nothing."""
+
+    def __init__(self, today: Case, suite: Suite):
+        self._suite, self._period = suite, choose_replay_period(today, SWEEP_WORK)
+        self.today = self.prepare(today)
+        if suite.targets:
+            self.today.judge.check_targets()
+
+    def prepare(self, case: Case) -> CheckedCluster:
+        return CheckedCluster(case, self._suite, self._period)
+
+    def verify(self, changed: CheckedCluster, survive: FailureTolerance) -> Verification:
+        """Check *changed* under the failures that *survive* or the targets name, and then in a replay."""
+        checks, added = [], None
+        for situation in self._list_situations(survive):
+            check = changed.check(situation, survive, most=1)  # Most proposals that fail do so here.
+            if not (added := self._find_added(check, survive)):
+                check = changed.check(situation, survive)
+                added = self._find_added(check, survive)
+            checks.append(check)
+            if added:
+                break
+        return Verification(checks=checks, added=added, period=self._period, has_targets=self._suite.has_targets)
+
+    def _list_situations(self, survive: FailureTolerance) -> list[Situation]:
+        applies = {
+            Situation.PEAK: True,
+            Situation.NODE: survive.nodes > 0 or self._suite.asks_about(Disruption.NODE),
+            Situation.NODES: survive.nodes > 1,
+            Situation.ZONE: survive.zone or self._suite.asks_about(Disruption.ZONE),
+            Situation.DRAIN: self._suite.asks_about(Disruption.DRAIN),
+            Situation.REPLAY: self._period is not None,
+        }
+        return [situation for situation in Situation if applies[situation]]
+
+    def _find_added(self, check: Check, survive: FailureTolerance) -> Violation | None:
+        """Return the worst violation of *check* that is new or worse than today."""
+        if not check.violations:
+            return None
+        permanent = {violation.impact.object for violation in check.violations if violation.impact.is_permanent}
+        before = [
+            violation.impact for violation in self.today.check(check.situation, survive, timed=permanent).violations
+        ]
+        regressions = find_regressions(before, (violation.impact for violation in check.violations), NOISE_S)
+        worst = max((regression.after for regression in regressions), key=lambda impact: impact.verdict, default=None)
+        return next((violation for violation in check.violations if violation.impact is worst), None)

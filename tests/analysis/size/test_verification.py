@@ -1,0 +1,155 @@
+"""Every saving is verified with failures at the peak and with a replay."""
+
+import random
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.replay_case import WORK_PER_HPA_HOUR, choose_replay_period
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.core.work_budget import WorkBudget
+from gxsim.analysis.edits.revisions import apply_changes
+from gxsim.analysis.run.replay import replay
+from gxsim.analysis.size import verification
+from tests.support import sampling
+from tests.support.answers import assert_fits_screen, screen
+from tests.support.builders import container, deployment, hpa, live
+from tests.support.cases.load import NODES, cpu_hpa, load_cluster, web
+from tests.support.replays import START_UNIX_S, STEP_S
+
+DAY = 86_400 // STEP_S  # samples
+
+
+def usage_csv(memory="100Mi", **milli_by_workload):
+    rows = [
+        f"{START_UNIX_S + sample * STEP_S},shop,{name},{milli:.0f}m,{memory}"
+        for name, series in milli_by_workload.items()
+        for sample, milli in enumerate(series)
+    ]
+    return "\n".join(["time,namespace,workload,cpu,memory", *rows, ""])
+
+
+def wave(low, high):
+    return [*6 * [low], *6 * [(low + high) / 2], *8 * [high], *6 * [low]]
+
+
+def removed(result):
+    return [row["shape"] for row in result.rows_of("remove")]
+
+
+def situations(result):
+    return list(result.tables["checks"].columns["situation"])
+
+
+def test_a_node_stays_if_a_failure_would_overload_the_others(tmp_path):
+    nodes = NODES[:3]
+    case = load_cluster(tmp_path, *web(1500, on=nodes, request="500m", limit=None), nodes=nodes)
+    assert removed(gxsim.size(case)) == []  # one node has 4 CPUs for 4.5
+
+
+@pytest.mark.slow
+def test_a_node_stays_if_a_failure_would_exhaust_memory(tmp_path):
+    objects = web(None, on=NODES[:3], request="100m")
+    case = load_cluster(tmp_path, *objects, nodes=NODES[:4])
+    memory_bytes = int(0.6 * case.cluster.nodes[0].allocatable["memory"])
+    measured = load_cluster(tmp_path, *objects, nodes=NODES[:4], usage=usage_csv(f"{memory_bytes >> 20}Mi", web=[50]))
+    assert (len(removed(gxsim.size(case))), removed(gxsim.size(measured))) == (2, [])
+
+
+@pytest.mark.slow
+def test_the_plan_holds_the_recorded_peak(tmp_path):
+    case = load_cluster(tmp_path, *web(None, on=NODES[:4]), cpu_hpa(30, 50), usage=usage_csv(web=wave(500, 1500)))
+    result = gxsim.size(case)
+    assert len(removed(result)) == 2  # 12 pods take 3 nodes, and one may fail
+    assert (situations(result), result.load_factors) == (["peak", "node", "replay"], (4.0, 2.65))
+    assert_fits_screen(screen(result))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("max_downtime", "count"), [(None, 3), ("10m", 4)])
+def test_a_target_allows_an_overload_that_ends_in_time(tmp_path, max_downtime, count):
+    case = load_cluster(tmp_path, *web(600, request="500m"))  # 4 of the 6 pods carry the load
+    result = gxsim.size(case, max_downtime=max_downtime)
+    assert (len(removed(result)), result.verdict) == (count, Verdict.OK)
+
+
+@pytest.mark.slow
+def test_a_target_that_is_missed_today_is_not_called_ok(tmp_path):
+    case = load_cluster(tmp_path, *web(100, on=NODES[:1]), nodes=NODES[:3])
+    result = gxsim.size(case, max_downtime="1m")
+    assert (len(removed(result)), result.verdict) == (1, Verdict.AT_RISK)
+
+
+@pytest.mark.slow
+def test_a_saving_beyond_the_work_budget_is_unknown(tmp_path, monkeypatch):
+    monkeypatch.setattr(verification, "WorkBudget", lambda: WorkBudget(0))
+    assert gxsim.size(load_cluster(tmp_path, *web(600, request="500m"))).verdict is Verdict.UNKNOWN
+
+
+def test_a_long_series_is_replayed_on_its_busiest_day(tmp_path):
+    series = [900 if 2 * DAY <= sample < 2 * DAY + 3 else 100 for sample in range(4 * DAY)]
+    case = load_cluster(tmp_path, *web(None), usage=usage_csv(web=series))
+    assert choose_replay_period(case, 96 * WORK_PER_HPA_HOUR) == (START_UNIX_S, 4 * 86_400, True)
+    assert choose_replay_period(case, 95 * WORK_PER_HPA_HOUR) == (START_UNIX_S + 1.5 * 86_400, 86_400, False)
+
+
+@pytest.mark.slow
+def test_new_requests_cover_a_nightly_peak(tmp_path):
+    series = [800 if sample % DAY == 24 else 15 for sample in range(3 * DAY)]
+    objects = web(None, on=NODES[:2], request="2", limit=None)
+    result = gxsim.size(load_cluster(tmp_path, *objects, nodes=NODES[:2], usage=usage_csv(web=series)), usage=True)
+    assert result.requests.columns["new_cpu_milli"] == [1000]
+    assert len(result.patches) == 1
+    assert "2 → 1" in screen(result)
+
+
+@pytest.mark.slow
+def test_new_requests_let_a_memory_hpa_return_to_its_minimum(tmp_path):
+    target = {"type": "Utilization", "averageUtilization": 80}
+    scaler = live(
+        hpa("shop/web", 2, 9, metrics=[{"type": "Resource", "resource": {"name": "memory", "target": target}}])
+    )
+    main = container("main", resources={"requests": {"cpu": "100m", "memory": "2Gi"}})
+    objects = [*web(None, on=NODES[:2], containers=[main]), scaler]
+    case = load_cluster(tmp_path, *objects, nodes=NODES[:2], usage=usage_csv("300Mi", web=wave(80, 80)))
+    [request_bytes] = gxsim.size(case, usage=True).requests.columns["new_memory_bytes"]
+    assert request_bytes == 576 * 2**20  # 3 pods at 52% of 80% want ceil(1.95)
+
+
+def test_prices_in_two_currencies_name_no_cheapest_plan():
+    shapes = ["cpu=8,memory=32Gi,price=0.5USD", "cpu=4,memory=16Gi,price=0.01EUR"]
+    result = gxsim.size([deployment("shop/web", 6, cpu="1")], shapes)
+    assert (result.verdict, result.currencies) == (Verdict.UNKNOWN, ("EUR", "USD"))
+
+
+def random_case(folder, seed):
+    rng = random.Random(seed)
+    nodes, series = NODES[: rng.randint(5, 6)], {"web": wave(250, rng.uniform(350, 800))}
+    objects = [
+        *web(None, on=nodes[:4], request="500m", limit=rng.choice(["500m", "1"])),
+        cpu_hpa(16, 50, min_replicas=2),
+    ]
+    for name in ("cart", "api", "mail")[: rng.randint(2, 3)]:
+        request = rng.choice([250, 500, 1000])
+        on, limit = rng.sample(nodes, rng.randint(1, 3)), rng.choice([None, f"{2 * request}m"])
+        objects += web(None, key=f"shop/{name}", on=on, request=f"{request}m", limit=limit)
+        series[name] = wave(0.2 * request, rng.uniform(0.3, 1.4) * request)
+    return load_cluster(folder, *objects, nodes=nodes, usage=usage_csv(**series))
+
+
+def find_violations(case, names=()):
+    case = apply_changes(case, {"remove_node": list(names)})
+    damages = gxsim.survive(case, sizes=[1], advise=False, score=False, jobs=1).damages
+    impacts = [("node", impact) for damage in damages if damage.failure.kind == "node" for impact in damage.impacts]
+    impacts += [("replay", impact) for impact in replay(case).impacts]
+    errors = [(where, impact) for where, impact in impacts if impact.verdict.is_error]
+    return {
+        (where, impact.name, impact.effect, lasts) for where, impact in errors for lasts in {False, impact.is_permanent}
+    }
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(sampling.examples(6)))
+def test_no_saving_adds_a_violation_in_survive_or_a_replay(tmp_path, seed):
+    case = random_case(tmp_path, seed)
+    assert find_violations(case, removed(gxsim.size(case))) <= find_violations(case)
