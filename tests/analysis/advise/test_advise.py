@@ -89,9 +89,7 @@ def test_a_cheaper_shape_on_which_a_service_goes_down_is_no_advice():
     answer = gxsim.advise(write("apps.json", web), "cpu=2,memory=4Gi,price=1,name=small", node_shapes=f"{TWO},price=2")
     harmful = [row["why"] for row in answer.no_advice.rows() if row["verdict"] == "harms"]
     assert not len(answer.gains)
-    assert [why.rpartition(": 0 → ")[0] for why in harmful] == [
-        "it would save 1,460 a month, but worse for shop/web if small-0 fails"
-    ]
+    assert harmful == ["it would save 1,460 a month, but shop/web goes down without small-0"]
 
 
 @pytest.mark.parametrize(

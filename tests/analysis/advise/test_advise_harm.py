@@ -8,7 +8,6 @@ import pytest
 import gxsim
 from gxsim.analysis.advise import cost_changes
 from gxsim.analysis.advise.cost_changes import FEWER_NODES
-from gxsim.analysis.size.size import size
 from gxsim.analysis.size.worker_pool import describe_worker_pool
 from tests.support import builders
 from tests.support.cases.remediation import (
@@ -61,7 +60,7 @@ def test_nodes_on_which_pods_run_out_of_memory_are_no_advice_also_without_the_op
     usage = "namespace,workload,cpu,memory\nshop,hog,100m,9Gi\n"
     gains, why = advised([*nodes(3), *served("hog", 2)], SMALL, usage)
     assert not gains
-    assert "pods of shop/hog run out of memory on" in why["remove 1 node (n2)"]
+    assert "shop/hog runs out of memory" in why[FEWER_NODES]
     assert "out of memory" in why["replace 3 workers with 2 of cpu=2"]
 
 
@@ -271,7 +270,10 @@ def test_less_room_for_an_autoscaler_that_lacks_some_already_is_a_caveat():
 
 @pytest.mark.slow
 def test_the_gap_of_size_is_a_caveat(monkeypatch):
-    monkeypatch.setattr(cost_changes, "size", lambda *words, **options: replace(size(*words, **options), bound=0.1))
+    propose = cost_changes._propose
+    monkeypatch.setattr(
+        cost_changes, "_propose", lambda *words, **options: replace(propose(*words, **options), bound=0.1)
+    )
     gains, _ = advised([*nodes(2), *served("web", 2)], SMALL)
     assert "50.0%" in gains["replace 2 workers with 2 of cpu=2"]["caveat"]
 
@@ -320,7 +322,8 @@ def test_a_pod_with_a_disk_for_one_node_gets_a_standby_and_no_second_replica():
     [
         ("3200m", "use 6.4 CPU, and it has 4"),
         ("2500m", "use 5 CPU, and it has 4"),
-        ("2", ""),
+        ("1", ""),
+        ("2", "shop/web is overloaded until repair without n0"),
         ("5", ""),  # every node lacks CPU already
     ],
 )

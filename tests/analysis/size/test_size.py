@@ -310,7 +310,9 @@ def test_plans_by_requests_name_the_node_whose_pods_use_more_memory_than_it_has(
         [write_apps(tmp_path, constrained_deployment("a", 3, 1)), tmp_path / "model.json"], f"{FOUR},count=3"
     )
     assert gxsim.size(case).rows_of("remove") == []
-    assert gxsim.size(case, FOUR, new_nodes=True).overuse[1:3] == ("memory", 30 / 16)
+    assert gxsim.size(case, FOUR, new_nodes=True).counts == (3,)  # fewer would be worse than today
+    without_nodes = [write_apps(tmp_path, constrained_deployment("a", 3, 1)), tmp_path / "model.json"]
+    assert gxsim.size(without_nodes, FOUR).overuse[1:3] == ("memory", 30 / 16)
     assert gxsim.optimise(case).overuse[1:3] == ("memory", 30 / 16)
 
 
@@ -395,7 +397,7 @@ def test_pods_that_share_a_disk_on_one_node_pass(tmp_path):
 
 
 def test_a_lowered_quota_keeps_only_the_nodes_of_its_pods_where_no_removal_is_played(tmp_path, monkeypatch):
-    monkeypatch.setattr(node_removal_search, "MAX_SIMULATED_POD_REMOVALS", 0)
+    monkeypatch.setattr(node_removal_search, "DRAIN_WORK", 0)
     running = gxsim.cluster(write_apps(tmp_path, constrained_deployment("a", 3, 1)), node_shapes=f"{FOUR},count=4")
     for pods, removed in (("2", 1), ("3", 2)):
         (quota := tmp_path / f"{pods}.json").write_text(json.dumps(QUOTA | {"spec": {"hard": {"pods": pods}}}))
