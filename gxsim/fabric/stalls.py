@@ -22,7 +22,7 @@ def with_ranges(channel: Channel, pauses: tuple[Pause, ...]) -> tuple[Pause, ...
     """Return the simulated *pauses* of *channel*, with the shortest duration of each stall that depends on a pick."""
     if not any(pause.state == STALLED for pause in pauses):
         return pauses
-    worst, best, ranged = _find_hung(channel), find_certain_stalls(channel), []
+    worst, best, ranged = find_hung_windows(channel), find_certain_stalls(channel), []
     usual_s = normal_latency_limit_s(channel)
     for pause in pauses:
         worst_s, best_s = (overlap_s(windows, pause.from_s, pause.to_s) for windows in (worst, best))
@@ -50,14 +50,14 @@ def find_possible_stalls(channel: Channel, election_timeout_s: float) -> Windows
     stops_s = np.concatenate([orderer.up[:, 1] for orderer in channel.orderers])
     election_s = ELECTION_TIMEOUTS * election_timeout_s + patience.forward_timeout_s
     blocked = [
-        _find_hung(channel),
+        find_hung_windows(channel),
         find_raft_blocks(channel.orderers, None, patience),
         np.column_stack([stops_s, stops_s + election_s]),
     ]
     return union_windows([union_windows(blocked) + np.array([0.0, normal_latency_limit_s(channel)])])
 
 
-def _find_hung(channel: Channel) -> Windows:
+def find_hung_windows(channel: Channel) -> Windows:
     """Return the windows in which a stage does not work, or the clients may all be waiting for a silent server."""
     patience = channel.ledger.patience
     calls = [pool.hanging for pool in (channel.orderer_pool(), *channel.endorser_pools())]

@@ -152,6 +152,12 @@ def _volumes(run: RunTables) -> Table:
     return volume_table(run.timeline, run.case.model)
 
 
+def _data_recovery(run: RunTables) -> Table:
+    from gxsim.simulation.storage.data_losses import data_recovery_table, find_data_losses
+
+    return data_recovery_table(find_data_losses(run.timeline, run.case.model))
+
+
 def _disks(run: RunTables) -> Table:
     from gxsim.simulation.results.disks import disk_table
 
@@ -187,6 +193,7 @@ TABLE_BUILDERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "jobs": _jobs,
     "cron_jobs": _jobs,
     "volumes": _volumes,
+    "data_recovery": _data_recovery,
     "disks": _disks,
     "full_disks": _full_disks,
     "nodes": lambda run: node_table(run.state, run.load, tuple(run.sample_times_s)),

@@ -11,6 +11,7 @@ from gxsim.analysis.drain.blockers import Obstacle
 from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON
 from gxsim.analysis.drain.outages import API_SERVER, has_any_outage, is_data_lost
 from gxsim.analysis.drain.upgrade_run import FORCED, LOST_VOLUME
+from gxsim.analysis.outage.channel_stalls import with_channel_stalls
 from gxsim.analysis.outage.detectors import RUN_DETECTORS, detect_lost_files
 from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts, race_impacts
 from gxsim.analysis.outage.impact import CLUSTER, Effect, Impact, object_ref
@@ -106,7 +107,8 @@ def observe_drains(
     pods += (impact for impact in detected if impact.effect not in (*SIDE_EFFECTS.values(), Effect.DATA_LOST))
     deleted = {impact.name for impact in pods if impact.effect is Effect.POD_DELETED}
     unselected = _workload_outages(start.state, health, [outage for outage in outages if outage.name not in deleted])
-    return Observations((*outage_impacts(judged, health), *unselected), tuple(pods))
+    down = with_channel_stalls(outage_impacts(judged, health), health, run.from_s, start.seed)
+    return Observations((*down, *unselected), tuple(pods))
 
 
 def _workload_outages(start: ClusterState, health: Health, outages: Iterable[Outage]) -> Iterator[Impact]:

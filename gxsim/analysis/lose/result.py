@@ -44,6 +44,7 @@ from gxsim.simulation.results.ranges import (
     flag_metric,
 )
 from gxsim.simulation.results.services import SERVICES
+from gxsim.simulation.storage.data_losses import DataLoss, data_recovery_table
 from gxsim.util.units import listed
 
 WHY = Column("why", str, "Cause of the downtime; empty if there is none")
@@ -143,6 +144,8 @@ class LossAnswer(CommandResult):
         What happened to each affected pod.
     volumes
         Local volumes on the failed nodes.
+    disk_losses
+        What each store would lose with the disks of the failed nodes, worst first.
     host_paths
         hostPath volumes whose data stays on the failed nodes.
     empty_dirs
@@ -240,6 +243,7 @@ class LossAnswer(CommandResult):
     node_losses: Table
     pods: Table
     volumes: Table
+    disk_losses: tuple[Impact, ...] = ()
     host_paths: Table
     empty_dirs: Table
     required_paths: Mapping[str, Sequence[str]]
@@ -276,6 +280,8 @@ class LossAnswer(CommandResult):
     def tables(self) -> Mapping[str, Table]:
         """The tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         tables = {**super(LossAnswer, self).tables, **tables_by_name(impacts_table(self.impacts))}
+        losses = (DataLoss(impact.details["recovery"]) for impact in self.disk_losses)
+        tables |= tables_by_name(data_recovery_table(losses))
         tables |= tables_by_name(*(self.assessment.tables() if self.assessment else ()))
         return ChainMap(self.advice, tables)  # type: ignore[arg-type]  # never written to
 

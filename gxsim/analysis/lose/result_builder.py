@@ -18,6 +18,7 @@ from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preemp
 from gxsim.analysis.core.races import pending_at_end_table
 from gxsim.analysis.lose.impacts import with_impacts
 from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, WORKLOADS_WITHOUT_SERVICE, LossAnswer
+from gxsim.analysis.outage.data_recovery import DiskContents
 from gxsim.analysis.outage.detectors import detect_impacts, find_emptied_directories, find_new_denials
 from gxsim.analysis.outage.failed_jobs import (
     failed_jobs_table,
@@ -216,6 +217,7 @@ class ResultBuilder:
             refused_connections=self.failure.derive(find_new_denials),
             node_losses=node_failure_table(self.timeline),
             pods=self.failure.pods.where(lambda row: self._is_in_scope(row["workload"])),
+            disk_losses=self._find_disk_losses(),
             volumes=self.data_loss.local_volumes_table(),
             host_paths=host_paths_table(self.failure),
             required_paths=self.data_loss.required_paths_by_workload(),
@@ -472,6 +474,10 @@ class ResultBuilder:
                 }
             )
         return WORKLOADS_WITHOUT_SERVICE.table(rows)
+
+    def _find_disk_losses(self) -> tuple[Impact, ...]:
+        losses = DiskContents(self.failure.start.state, self.failure.case.model).lose(self.failure.nodes)
+        return tuple(impact for impact in losses if impact.severity is None and self._is_in_scope(impact.name))
 
     def _is_in_scope(self, name: str) -> bool:
         return is_in_namespace(name, self.failure.namespace)

@@ -21,6 +21,8 @@ def with_assessment(result: Result, judge: Judge, namespace: str, duration_s: fl
     judge.check_targets()
     kind, name = _identify_disruption(result.targets), ", ".join(target.name for target in result.targets)
     judgements = judge.judge(result.impacts, kind, is_asked=True)
+    for node in (node for target in result.targets for node in target.nodes):
+        judgements += judge.judge_disk_loss(node, namespace)
     failures = [JudgedFailure(name, kind, judgements, is_incomplete=isinstance(result, ImmediateImpact))]
     # The targets of a suite assume that the node stays down, so a repair must not be what meets them.
     met = (item for item in judgements if item.target and item.target is not judge.suite.default and not item.exception)

@@ -55,6 +55,7 @@ class Effect(StrEnum):
     LATENCY_UNKNOWN = auto()
     # Data
     DATA_LOST = auto()
+    COPY_LOST = auto()  # a replica has the data, except for its lag
     STARTS_EMPTY = auto()
     LEAVES_FILES = auto()
     DATA_SPLIT = auto()
@@ -276,6 +277,7 @@ def sort_impacts(impacts: Iterable[Impact]) -> tuple[Impact, ...]:
             -min(verdict, Verdict.OUTAGE),
             impact.is_background,
             _POSITIONS[impact.effect],
+            [-part for part in impact.details["recovery"].severity] if "recovery" in impact.details else [],
             -impact.impact_class,
             _kind_position(impact),
             not impact.is_permanent,

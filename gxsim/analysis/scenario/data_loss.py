@@ -1,37 +1,79 @@
-"""The data that a run destroys or leaves behind."""
+"""The data of a Scenario: whether its restores are possible, and how many writes each store loses."""
 
-from collections.abc import Iterator
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from gxsim.analysis.outage.impact import Effect, Impact, object_ref
+from gxsim.analysis.outage.data_recovery import DiskContents, detect_lost_data
+from gxsim.analysis.outage.detectors import detect_lost_files
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.side_effects import PVC
-from gxsim.kube.state.lost_disks import DIRECTORY_LOST
-from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.errors import ScenarioError
+from gxsim.kube.state import ClusterState
+from gxsim.loader.files.fields import suggest_name
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.fault import Fault
+from gxsim.model.spec.model import Model
+from gxsim.simulation.faults.targets import select_owners
+from gxsim.simulation.storage.rpo_rto import evaluate_crash
+from gxsim.simulation.storage.surviving_copies import DataHolders, Member
+
+WRITES_LOST = TableSchema(
+    "writes_lost",
+    "The most acknowledged writes that each store can lose in the run. Only built if an expectation reads it",
+    (
+        Column("workload", str, "Namespace and name of the workload"),
+        Column("writes_lost_s", float, "How far back writes are lost; inf for all, empty if no copy is declared"),
+    ),
+)
 
 
-def data_impacts(result: Result) -> Iterator[Impact]:
-    """Yield lost volumes and lost directories."""
-    for volume in result.tables["volumes"].rows():
-        if volume["lost"]:
-            reason = Reason(ReasonCode.NODE_DISK_LOST, volume["node"])
-            yield Impact(object_ref(volume["claim"], PVC), Effect.DATA_LOST, reason)
-    for claim in _deleted_claims(result):
-        yield Impact(object_ref(claim, PVC), Effect.DATA_LOST, Reason(ReasonCode.PVC_WAS_DELETED))
-    for name in sorted({event.name for event in result.timeline.events if event.reason == DIRECTORY_LOST}):
-        yield Impact(object_ref(name), Effect.DATA_LOST, Reason(ReasonCode.DIRECTORY_ON_LOST_DISK))
+def check_restores(faults: Sequence[Fault], state: ClusterState, model: Model, path: str = "faults") -> None:
+    """Raise ScenarioError if one of *faults* restores a backup that *model* does not declare."""
+    for position, fault in enumerate(faults):
+        check_restores(fault.steps, state, model, f"{path}[{position}].steps")
+        for row in select_owners(state, fault.selector) if fault.action == "restore" else ():
+            owner, name = state.owners[row], fault.parameters.get("backup")
+            names = [backup.name for backup in model.backups if backup.matches_workload(owner.namespace, owner.name)]
+            if not names:
+                problem = f"no backup of {owner.key} is declared; add one under backups in the Model"
+                raise ScenarioError(f"{path}[{position}].selector", problem)
+            if name and name not in names:
+                problem = f"no backup of {owner.key} is named {name!r}; {suggest_name(str(name), names)}"
+                raise ScenarioError(f"{path}[{position}].parameters.backup", problem)
 
 
-def _deleted_claims(result: Result) -> list[str]:
-    """List the PVCs that were deleted during the run and that a running pod uses again, now empty."""
-    state = result.state
-    if not state.storage.deletions:
-        return []
-    pods = np.flatnonzero(state.pod_active & state.pod_ready).tolist()
-    used = {claim for pod in pods for claim in state.templates[state.pod_template[pod]].persistent_claim_keys}
-    lost = {volume["claim"] for volume in result.tables["volumes"].rows() if volume["lost"]}
-    return sorted(used.intersection(state.storage.deletions) - lost)
+def writes_lost_table(run: ObservedRun) -> Table:
+    """Build the table ``writes_lost`` from the lost disks, emptied directories, node failures and crashes of *run*."""
+    contents, losses_s = DiskContents(run.state, run.case.model), defaultdict[str, list[float | None]](list)
+    emptied = {impact.name for impact in detect_lost_files(run)}
+    for member in contents.members:
+        losses_s[member.key] += _find_crash_losses_s(run, contents.holders, member)
+    recoveries = [impact.details["recovery"] for impact in detect_lost_data(run) if impact.details]
+    for recovery in (*recoveries, *contents.holders.plan(item for item in contents.members if item.key in emptied)):
+        losses_s[recovery.workload].append(recovery.lost_s)
+    return WRITES_LOST.table({"workload": name, "writes_lost_s": _worst_s(each_s)} for name, each_s in losses_s.items())
+
+
+def _worst_s(losses_s: Sequence[float | None]) -> float | None:
+    known_s = max((loss_s for loss_s in losses_s if loss_s is not None), default=0.0)
+    return None if None in losses_s and known_s < math.inf else known_s
+
+
+def _find_crash_losses_s(run: ObservedRun, holders: DataHolders, member: Member) -> Iterator[float | None]:
+    """Yield what *member* loses each time that it stops without a graceful shutdown, if the Model describes it."""
+    store, timeline = holders.find_store(member), run.timeline
+    if store is None:
+        return
+    for pod in member.pods:
+        times_s, is_serving = timeline.changes("pod_serving").for_row(pod)
+        for time_s in times_s[is_serving == 0].tolist():
+            has_lost_node = bool(timeline.at("node_down", time_s)[run.state.pod_node[pod]])
+            is_graceful = run.state.pod_deleted_s[pod] <= time_s and run.state.pod_grace_s[pod] > 0
+            if has_lost_node or not is_graceful:
+                yield evaluate_crash(run.case.model, store, holders.find_backups(member), has_lost_node=has_lost_node)
 
 
 def find_pods_on_failed_nodes(result: Result) -> set[int]:

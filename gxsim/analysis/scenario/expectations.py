@@ -69,6 +69,8 @@ class ExpectationResult:
         unit = MEASURES[self.expectation.measure][1]
         if isinstance(self.observed, str):
             return self.observed
+        if self.expectation.measure == "writes_lost" and math.isinf(self.observed):
+            return "all"
         if unit == "delay":
             return NEVER if math.isinf(self.observed) else human_duration(self.observed)
         return {"duration": human_duration, "percent": "{:.1f}%".format}.get(unit, "{:g}".format)(self.observed)
@@ -454,6 +456,15 @@ def _count_lost_volumes(tables: Tables, expectation: Expectation) -> float:
     workloads = {row["workload"] for row in _matching_rows(tables["workloads"], "workload", expectation)}
     lost = (f"{namespace_in(row['claim'])}/{row['workload']}" for row in tables["volumes"].rows() if row["lost"])
     return float(sum(workload in workloads for workload in lost))
+
+
+def _writes_lost_s(tables: Tables, expectation: Expectation) -> float:
+    """Return the worst RPO among the matching stores; inf if one loses all its data."""
+    rows = _matching_rows(tables["writes_lost"], "workload", expectation, noun="workload with data")
+    worst_s = float(max(row["writes_lost_s"] or 0.0 for row in rows))
+    if worst_s < math.inf and (unknown := [row["workload"] for row in rows if row["writes_lost_s"] is None]):
+        raise NotMeasurable(f"no copy of {listed(unknown, 3)} is declared; add backups or stores to the Model")
+    return worst_s
 
 
 def _horizon_s(tables: Tables) -> float:
@@ -844,6 +855,7 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "applied_twice": _channel_measure("ledger_clients", "applied_twice"),
     "volumes_lost": lambda tables, _: float(sum(tables["volumes"].columns["lost"])),
     "data_lost": _count_lost_volumes,
+    "writes_lost": _writes_lost_s,
     "volumes_unreachable": lambda tables, _: float(sum(s > 0 for s in tables["volumes"].columns["unreachable_s"])),
     "requests": _max_requested_percent,
     "cost": lambda tables, _: _replay_total(tables, "cost"),

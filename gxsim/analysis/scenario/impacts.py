@@ -1,5 +1,6 @@
 """The impacts of a Scenario's run, from which its verdict follows."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -14,7 +15,7 @@ from gxsim.analysis.outage.impact import Effect, Impact, impacts_table
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.out_of_memory import find_memory_kills
-from gxsim.analysis.scenario.data_loss import data_impacts
+from gxsim.analysis.scenario.measured_outages import with_measured_outages
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import find_side_effects, optional_rows
 from gxsim.kube.state.selection import workloads_without_service
@@ -35,7 +36,8 @@ def with_impacts(result: Result) -> Result:
     run = ObservedRun(result.start, Health(result.timeline, result.case.model, result.services), 0.0)
     outages, detected = _OutageImpacts(result, run), list(_judge_without_baseline(result, detect_run(run)))
     observed = list(judge_preexisting(outages.find(), outages.statuses, result.case.cluster, SOONEST_S))
-    observed += [*data_impacts(result), *detected, *find_side_effects(result, detected, outages.explained_workloads)]
+    observed += [*detected, *find_side_effects(result, detected, outages.explained_workloads)]
+    observed = with_measured_outages(observed, result, run.health)
     impacts = find_impacts(observed, ImpactClassifier(result.case, result.state), result.namespace)
     return replace(result, impacts=impacts, tables={**result.tables, **tables_by_name(impacts_table(impacts))})
 
@@ -118,10 +120,18 @@ class _OutageImpacts:
             self.explained_workloads.update(pods["workload"] for pods in unready)
             if blocked := [pods for pods in unready if pods["cause"] not in SYMPTOMS]:
                 return replace(impact, reason=blocked[0]["why"], dependency=None, root_cause=None)
+        if outage.is_direct and outage.is_permanent and self._ends_empty(outage):
+            return replace(impact, reason=Reason(ReasonCode.BACK_WITHOUT_DATA), dependency=None, root_cause=None)
         root = impact.root_cause.vertex.name if impact.root_cause else ""
         if any((root, workload.key) in self._oom_killed for workload in backends):
             return replace(impact, details={"is_oom_killed": True})
         return impact
+
+    def _ends_empty(self, outage: Outage) -> bool:
+        """Return True if a pod behind *outage* runs without its data at the end."""
+        empty = self.health.intrinsic.empty_pods
+        pods = empty.keys() & self.health.intrinsic.pods(outage.vertex)
+        return any(empty[pod][-1][1] == math.inf and self.result.state.is_serving(pod) for pod in pods)
 
     def _soften_path(self, impact: Impact) -> Impact:
         """Soften the outage of a path on which some requests succeed, through retries, queues or a partition."""

@@ -46,7 +46,7 @@ def find_side_effects(
     yield from _restarts(result, detected)
     for find in (
         *(_ineffective_faults, _drains, _rollouts, _autoscalers, _rejected_claims, _jobs),
-        *(_quorums, _etcd, _lags, _channels, _requests, _connections, _scrape_targets, _fewer_endpoints, _expectations),
+        *(_quorums, _etcd, _lags, _requests, _connections, _scrape_targets, _fewer_endpoints, _expectations),
     ):
         yield from find(result)
     yield from other_run_impacts(result.tables.get("ranges"), result.runs)
@@ -232,19 +232,6 @@ def _lags(result: Result) -> Iterator[Impact]:
         if lag["to_s"] is None and 0 < left_s <= max(SOON_S, horizon_s):
             details = {"left_s": left_s, "target": lag["target"]}
             yield Impact(object_ref(lag["workload"]), Effect.PROBE_WILL_FAIL, details=details)
-
-
-def _channels(result: Result) -> Iterator[Impact]:
-    """Yield the channels that stall although all that they depend on is up."""
-    if not result.ledgers:
-        return
-    from gxsim.fabric.backlog import STALLED  # start-up time: most runs have no ledger
-
-    down = {row["object"] for row in optional_rows(result, "uptime") if row["kind"] == CHANNEL and row["failing_s"]}
-    for series in result.ledgers:
-        if series.name not in down and (stall := series.longest_pause(STALLED)):
-            details = {"writes": int(series.most_outbox.max())}
-            yield Impact(ObjectRef(CHANNEL, "", series.name), Effect.STALLS, "", details, downtime_s=stall.duration_s)
 
 
 def _requests(result: Result) -> Iterator[Impact]:

@@ -18,7 +18,9 @@ from gxsim.analysis.core.result import tables_by_name
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.core.seeds import check_runs, start_extra_runs
 from gxsim.analysis.core.tables import TABLE_NAMES, RunTables
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.scenario import data_plane
+from gxsim.analysis.scenario.data_loss import WRITES_LOST, check_restores, writes_lost_table
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.scenario.impacts import with_impacts
 from gxsim.analysis.scenario.result import Result
@@ -167,6 +169,7 @@ class LazyRun(Mapping[str, Table]):
         )
         results = data_plane.simulate_data_plane(self.case, run.health, self.run.streams, with_answers=with_answers)
         results = _add_scrape_targets(run, _add_alert_tables(self.start, run, results))
+        results = _add_writes_lost(self.start, run, results)
         self.notes += results.notes
         return tables_by_name(*results.tables)
 
@@ -224,6 +227,7 @@ def _with_ranges(first: Result, by_seed: Mapping[int, _RunSummary]) -> Result:
 def _simulate_faults(start: SimulationStart, progress: Callable[[float], None] | None) -> CompletedRun:
     """Simulate the Scenario's own faults from *start*."""
     scenario = start.case.scenario
+    check_restores(scenario.faults, start.state, start.case.model)
     return next(
         simulate_failures(
             start,
@@ -253,6 +257,15 @@ def _add_alert_tables(
     alerting = alert_tables(runs.baseline, runs.outcomes(build_monitored_run(case, tables, results)))
     notes = (*results.notes, *attribution_notes(tables_by_name(*alerting)["alerts"]), *runs.notes)
     return replace(results, tables=(*results.tables, *alerting), notes=notes)
+
+
+def _add_writes_lost(
+    start: SimulationStart, tables: RunTables, results: data_plane.DataPlaneResult
+) -> data_plane.DataPlaneResult:
+    """Add the table ``writes_lost`` to *results*, if an expectation reads it."""
+    if not any(expectation.measure == WRITES_LOST.name for expectation in start.case.scenario.expect):
+        return results
+    return replace(results, tables=(*results.tables, writes_lost_table(ObservedRun(start, tables.health, 0.0))))
 
 
 def _add_scrape_targets(tables: RunTables, results: data_plane.DataPlaneResult) -> data_plane.DataPlaneResult:
@@ -293,6 +306,7 @@ def _simulate_scenario(
     run_tables = RunTables(case, run.timeline)
     results = _add_alert_tables(start, run_tables, data_plane.simulate_data_plane(case, run_tables.health, run.streams))
     results = _add_denied_connections(run_tables, _add_scrape_targets(run_tables, results))
+    results = _add_writes_lost(start, run_tables, results)
     evicts = any(event.reason == EVICTED for event in run.timeline.events)
     case = with_monitoring_notes(case)
     summary = summarise_input(case, start.state).with_notes(missing_storage_class_notes(case.cluster, run.state))

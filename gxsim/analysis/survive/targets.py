@@ -6,7 +6,7 @@ from dataclasses import replace
 from gxsim.analysis.outage.damage import ONE_NODE, ZONES
 from gxsim.analysis.outage.impact import Effect, Impact, object_ref
 from gxsim.analysis.survive.result import Survival
-from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, judge_damages
+from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, judge_damages, judge_disks
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -27,6 +27,7 @@ def _judge_failures(survival: Survival) -> Iterator[JudgedFailure]:
     if survival.has_one_node or survival.lacks_nodes or ONE_NODE not in survival.possible:
         yield JudgedFailure("node failures, which are not simulated", node, (), is_incomplete=True)
     yield from judge_damages(judge, survival.damages)
+    yield from judge_disks(judge, survival.namespace)
     for name, services in survival.at_risk.items():
         reason = Reason(ReasonCode.SCHEDULING_ORDER)
         raced = (Impact(object_ref(service, SERVICE), Effect.MAY_GO_DOWN, reason) for service in services)

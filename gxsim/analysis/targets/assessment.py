@@ -21,6 +21,7 @@ from gxsim.analysis.targets.judge import (
     is_certain,
     is_downtime,
 )
+from gxsim.kube.state import PENDING
 from gxsim.model.base.notes import Gap
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
@@ -255,6 +256,15 @@ def judge_damages(judge: Judge, damages: Iterable[Damage]) -> tuple[JudgedFailur
         for damage in damages
         if (kind := disruption_of(damage.failure.kind))
     )
+
+
+def judge_disks(judge: Judge, namespace: str = "") -> tuple[JudgedFailure, ...]:
+    """Judge the loss of each node's disk against the ``writes_lost`` targets. It needs no simulation."""
+    names = {row: node.name for row, node in enumerate(judge.classifier.state.nodes)} | {PENDING: "its future node"}
+    losses = (
+        JudgedFailure(name, Disruption.NODE, judge.judge_disk_loss(row, namespace)) for row, name in names.items()
+    )
+    return tuple(loss for loss in losses if loss.judgements)
 
 
 def needs_run(judge: Judge, predicted: Damage) -> bool:

@@ -6,9 +6,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
 from fnmatch import fnmatchcase
+from functools import cached_property
 
 from gxsim.analysis.core.failures import FailureKind
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.data_recovery import DiskContents
 from gxsim.analysis.outage.impact import CLUSTER, Effect, Impact, is_behind_proxy, is_route
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Application, Applications, is_comparable
@@ -19,13 +21,20 @@ from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import Gap
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
-from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, UNAVAILABLE, Accepted, Disruption
+from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, UNAVAILABLE, WRITES_LOST, Accepted, Disruption
 from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.storage.rpo_rto import Copy
 
 # The effects that count as downtime. The possible ones rest on a guess, such as an inferred dependency.
 DOWNTIME = (Effect.DOWN, Effect.MAY_GO_DOWN, Effect.READ_ONLY, Effect.STALLS, Effect.CUT_OFF, Effect.FAILS_OVER)
 POSSIBLE_DOWNTIME = (Effect.AT_RISK, Effect.DOWN_AS_PLACED, Effect.UNKNOWN_PLACEMENT)
-LOST_REDUNDANCY = (Effect.PODS_MISSING, Effect.LOSES_VOTER, Effect.LOSES_MEMBER, Effect.FEWER_ENDPOINTS)
+LOST_REDUNDANCY = (
+    Effect.PODS_MISSING,
+    Effect.LOSES_VOTER,
+    Effect.LOSES_MEMBER,
+    Effect.FEWER_ENDPOINTS,
+    Effect.COPY_LOST,
+)
 LOST_FILES = (Effect.DATA_LOST, Effect.STARTS_EMPTY, Effect.LEAVES_FILES)
 ANY_FAILURE_RULE = "expectation"
 
@@ -128,6 +137,14 @@ class Judge:
         compared = (self._compare(impact, failure, is_main=is_main) for impact in impacts)
         return tuple(map(self._apply_exceptions, compared))
 
+    def judge_disk_loss(self, node: int, namespace: str = "") -> tuple[Judgement, ...]:
+        """Judge what the stores with a ``writes_lost`` target would lose with the disk of *node*."""
+        if not any(target.measure == WRITES_LOST for target in self.suite.targets):
+            return ()
+        impacts = map(self.classifier.classify_impact, self._disks.lose([node]))
+        in_scope = (impact for impact in impacts if namespace in ("", impact.object.namespace))
+        return self.judge(filter(self._find_data_target, in_scope), Disruption.NODE)
+
     def find_targets(self, ref: ObjectRef, failure: Disruption | None, measure: str = UNAVAILABLE) -> list[Target]:
         """List the targets that match *ref* in a *failure*, tightest first. ``--max-downtime`` is not among them."""
         if ref not in self._targets:
@@ -160,6 +177,8 @@ class Judge:
         """Say that *target* matches nothing, and suggest the nearest name."""
         names = sorted({name for ref in self.applications.objects for name in self._names_for(target, ref)})
         problem = f"{target.pattern!r} matches nothing" if target.relaxes else "no Service matches"
+        if target.measure == WRITES_LOST:
+            problem = f"{target.pattern!r} matches no workload that keeps data"
         return f"{problem}; {suggest_name(target.pattern, names)}"
 
     def open_gaps(self, gaps: Iterable[Gap]) -> tuple[Gap, ...]:
@@ -185,6 +204,8 @@ class Judge:
 
     def _compare(self, impact: Impact, failure: Disruption | None, *, is_main: bool) -> Judgement:
         """Compare *impact* with its target. In the failure that *is_main*, objects without one are judged too."""
+        if data_target := self._find_data_target(impact):
+            return self._compare_data(impact, failure, data_target)
         matches = self._find_impact_targets(impact, failure)
         default = self.suite.default if is_main else None
         target, downtime_s = next(iter(matches), default), count_downtime_s(impact)
@@ -218,6 +239,37 @@ class Judge:
             loses_data=loses_data,
         )
 
+    def _compare_data(self, impact: Impact, failure: Disruption | None, target: Target) -> Judgement:
+        """Compare the writes that a store loses with *target*. Only a declared copy, or its declared lack, decides."""
+        recovery = impact.details["recovery"]
+        if recovery.lost_s is not None and target.allows(recovery.lost_s):
+            status = Status.MET
+        elif recovery.copy in (Copy.UNDECLARED, Copy.INFERRED_REPLICA) or not is_certain(impact):
+            status = Status.UNDECIDED
+        else:
+            status = Status.VIOLATED
+        return Judgement(
+            impact=impact,
+            application=self.applications.of(impact.object),
+            failure=failure,
+            status=status,
+            target=target,
+            loses_data=status is not Status.MET,
+        )
+
+    def _find_data_target(self, impact: Impact) -> Target | None:
+        if "recovery" not in impact.details:
+            return None
+        return next(iter(self.find_targets(impact.object, Disruption.NODE, WRITES_LOST)), None)
+
+    @cached_property
+    def _disks(self) -> DiskContents:
+        return DiskContents(self.classifier.state, self.classifier.model)
+
+    @cached_property
+    def _stores(self) -> set[str]:
+        return {member.key for member in self._disks.members}
+
     def _apply_exceptions(self, judgement: Judgement) -> Judgement:
         if not self.suite.exceptions or judgement.verdict in (Verdict.OK, Verdict.BLOCKED):
             return judgement
@@ -227,7 +279,7 @@ class Judge:
         if backend and (target is None or self._matches(target, backend)):  # unless the target is the host's own
             names += self.applications.names(backend)
         matches = self.exceptions.match(names, _list_rules(judgement), judgement.failure)
-        has_duration = is_downtime(impact) or impact.effect in LOST_REDUNDANCY
+        has_duration = is_downtime(impact) or (impact.effect in LOST_REDUNDANCY and not judgement.loses_data)
         if exception := self.exceptions.use(matches, judgement.downtime_s if has_duration else None):
             return replace(judgement, status=Status.ACCEPTED, exception=exception)
         if matches and judgement.downtime_s is None:
@@ -254,7 +306,9 @@ class Judge:
         return any(fnmatchcase(name, target.pattern) for name in names if is_comparable(target.pattern, name))
 
     def _names_for(self, target: Target, ref: ObjectRef) -> Sequence[str]:
-        if target.relaxes or target.measure != UNAVAILABLE:
+        if target.measure == WRITES_LOST:
+            return self.applications.affected_names(ref) if str(ref) in self._stores else []
+        if target.relaxes:
             return self.applications.affected_names(ref)
         return [str(ref)] if ref.kind == SERVICE else []  # a BenchSuite bounds the outages of Services only
 
@@ -275,7 +329,7 @@ class Judge:
 def _list_rules(judgement: Judgement) -> list[str]:
     """List the rules by which an exception accepts *judgement*, the usual one first."""
     impact = judgement.impact
-    if impact.effect in LOST_FILES:
+    if impact.effect in LOST_FILES or judgement.loses_data:
         return [DATA_LOSS]
     if impact.is_preexisting:
         return ["no-endpoint", "no-quorum"]

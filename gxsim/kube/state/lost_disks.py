@@ -25,15 +25,33 @@ class LostVolume:
     is_assumed: bool = False
 
 
+@dataclass(frozen=True, slots=True)
+class Restore:
+    """Someone begins to restore *workload* at *at_s*, from the named *backup* or else from the best copy."""
+
+    workload: str
+    at_s: float
+    backup: str = ""
+
+
 @dataclass(slots=True)
 class LostDisks:
-    """State record of lost volumes and node reinstalls."""
+    """State record of lost volumes, node reinstalls and restores."""
 
     volumes: dict[str, LostVolume] = field(default_factory=dict)  # By PV name, oldest first.
     reinstalls: Counter[int] = field(default_factory=Counter)  # Number of reinstalls by node row.
+    replaced_claims: list[tuple[str, float]] = field(default_factory=list)  # PVC keys, with the time.
+    restores: list[Restore] = field(default_factory=list)
+    # When each pod of a store lacks its data, by pod row. It is filled in after the run.
+    empty_pods: dict[int, list[tuple[float, float]]] = field(default_factory=dict)
+
+    @property
+    def has_losses(self) -> bool:
+        return bool(self.volumes or self.reinstalls or self.replaced_claims or self.restores)
 
     def replace_claim(self, key: str, now: float) -> None:
         """Record that the PVC *key* was deleted and recreated."""
+        self.replaced_claims.append((key, now))
         for name, lost in self.volumes.items():
             if lost.claim == key and math.isinf(lost.replaced_s):
                 self.volumes[name] = replace(lost, replaced_s=now)

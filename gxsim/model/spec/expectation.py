@@ -126,6 +126,7 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     "pending_time": (False, "duration", "time of a replay in which any pod has no node"),
     "volumes_lost": (False, "count", "volumes whose data is lost"),
     "data_lost": (True, "count", "volumes of all matching workloads (namespace/name) whose data is lost"),
+    "writes_lost": (True, "duration", "how far back a matching workload can lose acknowledged writes (RPO)"),
     "volumes_unreachable": (False, "count", "volumes that were unreachable at any time"),
     "requests": (
         True,

@@ -15,10 +15,12 @@ from gxsim.model.spec.placement_metrics import HIGHER, METRICS, OPTIMALITY_METRI
 SUITE, BENCH_SUITE = "Suite", "BenchSuite"
 
 UNAVAILABLE, TOLERATES = "unavailable", "tolerates_nodes"
+WRITES_LOST = "writes_lost"
 SCORE, SERVICE_SCORE = "score", "service_score"
 SERVICE_METRICS = (UNAVAILABLE, SERVICE_SCORE)
 EXPECTATION_METRICS = {
     UNAVAILABLE: (True, "duration", "longest downtime of a matching object after a failure"),
+    WRITES_LOST: (True, "duration", "how far back a matching store loses writes with the disk of one node (RPO)"),
     TOLERATES: (True, "count", "node failures that a matching consensus group always tolerates"),
     SCORE: (False, "percent", "the score of gxsim survive"),
     SERVICE_SCORE: (True, "percent", "the score of a matching Service"),
@@ -130,6 +132,10 @@ class BenchSuite:
 def read_expectation(text: str) -> Expectation:
     """Parse an entry of ``expect``, such as ``unavailable(shop/*, zone) < 5m``. Raises ValueError."""
     expectation = Expectation.parse(text, EXPECTATION_METRICS)
+    if expectation.measure == WRITES_LOST and not is_target(expectation):
+        raise ValueError(f"expected an upper bound, as in {WRITES_LOST}({expectation.argument}) < 1h")
+    if expectation.measure == WRITES_LOST and "," in expectation.argument.rpartition("]")[2]:
+        raise ValueError(f"{WRITES_LOST} always judges the loss of one node's disk; remove the failure")
     if expectation.measure != UNAVAILABLE or "," not in expectation.argument.rpartition("]")[2]:
         return expectation
     pattern, _, failure = (part.strip() for part in expectation.argument.rpartition(","))

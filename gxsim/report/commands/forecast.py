@@ -154,7 +154,10 @@ def _impact(result: StorageForecast, index: int) -> Cell:
 
 
 def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]:
-    """Yield sentences on image garbage collection, WAL growth if a standby fails, and wrong documented values."""
+    """Yield sentences on data without a copy, image garbage collection, WAL growth, and wrong documented values."""
+    current = (item for item in result.exposures if item.store.in_force and item.loss == "disk lost")
+    if names := list(dict.fromkeys(exposure.workload for exposure in current if exposure.is_total_loss)):
+        yield f"One lost disk destroys all data of {listed(names, 3)} (--table exposures)."
     if limit := result.image_limit:
         when = f"starts {_when(limit.days, start)}" if limit.days else "is due now"
         reclaimable = format_decimal_bytes(limit.unused.bytes)

@@ -18,6 +18,7 @@ from gxsim.report.common.caveats import export_hint
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import why_data_is_unknown
 from gxsim.report.failures.applications import with_assessment
+from gxsim.report.failures.data_recovery import describe_copy, describe_loss, disk_loss_facts
 from gxsim.report.failures.impacts import background_clause, describe_entry_points, full_title, list_entry_points
 from gxsim.report.failures.lose import (
     ABOUT_LOSSES,
@@ -255,6 +256,8 @@ def _lesser_clause(result: LossAnswer, rows: Sequence[ImpactRow]) -> str:
     )
     if result.outage_runs and worst_verdict(caused) >= Verdict.OUTAGE:
         return f"causes an outage in {result.outage_runs} of {result.runs} runs"
+    if stall := next((impact for impact in caused if impact.effect is Effect.STALLS), None):
+        return f"stalls channel {stall.name} for up to {approximate_duration(max(stall.downtimes_s))}"
     if result.down_as_placed:
         return f"may take down {listed(result.down_as_placed, 2)}; pod placement is unknown"
     if result.control_plane_down:
@@ -353,7 +356,9 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
     if lost:
         yield f"Data loss: {', '.join(lost)}."
     local = ["the cluster state (etcd)"] if result.cluster_state_lost else []
-    if len(result.volumes):
+    on_volumes = [impact for impact in result.disk_losses if impact.details["recovery"].members[0].claims]
+    yield from disk_loss_facts(on_volumes, "If the disk is lost too")
+    if len(result.volumes) and not on_volumes:
         local.append(counted(len(result.volumes), "local volume"))
     if workloads := list(dict.fromkeys(map(name_in, result.host_paths.columns["workload"]))):
         local.append(f"hostPath data of {listed(workloads, 2)}")
@@ -484,6 +489,12 @@ def _data_rows(result: LossAnswer) -> Iterator[tuple[str, str, str]]:
     for volume in result.volumes.rows():
         size = f" ({human_bytes(volume['size_bytes'])})" if volume["size_bytes"] else ""
         yield volume["claim"], f"local volume{size}", f"only on {volume['node']}"
+    for impact in result.disk_losses:
+        yield (
+            impact.name,
+            "if the disk is lost",
+            f"loses {describe_loss(impact.details['recovery'])}: {describe_copy(impact)}",
+        )
     for directory in result.host_paths.rows():
         yield directory["workload"], f"hostPath {directory['path']}", f"stays on {directory['node']}"
     for workload, paths in result.required_paths.items():

@@ -12,6 +12,7 @@ from gxsim.analysis.targets.judge import Judgement, Status, is_certain
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target
 from gxsim.report.common.answer import Answer
+from gxsim.report.failures.data_recovery import describe_loss
 from gxsim.report.failures.impacts import ROUTE_CAUSES, dependency_name, entry_point_name, route_cause
 from gxsim.report.failures.lose import short_cause
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, duration, listed, plural
@@ -97,13 +98,16 @@ def _outcome_cell(assessment: Assessment, outcome: ApplicationOutcome | None) ->
     tone: Tone = "bad" if worst.status is Status.VIOLATED or stays_down(outcome) else "warn"
     if worst.verdict is Verdict.OK or not assessment.counts(worst):
         tone = ""
-    shown = (outcome.outage or worst) if worst.downtime_s == 0 else worst  # the cause names what else happens
+    is_lesser = worst.downtime_s == 0 and "recovery" not in worst.impact.details
+    shown = (outcome.outage or worst) if is_lesser else worst  # the cause names what else happens
     return Cell(describe_harm(shown), tone)
 
 
 def describe_harm(judgement: Judgement) -> str:
     """Say in a few words how long an impact lasts, or else what it is."""
     impact, downtime_s, target = judgement.impact, judgement.downtime_s, judgement.target
+    if judgement.loses_data and "recovery" in impact.details:
+        return f"{'loses' if is_certain(impact) else 'may lose'} {describe_loss(impact.details['recovery'])}"
     if judgement.loses_data:
         return "data loss"
     if impact.is_preexisting:
@@ -157,6 +161,8 @@ def _name_component(assessment: Assessment, judgement: Judgement) -> str:
 def describe_cause(judgement: Judgement) -> str:
     """Say in a few words why an object is affected."""
     impact, reason = judgement.impact, judgement.impact.reason
+    if "recovery" in impact.details:
+        return f"disk lost, {reason}"
     if is_route(impact) and isinstance(reason, Reason) and reason.code in ROUTE_CAUSES:
         return route_cause(impact)
     if impact.dependency and not is_route(impact):

@@ -91,6 +91,8 @@ CAUSE_LABELS = {
 }
 OTHER_EFFECTS = {  # the effect and its cause
     Effect.HANGS: ("hangs", "its storage has lost quorum"),
+    Effect.STALLS: ("stalls", "Fabric must reconnect or elect a leader"),
+    Effect.COPY_LOST: ("loses a copy", "a replica survives"),
     Effect.LOSES_DEPENDENCY: ("degraded", ""),
     Effect.LOSES_MEMBER: ("member down", "its group carries on"),
     Effect.FAILS_OVER: ("fails over", "a store may have to elect a new leader"),

@@ -14,6 +14,7 @@ from gxsim.analysis.outage.impact import CLUSTER, Effect, Impact, ImpactClass, i
 from gxsim.analysis.outage.outage_reasons import DEPENDENCY_GRACE_S
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES, ABOUT_RUN_TIMES
 from gxsim.model.k8s.names import name_in
+from gxsim.report.failures.data_recovery import describe_copy, describe_loss
 from gxsim.report.failures.impacts import (
     BACKGROUND_CAUSE,
     OTHER_RUN_TEXTS,
@@ -445,7 +446,7 @@ def _lesser_row(result: LossAnswer, impact: Impact) -> ImpactRow | None:
         name, namespace = entry_point_name(impact), ""
     elif subject.kind == GROUP:
         name = f"{name} quorum"
-    elif impact.effect is Effect.AT_RISK and not namespace:
+    elif impact.effect in (Effect.AT_RISK, Effect.STALLS) and not namespace:
         name = impact.vertex.title
     return ImpactRow(impacts=(impact,), name=name, namespace=namespace, label=label, cause=cause, detail=detail)
 
@@ -475,6 +476,10 @@ def _describe_lesser(result: LossAnswer, impact: Impact) -> tuple[str, str, str]
             return overload_label(impact, until_the_end(result)), overload_cause(impact), reason
         case Effect.LOSES_MEMBER if impact.dependency:
             return "member down", f"{impact.dependency.name} carries on", reason
+        case Effect.STALLS:
+            return "", reason, ""
+        case Effect.DATA_LOST | Effect.COPY_LOST if "recovery" in details:
+            return f"loses {describe_loss(details['recovery'])}", reason, describe_copy(impact)
         case Effect.HANGS:
             return "hangs", "its storage has lost quorum", ""
         case Effect.PODS_MISSING if impact.verdict is not Verdict.OK and not details["is_outage"]:

@@ -123,7 +123,9 @@ def _peak_pending(result: Result) -> int:
 def _data_loss(summary: RunSummary) -> Tile:
     title, result = "Data loss", summary.result
     if lost := [impact for impact in summary.caused if impact.effect is Effect.DATA_LOST]:
-        return Tile(title, counted(len(lost), "volume"), _names(summary, lost), "bad")
+        return Tile(title, counted(len(lost), "store"), _names(summary, lost), "bad")
+    if copies := [impact for impact in summary.caused if impact.effect is Effect.COPY_LOST]:
+        return Tile(title, counted(len(copies), "replica"), _names(summary, copies), "warn")
     if emptied := [impact for impact in summary.caused if impact.effect in (Effect.STARTS_EMPTY, Effect.LEAVES_FILES)]:
         count = len({impact.name for impact in emptied})
         return Tile(title, counted(count, "workload"), f"emptyDir or hostPath: {_names(summary, emptied)}", "warn")

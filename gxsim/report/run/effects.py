@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from gxsim.analysis.outage.impact import Effect, Impact
 from gxsim.analysis.remediation.propose import propose_for_overload
+from gxsim.report.failures.data_recovery import FIXES, describe_copy, describe_loss, loses_recent_writes
 from gxsim.report.failures.impacts import OTHER_RUN_TEXTS
 from gxsim.report.failures.overloads import overload_cause, overload_label, overload_length
 from gxsim.report.text.formatting import approximate_duration, counted, duration, latency, percent
@@ -61,6 +62,13 @@ def _scenario(impact: Impact, reason: str) -> Wording | None:
 
 def _data(impact: Impact, reason: str) -> Wording | None:
     match impact.effect:
+        case Effect.DATA_LOST | Effect.COPY_LOST if "recovery" in impact.details:
+            recovery = impact.details["recovery"]
+            loss = describe_loss(recovery)
+            clause = (
+                f"up to {loss} to {NAMES} are lost" if loses_recent_writes(recovery) else f"{loss} of {NAMES} is lost"
+            )
+            return Wording(f"loses {loss}", describe_copy(impact), clause, FIXES.get(recovery.copy, ""))
         case Effect.DATA_LOST:
             return Wording("data lost", reason, f"the data of {NAMES} is lost")
         case Effect.STARTS_EMPTY | Effect.LEAVES_FILES:
@@ -126,6 +134,9 @@ def _quorums(impact: Impact, reason: str) -> Wording | None:
         case Effect.PROJECTION_LAGS:
             effect = f"projection lags {approximate_duration(details['lag_s'])}"
             return Wording(effect, reason, f"the projection of {NAMES} falls behind")
+        case Effect.STALLS if impact.downtime_range_s:
+            lasts = f"up to {approximate_duration(max(impact.downtime_range_s))}"
+            return Wording(f"stalls {lasts}", reason, f"{NAMES} stalls for {lasts}")
         case Effect.STALLS:
             lasts = approximate_duration(impact.downtime_s or 0.0)
             return Wording(f"stalls {lasts}", f"up to {details['writes']:,} writes wait", f"{NAMES} stalls for {lasts}")

@@ -29,6 +29,8 @@ class OutageWording:
     def describe(self, impact: Impact, outage: Outage) -> Wording:
         """Word *impact*, whose simulated downtime is *outage*. Being down has no clause, because it is counted."""
         lasts = _describe_downtime(outage)
+        if impact.object.kind == graph.CHANNEL and impact.downtime_range_s and not outage.is_permanent:
+            lasts = f"up to {lasts}"
         wording = Wording(f"down {lasts}", self._cause(impact, outage), fix=_fix_by_rule(impact.root_cause))
         if impact.is_preexisting:
             return replace(wording, effect="already down" if outage.is_certain else "already at risk")

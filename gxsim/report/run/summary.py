@@ -173,8 +173,16 @@ class RunSummary:
         return "Nothing goes down."
 
     def _outage_clauses(self) -> Iterator[str]:
-        """Yield what users notice first, then the control plane, Services, quorums, channels and workloads."""
-        yield from self._user_clauses()
+        """Yield what users notice first, then the control plane, Services, quorums, channels and workloads.
+
+        Simulated requests and ledger writes take the place of the dependency graph's times.
+        """
+        measured = [impact for impact in self.caused if impact.details.get("is_measured")]
+        requests = [self.wording(impact).clause for impact in measured if impact.effect is Effect.REQUESTS_FAIL]
+        yield from requests or self._user_clauses()
+        for impact in measured:
+            if impact.object.kind == graph.CHANNEL:
+                yield f"{self.title(impact)} stalls {_lasts([impact])}" if impact.outage else self._clause(impact)
         for outage in self._outages_of(graph.CONTROL_PLANE.kind):
             yield f"the control plane is down {_lasts([outage])}"
         if services := self.services_down:
@@ -184,7 +192,7 @@ class RunSummary:
         others = (outage for outage in self.outages if outage.object.kind not in (*LEADING_KINDS, graph.SERVICE))
         by_noun = {
             "quorum": self._outages_of(graph.GROUP),
-            "channel": self._outages_of(graph.CHANNEL),
+            "channel": [outage for outage in self._outages_of(graph.CHANNEL) if outage not in measured],
             "workload": [outage for outage in others if not is_route(outage)],
         }
         for noun, down in by_noun.items():

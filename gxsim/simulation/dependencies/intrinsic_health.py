@@ -127,8 +127,23 @@ class IntrinsicHealth:
     def serving_changes(self) -> tuple[NDArray, NDArray, NDArray]:
         """The times, pod rows and +1/-1 steps at which pods start or stop serving as Ready replicas, sorted by pod."""
         changes = [self.timeline.changes(quantity) for quantity in ANSWERING]
-        times_s, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0, 0])
-        return steps(times_s, rows, (values[:, 0] > 0) & (values[:, 1] > 0) & (values[:, 2] == 0))
+        columns = [(change.times_s, change.rows, change.values) for change in changes]
+        if self.empty_pods:
+            columns.append(self._empty_changes())
+        times_s, rows, values = combine(columns, [0] * len(columns))
+        return steps(times_s, rows, (values[:, 0] > 0) & (values[:, 1] > 0) & ~values[:, 2:].any(axis=1))
+
+    @cached_property
+    def empty_pods(self) -> dict[int, list[tuple[float, float]]]:
+        """The intervals in which a pod of a store lacks its data, by pod row. It may be Ready, but does not serve."""
+        return self.state.records.read(LostDisks).empty_pods
+
+    def _empty_changes(self) -> tuple[NDArray, NDArray, NDArray]:
+        intervals = [(pod, *interval) for pod, intervals in self.empty_pods.items() for interval in intervals]
+        changes = [(from_s, pod, 1) for pod, from_s, _ in intervals]
+        changes += [(to_s, pod, 0) for pod, _, to_s in intervals if to_s < np.inf]
+        times_s, pods, is_empty = map(np.array, zip(*sorted(changes), strict=True))
+        return times_s, pods, is_empty
 
     @cached_property
     def _pods(self) -> dict[Vertex, list[int]]:
@@ -248,6 +263,8 @@ class IntrinsicHealth:
         A Service that never has a pod fails throughout if it has a selector, unless the input may lack its pods.
         """
         series = self.series.get(service.key)
+        if series is not None and self.empty_pods and not self.empty_pods.keys().isdisjoint(self.pods(service)):
+            return worst(_state_from_counts(series.times_s, series.answering, 1), self._pods_state(self.pods(service)))
         if series is not None and len(series.times_s) == 1 and series.answering[0]:
             return WORKING
         if series is not None:

@@ -24,7 +24,7 @@ from gxsim.kube.state.applied_objects import (
     revert_policy_changes,
     store_objects,
 )
-from gxsim.kube.state.lost_disks import LostDisks, find_lost_volumes
+from gxsim.kube.state.lost_disks import LostDisks, Restore, find_lost_volumes
 from gxsim.kube.state.workloads import EarlierTemplates, Resize, Resized
 from gxsim.loader.apply.service_lb import service_of_lb_pod
 from gxsim.loader.files.fields import suggest_name
@@ -147,14 +147,30 @@ class ForceDelete:
 
 def force_delete(context: FaultContext, owner: int) -> None:
     """Force-delete the pods of *owner* on NotReady nodes, including Terminating ones, and optionally their PVCs."""
+    _delete_stranded(context, owner, with_claims=context.parameters.claims)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RestoreBackup:
+    backup: str = spec("", doc="Name of the backup in the Model. Defaults to the best copy that survives")
+
+
+def restore_backup(context: FaultContext, owner: int) -> None:
+    """Replace the lost volumes of *owner*, and begin to restore its data. ``storage.data_losses`` times the restore."""
+    _delete_stranded(context, owner, with_claims=True)
+    restore = Restore(context.state.owners[owner].key, context.now, context.parameters.backup)
+    context.state.records.get_or_create(LostDisks).restores.append(restore)
+
+
+def _delete_stranded(context: FaultContext, owner: int, *, with_claims: bool) -> None:
     state = context.state
     is_stranded = state.pod_exists & np.isin(state.pod_node, np.flatnonzero(state.node_ready != READY))
     for pod in np.flatnonzero(state.pod_exists & ~state.pod_running & (pod_top_owners(state) == owner)).tolist():
-        is_stranded[pod] |= context.parameters.claims and bool(find_lost_volumes(state, pod))
+        is_stranded[pod] |= with_claims and bool(find_lost_volumes(state, pod))
     for pod in np.flatnonzero(is_stranded & (pod_top_owners(state) == owner)).tolist():
         template = state.templates[state.pod_template[pod]]
         delete_pod(state, pod, context.now, 0.0)
-        keys = template.persistent_claim_keys if context.parameters.claims else []
+        keys = template.persistent_claim_keys if with_claims else []
         for pvc in (state.storage.claims[key] for key in keys if key in state.storage.claims):
             state.storage.release_claim(pvc.key)
             state.records.get_or_create(LostDisks).replace_claim(pvc.key, context.now)
@@ -416,6 +432,16 @@ KINDS = (
         parameters=ForceDelete,
         remark=ForceDelete.remark,
         begin=force_delete,
+    ),
+    FaultKind(
+        kind="Operation",
+        action="restore",
+        targets="workloads",
+        effect=FaultEffect.CHANGES_OBJECTS,
+        by_operator=True,
+        begins="{t}: restore started",
+        parameters=RestoreBackup,
+        begin=restore_backup,
     ),
     FaultKind(
         kind="Operation",

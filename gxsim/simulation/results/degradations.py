@@ -205,8 +205,8 @@ def _reinstall_caveat(timeline: Timeline) -> str:
         "without their directory. With defaultVolumeType: hostPath they would start empty."
     )
     return (
-        "A reinstalled node is assumed to keep its labels, taints and static pods. Its data is not "
-        f"restored.{types if pvcs else ''}"
+        "A reinstalled node is assumed to keep its labels, taints and static pods. A store stays "
+        f"empty until a replica or a restore operation fills it.{types if pvcs else ''}"
     )
 
 

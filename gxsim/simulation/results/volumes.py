@@ -9,7 +9,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Store
 from gxsim.simulation.storage.growth_drivers import RangeEnds
-from gxsim.simulation.storage.rpo_rto import are_backups_known, compute_exposures, index_current_exposures
+from gxsim.simulation.storage.rpo_rto import are_backups_known, compute_exposures, index_current_exposures, worst_s
 from gxsim.simulation.storage.volume_locations import VolumeLocation, find_volume_locations
 from gxsim.util.kernels.intervals import durations
 
@@ -77,13 +77,13 @@ def volume_table(timeline: Timeline, model: Model) -> Table:
                 "stop_loss_s": _stop_loss_s(location, store),
                 "backup_age_s": backup.every_s + max(backup.copy_s) if backup else None,
                 "restore_s": max(backup.restore_s) if backup else None,
-                "crash_loss_s": _worst(crash.lost_s) if crash else None,
-                "crash_outage_s": _worst(crash.outage_s) if crash else None,
-                "node_loss_s": _worst(node.lost_s) if node else None,
-                "node_outage_s": _worst(node.outage_s) if node else None,
-                "disk_loss_s": _worst(disk.lost_s) if disk else None,
-                "disk_outage_s": _worst(disk.outage_s) if disk else None,
-                "exposed_s": _worst(disk.exposed_s) if disk else None,
+                "crash_loss_s": worst_s(crash.lost_s) if crash else None,
+                "crash_outage_s": worst_s(crash.outage_s) if crash else None,
+                "node_loss_s": worst_s(node.lost_s) if node else None,
+                "node_outage_s": worst_s(node.outage_s) if node else None,
+                "disk_loss_s": worst_s(disk.lost_s) if disk else None,
+                "disk_outage_s": worst_s(disk.outage_s) if disk else None,
+                "exposed_s": worst_s(disk.exposed_s) if disk else None,
             }
         )
     return VOLUMES.table(rows)
@@ -103,8 +103,3 @@ def _unreachable_s(timeline: Timeline) -> NDArray:
 def _stop_loss_s(location: VolumeLocation, store: Store | None) -> float | None:
     """Return 0 if a graceful shutdown loses no data, as a log is flushed or a snapshot written; else None."""
     return 0.0 if store is not None and (store.persistence == "log" or location.saves_on_sigterm) else None
-
-
-def _worst(seconds: NDArray) -> float | None:
-    """Return the largest of *seconds*; None if any of them is unknown (NaN)."""
-    return None if np.isnan(seconds).any() else float(np.max(seconds))

@@ -5,6 +5,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from enum import StrEnum
 from functools import reduce
 from itertools import combinations
 from typing import Literal, NamedTuple, TypeVar
@@ -42,6 +43,17 @@ WHICH_PAIRS = (
     f"with more than {MAX_NODES} storage nodes, only the worst pairs that share data or a consensus group are "
     f"listed; with more than {MAX_HOLDERS} such nodes, only the slowest to restore"
 )
+
+
+class Copy(StrEnum):
+    """The best copy of some data that survives the loss of its disk."""
+
+    REPLICA = "replica"
+    INFERRED_REPLICA = "inferred replica"  # the manifests suggest one, but the Model has no store that gives its lag
+    ARCHIVE = "log archive"
+    BACKUP = "backup"
+    NONE = "none"
+    UNDECLARED = "undeclared"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -117,7 +129,10 @@ def compute_exposures(
                 size = max((sizes_bytes or {}).get(location.claim, 0.0) for location in members)
                 start = starts.get((namespace, workload), StartTimes())
                 elsewhere = _has_remote_replicas(in_namespace[namespace], store)
-                case = _ExposureCalculator(model, draws, store, members[0], size, start=start, elsewhere=elsewhere)
+                backups = members[0].backups(model.backups)
+                case = _ExposureCalculator(
+                    model, draws, store, backups, size, location=members[0], start=start, elsewhere=elsewhere
+                )
                 if case.inputs not in cached:
                     losses = (
                         STORAGE_FAILURES if store.replicas else STORAGE_FAILURES[:-1]
@@ -128,6 +143,49 @@ def compute_exposures(
                     for shared in cached[case.inputs]
                 ]
     return result
+
+
+class DiskLoss(NamedTuple):
+    """The surviving copy and the worst-case times, as ``surviving_copies.Recovery`` describes them."""
+
+    copy: Copy
+    backup: str
+    lost_s: float | None
+    restore_s: float | None
+    outage_s: float | None
+
+
+def evaluate_disk_loss(
+    model: Model, store: Store | None, backups: Sequence[Backup], *, has_replica: bool, has_disk: bool = False
+) -> DiskLoss:
+    """Evaluate the loss of data that *store* and *backups* describe. With *has_disk*, only the data itself is lost."""
+    if store is None and not backups:
+        return DiskLoss(Copy.UNDECLARED, "", None, None, None)
+    store = store or Store(name="", namespace="", workload="", source="")
+    case = _ExposureCalculator(model, RangeEnds(), store, backups, 0.0, start=StartTimes(), elsewhere=has_replica)
+    restore_s = case.restore_s(beside=has_disk)
+    lost_s, outage_s, _, _ = case.from_backups(restore_s, beside=True) if has_disk else case.disk_lost()
+    copy, backup = Copy.REPLICA if has_replica else case.find_copy(beside=has_disk), case.find_backup(beside=has_disk)
+    return DiskLoss(
+        copy=copy,
+        backup=backup.name if backup and not has_replica else "",
+        lost_s=worst_s(lost_s),
+        restore_s=math.inf if copy is Copy.NONE else worst_s(restore_s),
+        outage_s=worst_s(outage_s),
+    )
+
+
+def evaluate_crash(model: Model, store: Store, backups: Sequence[Backup], *, has_lost_node: bool) -> float | None:
+    """Return the worst RPO of a crash of the process or its node, which leaves the disk intact; None if unknown."""
+    case = _ExposureCalculator(
+        model, RangeEnds(), store, backups, 0.0, start=StartTimes(), elsewhere=store.replicas > 0
+    )
+    return worst_s((case.node_lost() if has_lost_node else case.pod_crash())[0])
+
+
+def worst_s(seconds: NDArray) -> float | None:
+    """Return the largest of *seconds*; None if any of them is unknown (NaN)."""
+    return None if np.isnan(seconds).any() else float(np.max(seconds))
 
 
 def _by_namespace(objects: Iterable[Namespaced]) -> dict[str, list[Namespaced]]:
@@ -179,19 +237,21 @@ class _ExposureCalculator:
         model: Model,
         draws: RandomDraws | RangeEnds,
         store: Store,
-        location: VolumeLocation,
+        backups: Sequence[Backup],
         size_bytes: float,
         *,
+        location: VolumeLocation | None = None,
         start: StartTimes,
         elsewhere: bool,
     ):
         self.model, self.draws, self.store, self.size_bytes = model, draws, store, size_bytes
-        self.backup: Backup | None = next(iter(location.backups(model.backups)), None)
-        self.reclaim_policy, self.elsewhere, self.start = location.reclaim_policy, elsewhere, start
-        self.saves_on_sigterm = location.saves_on_sigterm
+        self.backups, self.backup = backups, next(iter(backups), None)
+        self.elsewhere, self.start = elsewhere, start
+        self.reclaim_policy = location.reclaim_policy if location else "Delete"
+        self.saves_on_sigterm = bool(location and location.saves_on_sigterm)
         self.inputs = (  # the cache key: everything that its exposures depend on
             replace(store, name="", namespace="", workload=""),
-            self.backup and replace(self.backup, namespace="", workload=""),
+            tuple(replace(backup, namespace="", workload="") for backup in backups),
             size_bytes if store.restore_rate_bytes else 0.0,
             (self.reclaim_policy, elsewhere, start, self.saves_on_sigterm),
         )
@@ -268,7 +328,10 @@ class _ExposureCalculator:
         restored = self.repair_s("disk") + self.restore_s()
         lost, outage, exposed, how = self.from_backups(restored)
         if self.store.archive_lag_s is None and np.isfinite(lost).all():
-            ages = [self.backup_age_s(f"moment of member {member}") for member in range(self.store.replicas + 1)]
+            ages = [
+                self.backup_age_s(self.find_backup(), f"moment of member {member}")
+                for member in range(self.store.replicas + 1)
+            ]
             lost, how = (
                 newest_backup_age_s(np.array(ages)),
                 f"{how}; restored from the newest copy among {len(ages)} members",
@@ -293,21 +356,30 @@ class _ExposureCalculator:
         *beside* means that backups on the same node have survived and can be used. If no backup is usable, the workload
         starts empty after *empty_s* (default: the disk repair time).
         """
+        copy, backup = self.find_copy(beside=beside), self.find_backup(beside=beside)
         if self.store.archive_lag_s is not None:
             lag = self.between("archive lag", self.store.archive_lag_s)
             return lag, restored, restored, "restored from an off-node base backup and archived log"
-        if self.backup is not None and (self.backup.off_node or beside):
-            return (
-                self.backup_age_s(),
-                restored,
-                restored,
-                f"restored from the latest {self.backup.name}{'' if beside else ' (off-node)'}",
-            )
-        if not are_backups_known(self.model, self.store):
+        if backup and copy is Copy.BACKUP:
+            how = f"restored from the latest {backup.name}{'' if beside else ' (off-node)'}"
+            return self.backup_age_s(backup), restored, restored, how
+        if copy is Copy.UNDECLARED:
             return self.unknown(), self.unknown(), self.unknown(), NO_BACKUPS
         why = f"{self.backup.name} copies are on the same disk" if self.backup else "no backup exists"
         never_s, empty_s = np.full(self.draws.paths, np.inf), self.repair_s("disk") if empty_s is None else empty_s
         return never_s, never_s, np.fmax(restored, empty_s), f"all data is lost: {why}"
+
+    def find_backup(self, *, beside: bool = False) -> Backup | None:
+        """Return the first backup that survives, or else the first. With *beside*, those on the same node survive."""
+        return next((backup for backup in self.backups if backup.off_node or beside), self.backup)
+
+    def find_copy(self, *, beside: bool) -> Copy:
+        """Return the best copy that survives, other than a replica."""
+        if self.store.archive_lag_s is not None:
+            return Copy.ARCHIVE
+        if any(backup.off_node or beside for backup in self.backups):
+            return Copy.BACKUP
+        return Copy.NONE if are_backups_known(self.model, self.store) else Copy.UNDECLARED
 
     def crash_rpo(self, kind: str, loss_s: tuple[float, float]) -> tuple[NDArray, str]:
         """Return the RPO, and an explanation, for a ``process`` or ``power`` failure that leaves the disk intact.
@@ -318,25 +390,25 @@ class _ExposureCalculator:
             return self.unknown(), NO_BACKUPS
         if self.store.persistence == "snapshot":
             return (
-                self.backup_age_s(),
+                self.backup_age_s(self.backup),
                 f"rolled back to the latest completed {self.backup.name}" if self.backup else "nothing is persisted",
             )
         how = "the latest writes are lost" if loss_s[1] else "the log is replayed"
         return self.between(f"{kind} loss", loss_s), how
 
-    def backup_age_s(self, moment: str = "moment") -> NDArray:
-        """Draw the age of the latest finished backup at a random time. *moment* names the random stream."""
-        if self.backup is None:
+    def backup_age_s(self, backup: Backup | None, moment: str = "moment") -> NDArray:
+        """Draw the age of the latest finished *backup* at a random time. *moment* names the random stream."""
+        if backup is None:
             return np.full(self.draws.paths, np.inf)
-        copy_s = self.between("copy", self.backup.copy_s)
-        return copy_s + self.between(moment, (0.0, self.backup.every_s))
+        return self.between("copy", backup.copy_s) + self.between(moment, (0.0, backup.every_s))
 
-    def restore_s(self) -> NDArray:
+    def restore_s(self, *, beside: bool = False) -> NDArray:
         """Draw the time to restore the data once a disk is available; NaN without a restore rate or time."""
         rate = self.store.restore_rate_bytes
         if rate is not None and self.size_bytes:
             return self.size_bytes * self.between("restore", (1 / rate[1], 1 / rate[0]))
-        return self.between("restore", self.backup.restore_s) if self.backup else self.unknown()
+        backup = self.find_backup(beside=beside)
+        return self.between("restore", backup.restore_s) if backup else self.unknown()
 
     def recovery_s(self) -> NDArray:
         """Draw the time from process start until it serves and a probe has run."""

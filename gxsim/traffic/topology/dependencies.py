@@ -13,7 +13,14 @@ from gxsim.traffic.topology.denials import CallDenial
 from gxsim.traffic.topology.endpoints import ReplicaLifetimes, service_endpoints
 from gxsim.traffic.topology.reachability import DependencyReachability
 from gxsim.traffic.topology.read_only import window_edges_s
-from gxsim.util.kernels.uptime import Windows, intersect_windows, union_windows, windows_from_steps, within
+from gxsim.util.kernels.uptime import (
+    Windows,
+    intersect_windows,
+    subtract_windows,
+    union_windows,
+    windows_from_steps,
+    within,
+)
 
 
 def dependency_windows(
@@ -33,6 +40,9 @@ def dependency_windows(
     else:
         by_workload = {workload: health.dependencies_up_windows(workload) for workload in workloads}
         up_windows = [by_workload[pod_workloads[pod]] for pod in pods]
+    for replica, pod in enumerate(pods):
+        if empty := health.intrinsic.empty_pods.get(pod):  # a store also depends on its data
+            up_windows[replica] = subtract_windows(up_windows[replica], [np.array(empty)])
     affected = {replica: windows for replica, windows in enumerate(up_windows) if not _is_always(windows)}
     return affected, tuple(denials if affected else ())
 

@@ -1,0 +1,86 @@
+"""Replace the dependency graph's downtimes by those of the simulated requests and ledger writes."""
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from gxsim.analysis.outage.channel_stalls import extend_outage, find_channel_outage, with_channel_stalls
+from gxsim.analysis.outage.impact import Effect, Impact
+from gxsim.analysis.scenario.result import Result
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.table import SOONEST_S
+from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, PATH
+from gxsim.simulation.dependencies.health import Health
+
+MAX_FAILED_PERCENT = 5.0  # users have recovered once no more than this fail beyond the usual share
+NOISE_SIGMAS = 4.0
+
+
+def with_measured_outages(impacts: Sequence[Impact], result: Result, health: Health) -> list[Impact]:
+    """Return *impacts* with the downtimes that the data plane of *result* shows for channels and users."""
+    if result.ledgers:
+        impacts = _with_simulated_stalls(impacts, result)
+    else:
+        impacts = with_channel_stalls(impacts, health, SOONEST_S, result.seed)
+    is_felt = any(impact.is_down and impact.object.kind in (PATH, ENTRY) for impact in impacts)
+    return list(_with_failed_requests(impacts, result)) if result.traffic and is_felt else impacts
+
+
+def _with_simulated_stalls(impacts: Sequence[Impact], result: Result) -> list[Impact]:
+    from gxsim.fabric.backlog import STALLED  # start-up time: most runs have no ledger
+
+    impacts = list(impacts)
+    for series in result.ledgers:
+        if not (longest := series.longest_pause(STALLED)):
+            continue
+        details = {"writes": int(series.most_outbox.max()), "is_measured": True}
+        if down := find_channel_outage(impacts, series.name):
+            stalls = np.array([(pause.from_s, pause.to_s) for pause in series.pauses if pause.state == STALLED])
+            impacts.remove(down)
+            impacts.append(replace(extend_outage(down, stalls, result.timeline.horizon_s), details=details))
+        elif not any(item.effect is Effect.DOWN and item.vertex == (CHANNEL, "", series.name) for item in impacts):
+            channel = ObjectRef(CHANNEL, "", series.name)
+            impacts.append(Impact(channel, Effect.STALLS, "", details, downtime_s=longest.duration_s))
+    return impacts
+
+
+def _with_failed_requests(impacts: Sequence[Impact], result: Result) -> Iterator[Impact]:
+    from gxsim.analysis.scenario.traffic_problems import all_users  # start-up time: most runs have no traffic
+
+    for impact in impacts:
+        if impact.is_down and impact.object.kind == ENTRY and (failing := _find_failing(result, [impact.name])):
+            windows = np.array([(row["from_s"], row["to_s"]) for row in failing])
+            yield extend_outage(impact, windows, result.timeline.horizon_s)
+        elif impact.effect is Effect.REQUESTS_FAIL and (
+            failing := _find_failing(result, all_users(result.tables["paths"]))
+        ):
+            answered = np.average([row["answered_percent"] for row in failing], weights=[*map(_count_sent, failing)])
+            has_ended = failing[-1]["to_s"] < result.timeline.horizon_s
+            details = {**impact.details, "failed_percent": 100 - float(answered), "is_measured": has_ended}
+            yield replace(impact, details=details, downtime_s=sum(row["to_s"] - row["from_s"] for row in failing))
+        else:
+            yield impact
+
+
+def _find_failing(result: Result, populations: Sequence[str]) -> list[dict[str, Any]]:
+    """Return the rows of ``traffic_over_time`` in which *populations* fail more often than before the faults."""
+    rows = [
+        row for row in result.tables["traffic_over_time"].rows() if row["population"] in populations and row["rate"]
+    ]
+    before = [row for row in rows if row["phase"] == "before"]
+    if not before:
+        return []
+    usual = float(np.average([row["answered_percent"] for row in before], weights=[*map(_count_sent, before)]))
+
+    def is_failing(row: dict[str, Any]) -> bool:
+        noise = NOISE_SIGMAS * math.sqrt(max(usual * (100 - usual), 0.0) / _count_sent(row))
+        return row["phase"] != "before" and usual - row["answered_percent"] > max(MAX_FAILED_PERCENT, noise)
+
+    return list(filter(is_failing, rows))
+
+
+def _count_sent(row: dict[str, Any]) -> float:
+    return float(row["rate"] * (row["to_s"] - row["from_s"]))

@@ -1,0 +1,50 @@
+"""Word what a store loses with a disk, and how it recovers."""
+
+import math
+from collections.abc import Iterator, Sequence
+
+from gxsim.analysis.outage.impact import Impact
+from gxsim.model.k8s.names import name_in
+from gxsim.report.text.formatting import duration, listed, plural
+from gxsim.simulation.reasons import brief_text
+from gxsim.simulation.storage.rpo_rto import Copy
+from gxsim.simulation.storage.surviving_copies import Recovery
+
+FIXES = {
+    Copy.NONE: "Keep a replica or a backup on another node for each store that loses all data.",
+    Copy.UNDECLARED: "Declare backups or stores in the Model to get the RPO and RTO.",
+}
+
+
+def loses_recent_writes(recovery: Recovery) -> bool:
+    """Return True if a declared copy survives that lacks the latest writes."""
+    return recovery.copy is not Copy.INFERRED_REPLICA and recovery.lost_s not in (None, 0, math.inf)
+
+
+def describe_loss(recovery: Recovery) -> str:
+    """Say what a store loses at worst, such as ``5s of writes``."""
+    if loses_recent_writes(recovery):
+        return f"{duration(recovery.lost_s)} of writes"
+    return {Copy.NONE: "all data", Copy.UNDECLARED: "local data"}.get(recovery.copy, "one copy")
+
+
+def describe_copy(impact: Impact) -> str:
+    """Say which copy survives, and how long the recovery from it takes at worst."""
+    recovery, reason = impact.details["recovery"], brief_text(impact.reason)
+    if recovery.restore_s in (None, math.inf):
+        return reason
+    return f"{reason}; {'rebuild' if recovery.is_automatic else 'restore'} takes {duration(recovery.restore_s)}"
+
+
+def disk_loss_facts(impacts: Sequence[Impact], condition: str) -> Iterator[str]:
+    """Yield a sentence on the first of *impacts* and those that lose as much, if the disks in *condition* are lost."""
+    if not impacts:
+        return
+    loss = describe_loss(impacts[0].details["recovery"])
+    alike = [impact for impact in impacts if describe_loss(impact.details["recovery"]) == loss]
+    names = list(dict.fromkeys(name_in(impact.name) for impact in alike))
+    causes = {describe_copy(impact) for impact in alike}
+    if len(causes) > 1 and impacts[0].details["recovery"].copy is Copy.NONE:
+        causes = {"no copy is on another node"}
+    cause = f" ({causes.pop()})" if len(causes) == 1 else ""
+    yield f"{condition}, {listed(names, 3)} {plural(len(names), 'loses', 'lose')} {loss}{cause}."

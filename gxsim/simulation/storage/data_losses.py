@@ -1,0 +1,131 @@
+"""Follow each store that loses data in a run until a replica or a restore has filled it again."""
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+
+import numpy as np
+
+from gxsim.kube.state.lost_disks import DIRECTORY_LOST, LostDisks, Restore
+from gxsim.kube.state.timeline import Timeline
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.model import Model
+from gxsim.simulation.storage.rpo_rto import Copy
+from gxsim.simulation.storage.surviving_copies import DataHolders, Member, Recovery
+
+DATA_RECOVERY = TableSchema(
+    "data_recovery",
+    "Each store that loses data in the run, or in lose if the failed nodes lose their disks. Times are the worst case",
+    (
+        Column("workload", str, "Namespace and name of the workload"),
+        Column("claims", str, "Its PVCs that lose their data"),
+        Column("copy", str, f"The copy that survives: {', '.join(Copy)}"),
+        Column("backup", str, "Name of the backup that is restored, or that is lost with the disk"),
+        Column("writes_lost_s", float, "RPO; inf if all data is lost, empty if unknown"),
+        Column("restore_s", float, "Time to copy the data onto a new disk; inf without a copy, empty if unknown"),
+        Column("outage_s", float, "RTO: a failover, or else the repair of the disk and the restore; empty if unknown"),
+        Column("lost_s", float, "When the data is lost; empty if that is only assumed"),
+        Column("restored_s", float, "When the data is back; empty: not within the run"),
+    ),
+    given_by=("gxsim run", "gxsim lose"),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class DataLoss:
+    """A store lacks data from *from_s* until *to_s*. Each is inf if it does not happen within the run."""
+
+    recovery: Recovery
+    from_s: float = math.inf
+    to_s: float = math.inf
+
+
+def find_data_losses(timeline: Timeline, model: Model) -> list[DataLoss]:
+    """Return the losses of data in *timeline*, in order of time. Restoring a backup over intact data is one too."""
+    disks = timeline.state.records.read(LostDisks)
+    if not disks.has_losses:
+        return []
+    holders, losses = DataHolders(timeline.state, model), list[DataLoss]()
+    erased = _find_erased_members(timeline, holders)
+    for time_s in sorted({*erased, *(restore.at_s for restore in disks.restores)}):
+        empty = {member for loss in losses if loss.to_s > time_s for member in loss.recovery.members}
+        for recovery in holders.plan(erased[time_s] - empty, empty):
+            restores = (item for item in disks.restores if item.workload == recovery.workload and item.at_s >= time_s)
+            restore = next(restores, None)
+            if restore and restore.backup:
+                recovery = holders.recover(recovery.members, holders.members, backup=restore.backup)
+            losses.append(DataLoss(recovery, time_s, _filled_s(timeline, recovery, time_s, restore)))
+        waiting = {loss.recovery.workload for loss in losses if loss.to_s >= time_s}
+        for restore in disks.restores:
+            if restore.at_s == time_s and restore.workload not in waiting:
+                losses += _roll_back(timeline, holders, restore)
+    return losses
+
+
+def record_empty_pods(timeline: Timeline, model: Model) -> None:
+    """Record when the pods of each store lack their data. ``Health`` then does not count them as serving."""
+    empty = defaultdict[int, list[tuple[float, float]]](list)
+    for loss in find_data_losses(timeline, model):
+        for member in loss.recovery.members if loss.recovery.is_store else ():
+            for pod in member.pods:
+                empty[pod].append((loss.from_s, loss.to_s))
+    timeline.state.records.get_or_create(LostDisks).empty_pods = dict(empty)
+
+
+def data_recovery_table(losses: Iterable[DataLoss]) -> Table:
+    """Build the table ``data_recovery``."""
+    return DATA_RECOVERY.table(
+        {
+            "workload": loss.recovery.workload,
+            "claims": ", ".join(claim for member in loss.recovery.members for claim in member.claims),
+            "copy": str(loss.recovery.copy),
+            "backup": loss.recovery.backup,
+            "writes_lost_s": loss.recovery.lost_s,
+            "restore_s": loss.recovery.restore_s,
+            "outage_s": loss.recovery.outage_s,
+            "lost_s": loss.from_s if loss.from_s < math.inf else None,
+            "restored_s": loss.to_s if loss.to_s < math.inf else None,
+        }
+        for loss in losses
+    )
+
+
+def _find_erased_members(timeline: Timeline, holders: DataHolders) -> defaultdict[float, set[Member]]:
+    """Return the members that lose a volume or a directory, by time."""
+    state, erased = timeline.state, defaultdict[float, set[Member]](set)
+    disks = state.records.read(LostDisks)
+    for claim, time_s in (*((lost.claim, lost.lost_s) for lost in disks.volumes.values()), *disks.replaced_claims):
+        erased[time_s].update(member for member in holders.members if claim in member.claims)
+    by_pod = {state.pod_key(pod): member for member in holders.members for pod in member.pods}
+    for event in timeline.events:
+        if event.reason == DIRECTORY_LOST and event.name in by_pod:
+            erased[event.time_s].add(by_pod[event.name])
+    return erased
+
+
+def _roll_back(timeline: Timeline, holders: DataHolders, restore: Restore) -> Iterator[DataLoss]:
+    """Yield the loss from a *restore* that overwrites the intact data of all members of a workload."""
+    if members := [member for member in holders.members if member.key == restore.workload]:
+        recovery = holders.recover(members, holders.members, has_disk=True, backup=restore.backup)
+        yield DataLoss(recovery, restore.at_s, _filled_s(timeline, recovery, restore.at_s, restore))
+
+
+def _filled_s(timeline: Timeline, recovery: Recovery, lost_s: float, restore: Restore | None) -> float:
+    """Return when the data is back. Copying begins once the pods run and, unless a replica has it, someone restores."""
+    if recovery.is_automatic:
+        begin_s, duration_s = lost_s, recovery.restore_s or 0.0
+    elif restore and recovery.restore_s is not None:
+        begin_s, duration_s = restore.at_s, recovery.restore_s
+    else:
+        return math.inf
+    end_s = max(_next_serving_s(timeline, member, begin_s) for member in recovery.members) + duration_s
+    return end_s if end_s < timeline.horizon_s else math.inf
+
+
+def _next_serving_s(timeline: Timeline, member: Member, from_s: float) -> float:
+    if timeline.at("pod_serving", from_s)[member.pods].any():
+        return from_s
+    changes = timeline.changes("pod_serving")
+    is_start = np.isin(changes.rows, member.pods) & (changes.values > 0) & (changes.times_s > from_s)
+    return float(changes.times_s[is_start].min(initial=math.inf))
