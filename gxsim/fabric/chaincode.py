@@ -4,6 +4,7 @@ A peer dials the chaincode's Service once (core/chaincode/extcc/extcc_handler.go
 """
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 import numpy as np
 from numpy.typing import NDArray
@@ -18,6 +19,7 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.traffic.topology.kube_proxy import EndpointSlices, routing_policy, usable_endpoints, zone_ids
 from gxsim.util.kernels.uptime import ALWAYS, Windows, subtract_windows, windows_from_steps
 
+KEEPALIVE_S = 80.0  # not configurable: DefaultKeepaliveOptions in core/container/externalbuilder/instance.go
 COLUMNS = ("pod_node", "pod_serving", "pod_endpoint")
 
 
@@ -76,7 +78,7 @@ class ChaincodeRoutes:
     def streams(self, pick: Pick) -> dict[str, Windows]:
         """Return the windows in which each organisation has a working stream to the chaincode."""
         streams = {name: self._routed_windows(pods) for name, pods in self.peer_pods.items()}
-        patience = self.channel.ledger.patience
+        patience = replace(self.channel.ledger.patience, keepalive_s=KEEPALIVE_S)
         first = self.channel.gateway_organisation if self.channel.ledger.broadcast == GATEWAY else ""
         dial_s = patience.connect_timeout_s if pick is Pick.WORST else 0.0  # the pod may still be an endpoint
         for pod in self.pods.tolist():

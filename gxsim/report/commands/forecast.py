@@ -29,7 +29,7 @@ from gxsim.simulation.storage.forecast import ALERT_SHARE, FULL, P10, P50, Forec
 from gxsim.simulation.storage.growth_drivers import DAY_S
 from gxsim.simulation.storage.plan import StorageRow as Disk
 from gxsim.simulation.storage.retention import ShorterRetention
-from gxsim.util.units import human_duration
+from gxsim.util.units import human_duration, listed
 
 NOUNS = {"node": "disk of", "volume": "PVC", "copies": "PVC", "etcd": "quota of"}
 

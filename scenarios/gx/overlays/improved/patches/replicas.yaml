@@ -27,13 +27,18 @@ spec:
         - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor,
            matchLabelKeys: [pod-template-hash], labelSelector: {matchLabels: {app: ingress-nginx}}}
 ---
+# The fix of `gxsim ledger`: one chaincode pod on each of the three nodes with peers. routing.yaml keeps each peer with its own.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: chaincode, namespace: fabric}
 spec:
-  replicas: 2
+  replicas: 3
   template:
     spec:
       topologySpreadConstraints:
-        - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor,
+        - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor,
            matchLabelKeys: [pod-template-hash], labelSelector: {matchLabels: {app: chaincode}}}
+      affinity:
+        podAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: peer}}}

@@ -31,3 +31,8 @@ apiVersion: v1
 kind: Service
 metadata: {name: svc-tokenomics, namespace: backend-mainnet}
 spec: {trafficDistribution: PreferClose}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: chaincode, namespace: fabric}
+spec: {trafficDistribution: PreferClose}
