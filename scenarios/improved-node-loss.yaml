@@ -17,4 +17,5 @@ spec:
     - answered(tokenomics*) > 80%
     - stood_still(mainnet) < 2m              # no commit, as the clients of the gateway see it
     - projection_age(mainnet) < 2m
+    - writes_lost(backend-mainnet/*) <= 5s   # the lag of asynchronous replication
     - missing == 0                           # the quota admits every replacement pod

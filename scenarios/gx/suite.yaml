@@ -7,6 +7,7 @@ metadata:
 spec:
   expect:
     - unavailable(*) < 2m
+    - writes_lost(*) < 1m
   exceptions:
     - object: fabric/ca-*
       rule: node-loss
@@ -15,4 +16,12 @@ spec:
     - object: monitoring/*
       rule: node-loss
       reason: No request needs the monitoring stack.
+      lastDay: 2099-12-31
+    - object: fabric/ca-*
+      rule: data-loss
+      reason: A CA's keys rarely change, and a daily snapshot has them.
+      lastDay: 2099-12-31
+    - object: monitoring/*
+      rule: data-loss
+      reason: Metrics and logs are not backed up.
       lastDay: 2099-12-31

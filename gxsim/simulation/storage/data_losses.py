@@ -3,7 +3,7 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -55,7 +55,10 @@ def find_data_losses(timeline: Timeline, model: Model) -> list[DataLoss]:
             restore = next(restores, None)
             if restore and restore.backup:
                 recovery = holders.recover(recovery.members, holders.members, backup=restore.backup)
-            losses.append(DataLoss(recovery, time_s, _filled_s(timeline, recovery, time_s, restore)))
+            filled_s = _filled_s(timeline, recovery, time_s, restore)
+            if not recovery.is_automatic:
+                losses = [_without_source(loss, recovery, holders, time_s, filled_s) for loss in losses]
+            losses.append(DataLoss(recovery, time_s, filled_s))
         waiting = {loss.recovery.workload for loss in losses if loss.to_s >= time_s}
         for restore in disks.restores:
             if restore.at_s == time_s and restore.workload not in waiting:
@@ -102,6 +105,15 @@ def _find_erased_members(timeline: Timeline, holders: DataHolders) -> defaultdic
         if event.reason == DIRECTORY_LOST and event.name in by_pod:
             erased[event.time_s].add(by_pod[event.name])
     return erased
+
+
+def _without_source(loss: DataLoss, last: Recovery, holders: DataHolders, from_s: float, to_s: float) -> DataLoss:
+    """Return *loss*, lasting until *to_s* if it is being rebuilt at *from_s* from the *last* copy, which is lost."""
+    store = holders.find_store(last.members[0])
+    member = loss.recovery.members[0]
+    is_same = member.key == last.workload or bool(store and store.matches_workload(member.namespace, member.workload))
+    is_rebuilding = is_same and loss.recovery.is_automatic and loss.to_s > from_s
+    return replace(loss, to_s=max(loss.to_s, to_s)) if is_rebuilding else loss
 
 
 def _roll_back(timeline: Timeline, holders: DataHolders, restore: Restore) -> Iterator[DataLoss]:

@@ -1,0 +1,196 @@
+"""What a store loses with a disk, how a Scenario restores it, and how targets on lost writes are judged."""
+
+import math
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.impact import Effect
+from gxsim.analysis.targets.judge import Status
+from gxsim.errors import ScenarioError
+from tests.support import builders
+from tests.support.answers import screen
+from tests.support.small_runs import app, node
+
+HOUR_S = 3600.0
+DB = {"namespace": "default", "workload": "db", "source": "test"}
+DUMP = DB | {"name": "dump", "every": "6h", "keep": 4, "restore": ["5m", "10m"]}
+OFFSITE = DUMP | {"name": "offsite", "every": "24h", "offNode": True, "restore": ["10m", "20m"]}
+STANDBY = DB | {"name": "standby", "replicas": 1, "replicaLag": ["0s", "5s"], "failover": ["10s", "30s"]}
+ARCHIVE = DB | {"name": "archive", "archiveLag": ["0s", "1m"]}
+RESTORE = {"kind": "Operation", "action": "restore", "selector": {"workloads": ["default/db"]}, "at": "30m"}
+RECREATE = RESTORE | {"action": "force-delete", "parameters": {"claims": True}}
+
+
+def reinstall(*nodes, at="10m"):
+    return {
+        "kind": "NodeChaos",
+        "action": "node-reinstall",
+        "selector": {"nodes": [*nodes]},
+        "at": at,
+        "duration": "5m",
+    }
+
+
+def cluster(replicas=1, provisioner="rancher.io/local-path", **model):
+    """PostgreSQL on node a, and its second replica on b. Without a *provisioner* it has no volume."""
+    host = "kubernetes.io/hostname"
+    apart = [{"topologyKey": host, "labelSelector": {"matchLabels": {"app": "db"}}}]
+    place = {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": apart}}}
+    workload, service = app(
+        "db", replicas, kind="StatefulSet", **place if replicas > 1 else {"nodeSelector": {host: "a"}}
+    )
+    workload["spec"]["template"]["spec"]["containers"][0]["image"] = "postgres:16"
+    objects = [node("a"), node("b"), workload, service, *app("web"), builders.document("Model", "small", **model)]
+    if provisioner:
+        claim = {
+            "accessModes": ["ReadWriteOnce"],
+            "storageClassName": "disk",
+            "resources": {"requests": {"storage": "1Gi"}},
+        }
+        workload["spec"]["volumeClaimTemplates"] = [{"metadata": {"name": "data"}, "spec": claim}]
+        header = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "disk"}}
+        objects.append(header | {"provisioner": provisioner, "volumeBindingMode": "WaitForFirstConsumer"})
+    return objects
+
+
+def run(objects, *faults, expect=()):
+    scenario = builders.document("Scenario", "small", horizon="1h", faults=list(faults), expect=list(expect))
+    return gxsim.simulate([*objects, scenario])
+
+
+def suite(*expect, **spec):
+    return builders.document("Suite", "data", expect=list(expect), **spec)
+
+
+def answers(result):
+    return [(row["copy"], row["writes_lost_s"], row["restore_s"]) for row in result.tables["data_recovery"].rows()]
+
+
+def downtime_s(result):
+    return next(impact.downtime_s for impact in result.impacts if impact.is_down and impact.name == "default/db")
+
+
+@pytest.mark.parametrize(
+    ("objects", "answer"),
+    [
+        (cluster(), ("undeclared", None, None)),
+        (cluster(stores=[DB | {"name": "bare", "noBackup": True}]), ("none", math.inf, math.inf)),
+        (cluster(backups=[DUMP]), ("none", math.inf, math.inf)),
+        (cluster(backups=[DUMP, OFFSITE]), ("backup", 24 * HOUR_S, 1200)),
+        (cluster(backups=[DUMP], stores=[ARCHIVE]), ("log archive", 60, 600)),
+        (cluster(2, backups=[DUMP], stores=[STANDBY]), ("replica", 5, 600)),
+        (cluster(1, backups=[DUMP], stores=[STANDBY]), ("none", math.inf, math.inf)),
+    ],
+)
+def test_run_and_lose_name_the_copy_that_survives(objects, answer):
+    result = run(objects, reinstall("a"))
+    assert answers(result) == answers(gxsim.lose(objects, "a", advise=False)) == [answer]
+    assert (result.verdict is Verdict.DATA_LOSS) == (answer[0] != "replica")
+
+
+def test_without_a_model_no_backup_is_declared():
+    assert "no backup is declared" in screen(gxsim.lose(cluster(), "a", advise=False))
+
+
+@pytest.mark.parametrize(("second_at", "copy"), [("10m", "none"), ("20m", "none"), ("40m", "replica")])
+def test_a_replica_counts_only_once_it_is_rebuilt(second_at, copy):
+    result = run(cluster(2, backups=[DUMP], stores=[STANDBY]), reinstall("a"), reinstall("b", at=second_at))
+    assert answers(result)[-1][0] == copy
+    assert (result.tables["data_recovery"].columns["restored_s"][0] is None) == (copy == "none")
+
+
+@pytest.mark.parametrize(
+    ("backup", "faults", "expected_s"),
+    [(OFFSITE, [], math.inf), (OFFSITE, [RECREATE], math.inf), (DUMP, [RESTORE], math.inf), (OFFSITE, [RESTORE], 2400)],
+)
+def test_an_empty_store_is_down_until_a_surviving_backup_is_restored(backup, faults, expected_s):
+    result = run(cluster(backups=[backup]), reinstall("a"), *faults, expect=["unavailable(default/db) < 45m"])
+    assert downtime_s(result) == expected_s
+    assert result.verdicts[0].holds == (expected_s < math.inf)
+
+
+def test_an_empty_store_at_the_horizon_meets_no_downtime_target():
+    assert not run(cluster(), reinstall("a"), expect=["unavailable(default/db) < 2h"]).verdicts[0].holds
+
+
+@pytest.mark.parametrize(("name", "answer"), [("dump", (6 * HOUR_S, 600)), ("offsite", (24 * HOUR_S, 1200))])
+def test_a_restore_over_intact_data_rolls_it_back(name, answer):
+    result = run(cluster(backups=[DUMP, OFFSITE]), RESTORE | {"parameters": {"backup": name}})
+    assert (answers(result), downtime_s(result)) == ([("backup", *answer)], answer[1])
+
+
+@pytest.mark.parametrize(("backups", "problem"), [([], "no backup of default/db is declared"), ([DUMP], "'dump'")])
+def test_a_restore_needs_a_declared_backup(backups, problem):
+    with pytest.raises(ScenarioError, match=problem):
+        run(cluster(backups=backups), RESTORE | {"parameters": {"backup": "dumb"}})
+
+
+CRASH = RESTORE | {"kind": "PodChaos", "action": "container-kill"}
+SNAPSHOTS = cluster(backups=[DUMP], stores=[DB | {"name": "rdb", "persistence": "snapshot"}])
+
+
+@pytest.mark.parametrize(
+    ("objects", "fault", "observed"),
+    [
+        (cluster(), reinstall("a"), "unknown"),
+        (cluster(), reinstall("b"), 0),
+        (cluster(backups=[DUMP]), reinstall("a"), math.inf),
+        (cluster(stores=[ARCHIVE]), reinstall("a"), 60),
+        (cluster(2, stores=[STANDBY]), reinstall("a") | {"action": "node-stop"}, 5),
+        (SNAPSHOTS, CRASH, 6 * HOUR_S),
+        (SNAPSHOTS, CRASH | {"action": "pod-kill"}, 0),
+        (cluster(provisioner=""), CRASH | {"action": "pod-kill"}, "unknown"),
+    ],
+)
+def test_a_scenario_measures_the_writes_that_its_faults_lose(objects, fault, observed):
+    (verdict,) = run(objects, fault, expect=["writes_lost(default/db) < 1h"]).verdicts
+    assert (verdict.observed, verdict.holds) == (observed, observed in (0, 5, 60))
+
+
+TARGET = suite("writes_lost(default/db) < 1h")
+JUDGED = [
+    (cluster(), {Status.UNDECIDED}),
+    (cluster(provisioner=""), {Status.UNDECIDED}),
+    (cluster(backups=[DUMP]), {Status.VIOLATED}),
+    (cluster(backups=[OFFSITE]), {Status.VIOLATED}),
+    (cluster(stores=[ARCHIVE]), {Status.MET}),
+    (cluster(2, stores=[STANDBY]), {Status.MET}),
+    (cluster(provisioner="ebs.csi.aws.com"), set()),
+]
+
+
+def data_statuses(result):
+    return {
+        item.status
+        for item in result.assessment.judgements
+        if item.impact.effect in (Effect.DATA_LOST, Effect.COPY_LOST)
+    }
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("objects", "statuses"), JUDGED)
+def test_a_suite_judges_the_loss_of_each_disk(objects, statuses):
+    assert data_statuses(gxsim.survive(objects, suite=TARGET, advise=False, score=False)) == statuses
+    assert data_statuses(gxsim.lose(objects, "a", suite=TARGET, advise=False)) == statuses
+
+
+def test_disks_are_judged_only_under_a_data_target():
+    assert data_statuses(gxsim.lose(cluster(backups=[DUMP]), "a", max_downtime="2m", advise=False)) == set()
+
+
+@pytest.mark.parametrize(("rule", "status"), [("data-loss", Status.ACCEPTED), ("*", Status.VIOLATED)])
+def test_only_its_own_rule_accepts_lost_writes(rule, status):
+    exception = {"object": "default/db", "rule": rule, "reason": "test", "lastDay": "2099-01-01"}
+    targets = suite("writes_lost(default/db) < 1s", exceptions=[exception])
+    assert data_statuses(gxsim.lose(cluster(2, stores=[STANDBY]), "a", suite=targets, advise=False)) == {status}
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [("(default/web) < 1h", "keeps data"), ("(default/db) > 1h", "upper bound"), ("(default/db, zone) < 1h", "disk")],
+)
+def test_a_data_target_that_can_judge_nothing_is_rejected(text, problem):
+    with pytest.raises(ScenarioError, match=problem):
+        gxsim.lose(cluster(), "a", suite=suite(f"writes_lost{text}"), advise=False)
