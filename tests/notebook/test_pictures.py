@@ -298,3 +298,12 @@ def test_a_namespace_keeps_its_colour_when_an_earlier_name_is_added():
 
     assert colours("batch", "shop") == colours("batch") | colours("shop")
     assert len(set(colours(*"abcde").values())) == 5
+
+
+@pytest.mark.slow
+def test_survive_draws_downtime_against_the_target(shop):
+    reply = shop.survive(max_downtime="2m", advise=False)
+    figure, cart = reply.plot(), reply.applications.set_index("application").loc["cart"]
+    row = [label.get_text() for label in figure.axes[0].get_yticklabels()].index("cart")
+    assert (row, 0, pytest.approx(cart.downtime_s / 60)) in plotted_bars(figure.axes[0])["misses its target"]
+    assert set(plotted_lines(figure)["target"].get_xdata()) == {2}

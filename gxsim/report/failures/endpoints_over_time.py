@@ -6,22 +6,27 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.lose.result import LossAnswer
+from gxsim.analysis.outage.impact import HOST, Impact
 from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows
 from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.charts.time_axis import CLOSE_S, all_marks, first_failure_s
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since, service_series
+from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, GROUP, PATH
+from gxsim.simulation.dependencies.outages import Outage
 from gxsim.util.units import human_duration
 
 WHOLE, FEWER = Key("up", "whole"), Key("degraded (height: share of endpoints)", "warn")
-NONE = Key("down", "bad", dotted=True)
+DOWN, NONE = Key("down", "bad", dotted=True), Key("no endpoint, not counted as an outage", "down")
+NOUNS = {ENTRY: "users", PATH: "request path", CHANNEL: "channel", GROUP: "quorum", HOST: "host"}
 MARK_DASHES = (":", "--", "-.", "-")
 
 
 class Course(NamedTuple):
-    """The working endpoints from ``from_s`` to ``to_s``, and the events to mark. ``since`` names time zero."""
+    """The impacts and endpoints from ``from_s`` to ``to_s``, and events to mark. ``since`` names time zero."""
 
+    impacts: Sequence[Impact]
     series: Sequence[ServiceSeries]
     marks: Sequence[tuple[float, str]]
     from_s: float
@@ -45,9 +50,8 @@ def course_of_loss(answer: LossAnswer) -> Course:
         for name, times in moments.items()
     }
     marks = sorted((min(times), name) for name, times in known.items() if times)
-    return Course(
-        [service for service in series if service.name in names], marks, answer.lost_s, answer.played_s, "the failure"
-    )
+    affected = [service for service in series if service.name in names]
+    return Course(answer.impacts, affected, marks, answer.lost_s, answer.played_s, "the failure")
 
 
 def course_of_run(result: Result) -> Course:
@@ -56,11 +60,11 @@ def course_of_run(result: Result) -> Course:
     alone = ready_series(result.timeline, workloads_without_service(result.timeline.state))
     series = [series_since(service, first_s or 0.0) for service in (*service_series(result.timeline), *alone)]
     when = "the start" if first_s is None else "the first failure"
-    return Course(series, all_marks(result), first_s or 0.0, result.timeline.horizon_s, when)
+    return Course(result.impacts, series, all_marks(result), first_s or 0.0, result.timeline.horizon_s, when)
 
 
 def draw_course(course: Course, canvas: Canvas) -> None:
-    """Draw one row per affected Service, worst first, with the first ten minutes beside the whole run."""
+    """Draw the outages, then the Services that lose endpoints. The first ten minutes stand beside the whole run."""
     affected = sorted(
         (service for service in course.series if (service.answering < service.expected).any()),
         key=lambda service: (
@@ -69,12 +73,16 @@ def draw_course(course: Course, canvas: Canvas) -> None:
             service.name,
         ),
     )
-    if not affected:
+    felt = (impact for impact in course.impacts if impact.is_felt or impact.is_incident)
+    outages = {_label(impact): impact.outage for impact in felt if impact.outage}
+    all_rows = [_build_outage_row(name, outage, course) for name, outage in outages.items()]
+    all_rows += [_build_row(service, course) for service in affected if service.name not in outages]
+    if not all_rows:
         canvas.notes.append("No Service or workload loses an endpoint or pod.")
         return
-    rows = [_build_row(service, course) for service in affected[: canvas.max_rows]]
-    if len(rows) < len(affected):
-        canvas.notes.append(f"Showing the worst {len(rows)} of {len(affected)} affected Services and workloads.")
+    rows = all_rows[: canvas.max_rows]
+    if len(rows) < len(all_rows):
+        canvas.notes.append(f"Showing the worst {len(rows)} of {len(all_rows)} affected Services and workloads.")
     whole_s = max(course.to_s - course.from_s, 1.0)
     lengths_s = [CLOSE_S, whole_s] if whole_s >= 2 * CLOSE_S and not canvas.is_single_panel else [whole_s]
     first_marks_s: dict[str, float] = {}
@@ -104,6 +112,18 @@ def _state_key(answering: int, expected: int) -> Key:
     return FEWER if answering else NONE
 
 
+def _label(impact: Impact) -> str:
+    """Name the object of *impact*, with its kind unless it is a Service or a workload."""
+    noun = NOUNS.get(impact.object.kind)
+    return f"{impact.object.name} ({noun})" if noun else impact.name
+
+
+def _build_outage_row(name: str, outage: Outage, course: Course) -> BarRow:
+    bars = [Bar(0, course.to_s - course.from_s, WHOLE)]
+    bars += [Bar(interval.from_s - course.from_s, interval.to_s - course.from_s, DOWN) for interval in outage.intervals]
+    return BarRow(name, bars, "stays down" if outage.is_permanent else f"down for {human_duration(outage.downtime_s)}")
+
+
 def _build_row(series: ServiceSeries, course: Course) -> BarRow:
     """Build the bars of one Service, whose heights are its share of working endpoints."""
     changes = np.flatnonzero(np.diff(series.answering, prepend=-1) | np.diff(series.expected, prepend=-1))
@@ -115,5 +135,5 @@ def _build_row(series: ServiceSeries, course: Course) -> BarRow:
         bars.append(Bar(start_s, end_s, key, answering / expected if key is FEWER else 1))
     text = f"{series.answering.min()} of {series.expected.max()} at worst"
     if downtime_s := _downtime_s(series, course):
-        text = "stays down" if series.answering[-1] == 0 else f"down for {human_duration(downtime_s)}"
+        text = "none left" if series.answering[-1] == 0 else f"none for {human_duration(downtime_s)}"
     return BarRow(series.name, bars, text)

@@ -1,4 +1,4 @@
-"""Bar charts for headroom, survive and drain, with a bar per situation, failure or node."""
+"""Bar charts for headroom and drain, with a bar per situation or node."""
 
 import math
 from collections.abc import Iterator, Mapping
@@ -9,13 +9,12 @@ from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.fits import FitCount, read_fit_count, stops_scheduling
 from gxsim.analysis.headroom.result import Headroom
-from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, Damage, EvaluationMethod, sort_worst_first
-from gxsim.analysis.survive.result import Survival
+from gxsim.analysis.outage.impact import Impact
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.capacity.charts import build_load_rows
 from gxsim.report.capacity.headroom import SITUATIONS, limit_text
 from gxsim.report.capacity.node_blocks import CURVE_LINES, draw_fullness
-from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_bar_chart, draw_rows
+from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows
 from gxsim.report.charts.canvas import Canvas
 from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.simulation.upgrade import REPLACED
@@ -26,8 +25,7 @@ MEASURES = {
     "usage": Key("by usage", "arrived", dotted=True),
     P95: Key("requests at p95", "warn"),
 }
-NO_OUTAGE = "no outage"
-PERMANENT, TEMPORARY = Key("down until repair", "bad"), Key("down temporarily", "warn", dotted=True)
+PERMANENT, TEMPORARY = Key("stays down", "bad"), Key("down temporarily", "warn", dotted=True)
 DRAIN, BLOCKED = Key("drain", "answering"), Key("blocked", "bad", dotted=True)
 REST = Key("reboot or new node", "whole")
 NAME_LETTERS = 44  # for the nodes of one failure
@@ -111,41 +109,8 @@ def _shorten_names(names: str) -> str:
     return shorten_labels([names], NAME_LETTERS)[0]
 
 
-def draw_survival(answer: Survival, canvas: Canvas) -> None:
-    """Draw the outages of each failure, worst first. Node pairs appear only if they cause additional outages."""
-    singles = {damage.nodes[0]: damage for damage in answer.damages if damage.kind == ONE_NODE}
-    shown = [
-        damage for damage in answer.damages if damage.kind != TWO_NODES or not singles or damage.added_impacts(singles)
-    ]
-    kinds = list(dict.fromkeys(damage.kind for damage in shown))
-    by_kind = ([damage for damage in shown if damage.kind == kind] for kind in kinds)
-    rows = [row for damages in by_kind for row in _damage_rows(damages)]
-    draw_bar_chart(canvas, rows, "Services, workloads and quorums down")
-
-
-def _damage_rows(damages: list[Damage]) -> list[BarRow]:
-    """Return a row per failure of one kind, worst first. Harmless failures share a row."""
-    harmful = [damage for damage in damages if damage.outages or damage.may_fail]
-    if (harmless := len(damages) - len(harmful)) < 2:
-        return [*map(_damage_row, sort_worst_first(damages))]
-    noun = {ONE_NODE: "node", TWO_NODES: "pair"}.get(damages[0].kind, damages[0].kind)
-    label = f"any of {counted(harmless, f'other {noun}' if harmful else noun)}"
-    return [*map(_damage_row, sort_worst_first(harmful)), BarRow(label, (), NO_OUTAGE)]
-
-
-def _damage_row(damage: Damage) -> BarRow:
-    permanent, total = sum(outage.is_permanent for outage in damage.outages), len(damage.outages)
-    label = damage.label if damage.kind in (ONE_NODE, TWO_NODES) else f"{damage.kind} {damage.label}"
-    if damage.method != EvaluationMethod.SIMULATED:
-        label += " (screened)"
-    text = f"{len(damage.may_fail)} at risk" if damage.may_fail else NO_OUTAGE
-    if total:
-        text = f"{total}: {damage.outages[0].name}{' and others' if total > 1 else ''}"
-    return BarRow(label, [Bar(0, permanent, PERMANENT), Bar(permanent, total, TEMPORARY)], text)
-
-
 def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
-    """Draw when each node is drained, in the order of the plan."""
+    """Draw when each node is drained, in the order of the plan, and below that what goes down."""
     nodes = [*plan.nodes.rows()]
     last_s = max((node[name] or 0.0 for node in nodes for name in ("starts_s", "ends_s")), default=0.0)
     rows = [
@@ -153,10 +118,28 @@ def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
     ]
     if plan.assumed or plan.is_drawn:
         canvas.notes.append("Showing one run. Pod start and stop times vary; the nodes table has the ranges.")
-    each = math.ceil(len(rows) / canvas.max_rows) or 1
+    outages = [] if canvas.is_single_panel else [impact for impact in plan.impacts if impact.is_felt]
+    shown = outages[: canvas.max_rows // 3]
+    each = math.ceil(len(rows) / (canvas.max_rows - len(shown))) or 1
     groups = [_merge_rows(rows[first : first + each]) for first in range(0, len(rows), each)]
+    panels = canvas.add_panels([count_lines(len(groups)), *([count_lines(len(shown))] if shown else [])])
     unit, unit_s = choose_time_unit(last_s)
-    draw_bar_chart(canvas, groups, f"{unit} since the start", unit=unit_s)
+    draw_rows(canvas, panels[0], groups, f"{unit} since the start", unit=unit_s)
+    if shown:
+        longest_s = max((impact.downtime_s or 1.0 for impact in shown if not impact.is_permanent), default=60.0)
+        unit, unit_s = choose_time_unit(longest_s)
+        outage_rows = [_outage_row(impact, 1.25 * longest_s) for impact in shown]
+        draw_rows(canvas, panels[1], outage_rows, f"downtime ({unit})", unit=unit_s)
+    if len(shown) < len(outages):
+        canvas.notes.append(f"Showing the worst {len(shown)} of {len(outages)} outages.")
+
+
+def _outage_row(impact: Impact, open_end_s: float) -> BarRow:
+    if impact.is_permanent:
+        return BarRow(impact.name, [Bar(0, open_end_s, PERMANENT)], PERMANENT.label)
+    if impact.downtime_s is None:
+        return BarRow(impact.name, (), UNKNOWN)
+    return BarRow(impact.name, [Bar(0, impact.downtime_s, TEMPORARY)], human_duration(impact.downtime_s))
 
 
 def _merge_rows(rows: list[BarRow]) -> BarRow:

@@ -22,8 +22,9 @@ from gxsim.report.capacity.node_contents import collect_contents, contents_befor
 from gxsim.report.capacity.replay_plot import draw_replay
 from gxsim.report.capacity.size_plot import draw_sizing
 from gxsim.report.charts.canvas import Canvas
+from gxsim.report.failures.downtime_plot import draw_downtimes
 from gxsim.report.failures.endpoints_over_time import course_of_loss, course_of_run, draw_course
-from gxsim.report.files.answer_bars import draw_drains, draw_headroom, draw_survival
+from gxsim.report.files.answer_bars import draw_drains, draw_headroom
 
 
 def draw_result(result: CommandResult, canvas: Canvas, first_day: date | None = None) -> None:
@@ -45,7 +46,7 @@ def draw_result(result: CommandResult, canvas: Canvas, first_day: date | None = 
         case Replay():
             draw_replay(result, canvas)
         case Survival():
-            draw_survival(result, canvas)
+            draw_downtimes(result.assessment, canvas)
         case DrainPlan() | UpgradePlan():
             draw_drains(result, canvas)
         case Sizing():

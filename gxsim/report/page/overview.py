@@ -65,6 +65,8 @@ def draw_overview(rows: Sequence[OverviewRow], title: str, began_unix_s: float) 
 def _draw_picture(ax: Axes, picture: Picture, to_data: Affine2D, font_scale: float) -> None:
     for area in picture.areas:
         polygons = [to_data.transform(corners) for corners in area.polygons]
+        if area.outlined:
+            ax.add_collection(PolyCollection(polygons, color=get_colour(area.colour), linewidth=1.0, snap=False))
         collection = PolyCollection(polygons, facecolor=get_colour(area.colour), linewidth=0.0)
         collection.set(edgecolor=get_colour("ink"), hatch=HATCH if area.hatched else "")
         ax.add_collection(collection)
