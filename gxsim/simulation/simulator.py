@@ -74,7 +74,7 @@ class Simulation:
         self._wakeups = Wakeups(state)
         self._steady_inputs: tuple[bytes, ...] | None = None
         self._checker = InvariantChecker(state)
-        self._fast_forward = FastForward(self.components)
+        self._fast_forward = FastForward(self.components, self._setup.routine_jobs_s)
         self._rejections = RejectionLoopGuard(state, faults, start_s, self.kubelet)
         self._wake = self.env.event()
         self._loops: list[Generator[Any, Any, None]] = []
@@ -188,7 +188,7 @@ class Simulation:
         """Add the nodes that pools have started, and continue with the components of the larger cluster."""
         first = len(self.state.nodes)
         self.components, self._setup = join_nodes(self.components, self._setup, self.streams, now)
-        self._fast_forward = FastForward(self.components)
+        self._fast_forward = FastForward(self.components, self._setup.routine_jobs_s)
         self.faults.add_nodes(self.components, first)
         self.timeline.add_nodes()
 

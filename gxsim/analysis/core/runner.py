@@ -5,9 +5,9 @@
 """
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import copy
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from gxsim.analysis.core.initial_state import build_initial_state, tie_breaker
@@ -31,7 +31,7 @@ from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import ConsensusGroup, Model
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.engine.routine_jobs import has_only_node_faults
+from gxsim.simulation.engine.routine_jobs import RoutineJobs, has_only_node_faults
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.raft.control_plane_roles import ControlPlaneRoles, control_plane_roles
 from gxsim.simulation.raft.profiles import PROFILES, RaftProfile, group_profile
@@ -192,6 +192,7 @@ class CompletedRun:
     timeline: Timeline
     tables: dict[str, Table]
     streams: Streams
+    routine_jobs_s: Mapping[int, float] = field(default_factory=dict)  # learned, if the run has no faults
 
 
 def simulate_failures(
@@ -202,6 +203,7 @@ def simulate_failures(
     *,
     progress: Callable[[float], None] | None = None,
     every_job: bool = False,
+    routine_jobs_s: Mapping[int, float] | None = None,
 ) -> Iterator[CompletedRun]:
     """Run one simulation per entry of *specs*, lazily and from the same initial state.
 
@@ -217,7 +219,7 @@ def simulate_failures(
         The ``RunTables`` to build for each run, such as ``services``.
     progress
         Called with the simulated time in seconds.
-    every_job
+    every_job, routine_jobs_s
         See ``create_simulation``.
 
     Raises
@@ -236,7 +238,13 @@ def simulate_failures(
         state, streams = start.settled.copy(), Streams(start.seed)
         faults = (*changes, *spec.faults, *_etcd_quota_faults(start, spec.horizon_s))
         run = create_simulation(
-            start, state, streams, faults, every_job=every_job, routine_jobs_until_s=spec.routine_jobs_until_s
+            start,
+            state,
+            streams,
+            faults,
+            every_job=every_job,
+            routine_jobs_s=routine_jobs_s,
+            routine_jobs_until_s=spec.routine_jobs_until_s,
         )
         timeline = run.run(spec.horizon_s, progress)
         run.close()
@@ -248,6 +256,7 @@ def simulate_failures(
             timeline=timeline,
             tables={name: tables[name] for name in table_names},
             streams=streams,
+            routine_jobs_s={} if faults or every_job else RoutineJobs(run.components, {}).learn(),
         )
 
 
@@ -290,13 +299,14 @@ def create_simulation(
     *,
     follows_load: bool = True,
     every_job: bool = False,
+    routine_jobs_s: Mapping[int, float] | None = None,
     routine_jobs_until_s: float = math.inf,
 ) -> Simulation:
     """Set up a simulation of *faults* on *state*, a copy of the initial state, without running it.
 
     With ``follows_load=False``, HPAs ignore the Model's load. Routine CronJob runs may be only counted, so that they
     appear in the Job tables but have no pods or Events. Pass *every_job* if these are needed. For
-    *routine_jobs_until_s*, see ``Setup``.
+    *routine_jobs_s* and *routine_jobs_until_s*, see ``Setup``.
     """
     case = start.case
     return Simulation(
@@ -322,6 +332,7 @@ def create_simulation(
             # A load that changes by itself can meet a Job on a busy node.
             counts_routine_jobs=has_only_node_faults(faults) and not (every_job or case.model.populations),
             routine_jobs_until_s=routine_jobs_until_s,
+            routine_jobs_s=routine_jobs_s or {},
         ),
         faults=faults,
     )

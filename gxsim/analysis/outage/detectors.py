@@ -76,8 +76,8 @@ def detect_lost_dependencies(run: ObservedRun) -> Iterator[Impact]:
     """Yield the Services that stay up but lose an optional dependency."""
     health, causes = run.health, RootCauseFinder(run.health)
     down = {outage.vertex for outage in run.new_outages}
-    for service in health.graph.vertices_by_kind(SERVICE):
-        if service in down or health.is_unaffected(service):
+    for service in health.states.inheriting:
+        if service in down or service.kind != SERVICE:
             continue
         times_s, states = health.states.from_dependencies(service)
         degraded_at_s = times_s[(states == DEGRADED) & (times_s >= run.from_s) & (times_s > 0)]

@@ -29,6 +29,7 @@ from gxsim.analysis.outage.impact import Effect, Impact, is_route, sort_impacts
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
+from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.loader.scenario.targets import ObjectTarget
@@ -91,7 +92,7 @@ class FailureSweep:
 
     def __getstate__(self) -> dict[str, Any]:
         # A Health is large and compares its states by identity, so a worker that needs one simulates its own.
-        rebuilt = ("baseline", "observed_baseline", "screen", "classifier")
+        rebuilt = ("baseline", "_baseline_run", "observed_baseline", "screen", "classifier")
         kept = {name: value for name, value in vars(self).items() if name not in rebuilt}
         return kept | {"simulated": {}, "_runs": {}, "_predicted": {}, "_progress": None}
 
@@ -212,7 +213,24 @@ class FailureSweep:
     @cached_property
     def baseline(self) -> Health:
         """The run without a failure."""
-        return self._run_without_failure(self._end_s(self._warm_up_s))
+        if self.start.case.cluster.has_placeholder_nodes:
+            return record_immediate_failure(self.start)
+        return Health(self._baseline_run.timeline, self.start.case.model)
+
+    @cached_property
+    def _baseline_run(self) -> CompletedRun:
+        return self._complete((), self._end_s(self._warm_up_s))
+
+    @cached_property
+    def _routine_jobs_s(self) -> Mapping[int, float]:
+        """The durations of the Jobs that the baseline has simulated, and that a failure's run may only count."""
+        has_cron_jobs = any(workload.cron for workload in self.start.case.cluster.workloads)
+        return self._baseline_run.routine_jobs_s if has_cron_jobs else {}
+
+    @cached_property
+    def restarts(self) -> RestartChecks:
+        """The obstacles to recreating each pod. Once these are known, no failure checks its own pods again."""
+        return check_restarts(self.start.case, self.start.state)
 
     @cached_property
     def begin_s(self) -> float:
@@ -227,7 +245,8 @@ class FailureSweep:
     @cached_property
     def screen(self) -> FailureScreen:
         """The predictor of outages from the dependency graph, for the cluster as it is when failures begin."""
-        state = self._run_without_failure(self.begin_s).timeline.state
+        run = self.baseline if self.start.case.cluster.has_placeholder_nodes else self._complete((), self.begin_s)
+        state = run.timeline.state
         return FailureScreen(state, self.start.case, self.baseline, self.begin_s)
 
     @cached_property
@@ -295,43 +314,44 @@ class FailureSweep:
 
     def inspect(self, failure: Failure) -> SimulatedFailure:
         """Simulate *failure* and return the whole run, which is not cached."""
-        faults = build_faults(self.start.settled, failure, self.begin_s, self.duration_s)
-        return self._observe((_as_target(failure),), faults)
+        return self._observe((_as_target(failure),), self._fail(failure))
 
     def inspect_targets(self, targets: tuple[ObjectTarget, ...]) -> SimulatedFailure:
         """Like ``inspect``, for any nodes, zones and workloads that fail together."""
         faults = simulated_failure.build_target_faults(self.start.state, targets, self.begin_s, self.duration_s)
-        return self._observe(targets, faults)
+        return self._observe(targets, self._complete(faults, self._end_s(self.begin_s)))
 
-    def _observe(self, targets: tuple[ObjectTarget, ...], faults: Sequence[Fault]) -> SimulatedFailure:
+    def _observe(self, targets: tuple[ObjectTarget, ...], run: CompletedRun) -> SimulatedFailure:
         return SimulatedFailure(
             self.start,
-            self._complete(faults, self._end_s(self.begin_s)),
+            run,
             targets,
             lost_s=self.begin_s,
             duration_s=self.duration_s,
             baseline=lambda: self.observed_baseline,
             namespace=self.namespace,
+            restarts=vars(self).get("restarts"),
         )
 
     def simulate(self, failure: Failure) -> Health:
         """Simulate *failure*. The result holds a whole cluster state and is not cached."""
-        faults = build_faults(self.start.settled, failure, self.begin_s, self.duration_s)
-        return self.run(faults, self._end_s(self.begin_s))
+        return Health(self._fail(failure).timeline, self.start.case.model)
 
-    def _run_without_failure(self, end_s: float) -> Health:
-        if self.start.case.cluster.has_placeholder_nodes:
-            return record_immediate_failure(self.start)
-        return self.run((), end_s)
+    def _fail(self, failure: Failure) -> CompletedRun:
+        faults = build_faults(self.start.settled, failure, self.begin_s, self.duration_s)
+        return self._complete(faults, self._end_s(self.begin_s), self._routine_jobs_s)
 
     def run(self, faults: Sequence[Fault], horizon_s: float) -> Health:
         """Simulate arbitrary *faults* from the same initial state."""
         return Health(self._complete(faults, horizon_s).timeline, self.start.case.model)
 
-    def _complete(self, faults: Sequence[Fault], horizon_s: float) -> CompletedRun:
+    def _complete(
+        self, faults: Sequence[Fault], horizon_s: float, routine_jobs_s: Mapping[int, float] | None = None
+    ) -> CompletedRun:
         if faults:
             gc.collect(1)  # the previous run may have left reference cycles, and the collector may be paused
-        return next(simulate_failures(self.start, (), [RunSpec(faults=tuple(faults), horizon_s=horizon_s)]))
+        spec = RunSpec(faults=tuple(faults), horizon_s=horizon_s)
+        return next(simulate_failures(self.start, (), [spec], routine_jobs_s=routine_jobs_s))
 
     def find_outages(self, health: Health, **options: Any) -> list[Outage]:
         """Call ``find_outages`` on a run of this sweep, with its baseline and start time."""

@@ -74,9 +74,10 @@ class SimulatedFailure(ObservedRun):
         duration_s: float | None,
         baseline: Callable[[], ObservedRun],
         namespace: str,
+        restarts: RestartChecks | None = None,
     ):
         super().__init__(start, Health(run.timeline, start.case.model), lost_s, baseline, namespace)
-        self.run, self.targets = run, targets
+        self.run, self.targets, self._restarts = run, targets, restarts
         self.lost_s, self.duration_s = lost_s, duration_s
         self.ends_s = np.inf if duration_s is None else lost_s + duration_s
         self.nodes = sorted({row for target in targets for row in target.nodes})
@@ -117,7 +118,7 @@ class SimulatedFailure(ObservedRun):
         state = self.start.state
         pods = {*np.flatnonzero(np.isin(state.pod_node, self.nodes)).tolist(), *self.failed_pods}
         owned = (pod for pod in pods if self.is_in_scope(pod) and self.state.pod_owner[pod] != NO_OWNER)
-        return check_restarts(self.start.case, state, owned)
+        return self._restarts.limit_to(set(owned)) if self._restarts else check_restarts(self.case, state, owned)
 
     def surviving_pods(self) -> NDArray[np.bool_]:
         """Return a mask of the pods that were serving before the failure and are not hit by it."""

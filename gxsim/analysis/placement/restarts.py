@@ -1,7 +1,7 @@
 """Check whether each running pod could be recreated if it alone were deleted now."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import NamedTuple
@@ -82,6 +82,14 @@ class RestartChecks:
     running: Sequence[int] = ()
     obstacles: dict[int, RestartObstacle] = field(default_factory=dict)
     unknown: dict[int, Sequence[UnknownRequirement]] = field(default_factory=dict)
+
+    def limit_to(self, pods: Container[int]) -> "RestartChecks":
+        """Return the results for *pods* alone."""
+        return RestartChecks(
+            [pod for pod in self.running if pod in pods],
+            {pod: obstacle for pod, obstacle in self.obstacles.items() if pod in pods},
+            {pod: unknown for pod, unknown in self.unknown.items() if pod in pods},
+        )
 
 
 def check_restarts(

@@ -2,6 +2,7 @@
 
 import re
 import zoneinfo
+from functools import lru_cache
 from typing import NamedTuple
 
 from gxsim.util.units import duration_s
@@ -41,6 +42,7 @@ def parse_schedule(schedule: str) -> tuple[CronField, ...]:
     return tuple(_parse_field(text, bounds) for text, bounds in zip(line.split(), _FIELDS, strict=True))
 
 
+@lru_cache(maxsize=1024)
 def starts_per_day(schedule: str) -> float:
     """Return the long-run average number of starts per day, or 0 for an invalid schedule."""
     if schedule_problem(schedule):

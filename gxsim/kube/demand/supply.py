@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.demand.containers import usable_cpu_milli
 from gxsim.kube.demand.workloads import Demand, get_demand
-from gxsim.kube.state import CPU, PENDING, ClusterState, pod_top_owners
+from gxsim.kube.state import CPU, NO_OWNER, PENDING, ClusterState, pod_top_owners
 from gxsim.kube.state.usage import PodUsage, host_usage, pod_usage
 from gxsim.model.k8s.metrics import HostUsage
 from gxsim.model.k8s.node import Node
@@ -58,11 +58,10 @@ class CpuModel:
 
     def __init__(self, state: ClusterState, demand: Demand, hosts: Sequence[HostUsage] = ()):
         self.state, self.demand = state, demand
-        tops = [demand.rows.get(owner.key, NO_ROW) for owner in state.owners]
-        for index, (owner, row) in enumerate(zip(state.owners, tops, strict=True)):
-            if row != NO_ROW and demand.entries[row].workload.kind != owner.kind:
-                tops[index] = NO_ROW
-        self.rows: NDArray[np.int64] = np.array([*tops, NO_ROW])[pod_top_owners(state)]  # (pods,) rows of ``demand``
+        tops, inverse = np.unique(pod_top_owners(state), return_inverse=True)
+        keys = (state.owners[top].full_key if top != NO_OWNER else None for top in tops.tolist())
+        rows = [demand.rows_by_full_key.get(key, NO_ROW) for key in keys]
+        self.rows: NDArray[np.int64] = np.array(rows, np.int64)[inverse]  # (pods,) rows of ``demand``
         self.weight = state.template_requests[:, CPU].clip(min=MIN_WEIGHT)[state.pod_template].astype(float)
         self.host = host_usage(state, hosts)[:, 0]
         self.capacity = np.array([_capacity_milli(node) for node in state.nodes], float)
@@ -71,11 +70,16 @@ class CpuModel:
     @cached_property
     def limit(self) -> NDArray[np.float64]:
         """The most CPU that each pod can use before a container is throttled, or inf."""
-        _, samples, inverse = np.unique(self.state.pod_template, return_index=True, return_inverse=True)
-        limits = []
-        for pod in samples.tolist():
-            shares = self.demand.entries[self.rows[pod]].container_shares if self.rows[pod] != NO_ROW else {}
-            limits.append(usable_cpu_milli(self.state.templates[self.state.pod_template[pod]], shares))
+        indices, samples, inverse = np.unique(self.state.pod_template, return_index=True, return_inverse=True)
+        known, templates, limits = self.demand.known_limits, self.state.templates, []
+        for key in zip(indices.tolist(), self.rows[samples].tolist(), strict=True):
+            index, row = key
+            template, limit = known.get(key, (None, 0.0))
+            if template is not templates[index]:
+                shares = self.demand.entries[row].container_shares if row != NO_ROW else {}
+                limit = usable_cpu_milli(templates[index], shares)
+                known[key] = templates[index], limit
+            limits.append(limit)
         return np.array(limits, float)[inverse]
 
     @cached_property
@@ -113,7 +117,7 @@ class CpuModel:
         counts = np.bincount(self.rows[serving & self._is_shared], minlength=len(demand))
         spread = np.append(demand.cpu_milli * factors / np.maximum(counts, 1), 0.0)[self.rows]
         spread = spread if if_serving else spread * serving
-        scales = np.array([entry.pod_scale for entry in demand.entries]) * demand.factors * factors
+        scales = demand.pod_scales * demand.factors * factors
         return np.where(self._is_shared, spread, self._own_milli * np.append(scales, 1.0)[self.rows])
 
     def find_supply(

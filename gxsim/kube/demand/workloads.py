@@ -30,7 +30,7 @@ from gxsim.model.k8s.metrics import (
     Usage,
     WorkloadUsage,
 )
-from gxsim.model.k8s.pod import Container, Pod
+from gxsim.model.k8s.pod import Container, Pod, PodTemplate
 from gxsim.model.spec.model import find_usage
 
 STANDBY_RATIO = 4.0  # assumed: a pod that uses this many times the CPU of each other replica is the only active one
@@ -151,6 +151,19 @@ class Demand:
     def load_factors(self) -> NDArray[np.float64]:
         """The factor on the load of each workload."""
         return np.array([self.load.factor(e.workload.key, follows_load=e.follows_load) for e in self.entries], float)
+
+    @cached_property
+    def rows_by_full_key(self) -> Mapping[tuple[str, str, str] | None, int]:
+        return {entry.workload.full_key: row for row, entry in enumerate(self.entries)}
+
+    @cached_property
+    def known_limits(self) -> dict[tuple[int, int], tuple[PodTemplate, float]]:
+        """The template and ``CpuModel.limit`` by template row and workload row. All runs of a cluster share them."""
+        return {}
+
+    @cached_property
+    def pod_scales(self) -> NDArray[np.float64]:
+        return np.array([entry.pod_scale for entry in self.entries], float)
 
     @cached_property
     def factors(self) -> NDArray[np.float64]:

@@ -4,9 +4,10 @@ States are step functions of time, so one solver serves an instant of the simula
 a whole run. DEGRADED does not propagate; MAY_FAIL and FAILS do.
 """
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from typing import NamedTuple
+from weakref import WeakKeyDictionary
 
 import numpy as np
 from numpy.typing import NDArray
@@ -84,6 +85,29 @@ def worst(*series: StateSeries) -> StateSeries:
     return StateSeries.from_changes(times_s, states.max(axis=0))
 
 
+class _Wiring:
+    """The propagating ``edges`` among *dependencies* by source, the ``heirs`` that can inherit a state, and the
+    ``callers`` of each target.
+    """
+
+    def __init__(self, dependencies: Iterable[Dependency]):
+        self.edges: dict[Vertex, list[Dependency]] = {}
+        self.callers: dict[Vertex, list[Vertex]] = {}
+        for dependency in dependencies:
+            if dependency.kind in PROPAGATING:
+                self.edges.setdefault(dependency.source, []).append(dependency)
+                if not is_selector(dependency):
+                    self.callers.setdefault(dependency.target, []).append(dependency.source)
+        self.heirs = {vertex: position for position, vertex in enumerate(filter(self._can_inherit, self.edges))}
+
+    def _can_inherit(self, vertex: Vertex) -> bool:
+        """Return False for a Service that only selects workloads without dependencies. They pass nothing on to it."""
+        return any(edge.target in self.edges or not is_selector(edge) for edge in self.edges[vertex])
+
+
+_WIRINGS = WeakKeyDictionary[Graph, _Wiring]()  # all runs of a cluster share its graph
+
+
 class PropagatedStates:
     """The state of every vertex of *graph*, given each vertex's *intrinsic* state.
 
@@ -101,10 +125,10 @@ class PropagatedStates:
         caps: Mapping[Vertex, StateSeries] | None = None,
     ):
         self.graph, self.intrinsic, self.cuts, self.caps = graph, intrinsic, cuts or {}, caps or {}
-        self._edges: dict[Vertex, list[Dependency]] = {}
-        for dependency in graph.dependencies if dependencies is None else dependencies:
-            if dependency.kind in PROPAGATING:
-                self._edges.setdefault(dependency.source, []).append(dependency)
+        if dependencies is None and graph not in _WIRINGS:
+            _WIRINGS[graph] = _Wiring(graph.dependencies)
+        self._wiring = _WIRINGS[graph] if dependencies is None else _Wiring(dependencies)
+        self._edges = self._wiring.edges
         self._from_dependencies: dict[Vertex, StateSeries] = {}
         self._combined: dict[Vertex, StateSeries] = {}
         self._effects: dict[Hashable, StateSeries] = {}
@@ -121,6 +145,11 @@ class PropagatedStates:
             intrinsic, inherited = self.intrinsic(vertex), self._from_dependencies.get(vertex)
             self._combined[vertex] = intrinsic if inherited is None else worst(intrinsic, inherited)
         return self._combined[vertex]
+
+    @property
+    def inheriting(self) -> Collection[Vertex]:
+        """The vertices that may be unhealthy because of their dependencies."""
+        return self._from_dependencies.keys()
 
     def from_dependencies(self, vertex: Vertex) -> StateSeries:
         """Return the state that *vertex* has because of its dependencies alone."""
@@ -189,17 +218,19 @@ class PropagatedStates:
         partial = np.minimum(np.where(is_up, from_dependencies, WORKS).max(axis=0), DEGRADED)
         return StateSeries.from_changes(times_s, np.where(is_up.any(axis=0), np.maximum(best, partial), WORKS))
 
-    def _can_inherit(self, vertex: Vertex) -> bool:
-        """Return False for a Service that only selects workloads without dependencies. They pass nothing on to it."""
-        for dependency in self._edges[vertex]:
-            if dependency.target in self._edges or not is_selector(dependency):
-                return True
-        return False
+    def _find_reached(self) -> set[Vertex]:
+        """Return the vertices with a dependency that is cut, or whose target fails by itself."""
+        reached = {dependency.source for dependency, cut in self.cuts.items() if cut is not WORKING}
+        for target, callers in self._wiring.callers.items():
+            steps = self.intrinsic(target)
+            if steps is not WORKING and steps.states.max() >= MAY_FAIL:
+                reached.update(callers)
+        return reached
 
     def _solve(self) -> None:
-        """Propagate states to dependents until nothing changes."""
-        visits = dict.fromkeys(filter(self._can_inherit, self._edges), 0)
-        waiting = deque(visits)
+        """Propagate states to dependents until nothing changes, visiting only what a failure reaches."""
+        heirs, visits = self._wiring.heirs, Counter[Vertex]()
+        waiting = deque(sorted(self._find_reached() & heirs.keys(), key=heirs.__getitem__))
         queued = set(waiting)
         while waiting:
             vertex = waiting.popleft()
@@ -214,7 +245,7 @@ class PropagatedStates:
             self._from_dependencies[vertex] = steps
             self._combined.pop(vertex, None)
             for source in self.graph.direct_dependents(vertex):
-                if source not in queued and visits.get(source, MAX_VISITS) < MAX_VISITS:
+                if source not in queued and source in heirs and visits[source] < MAX_VISITS:
                     waiting.append(source)
                     queued.add(source)
 

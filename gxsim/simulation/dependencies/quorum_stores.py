@@ -19,6 +19,9 @@ from gxsim.model.catalogue.software import Quorum
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import ConsensusGroup, Model
 
+MEMBER_KINDS = ("Deployment", "StatefulSet")
+ARBITER_SUFFIXES = ("-arbiter", "-arb")
+
 
 class QuorumStore(NamedTuple):
     """A datastore that needs a quorum of its *voters*, which are owner rows."""
@@ -47,9 +50,19 @@ class StoreCache(Struct):
 def find_quorum_stores(state: ClusterState) -> list[QuorumStore]:
     """Return the quorum-based datastores of the cluster. The result is cached until an owner changes."""
     cached = state.records.get_or_create(StoreCache)
-    if cached.revised != len(state.revised):
-        cached.stores, cached.revised = tuple(_scan_owners(state)), len(state.revised)
+    if any(_may_be_voter(state, row, cached.stores) for row in set(state.revised[cached.revised :])):
+        cached.stores = tuple(_scan_owners(state))
+    cached.revised = len(state.revised)
     return list(cached.stores)
+
+
+def _may_be_voter(state: ClusterState, row: int, stores: Iterable[QuorumStore]) -> bool:
+    """Return True if a change of the owner in *row* may add a store or change one of *stores*."""
+    owner = state.owners[row]
+    if owner.name.endswith(ARBITER_SUFFIXES) or any(row in store.voters for store in stores):
+        return True
+    has_volume = bool(owner.template.persistent_claims or owner.workload.claim_templates)
+    return owner.kind in MEMBER_KINDS and detect_quorum_store(owner.template, has_volume=has_volume) is not None
 
 
 def _scan_owners(state: ClusterState) -> list[QuorumStore]:
@@ -58,7 +71,7 @@ def _scan_owners(state: ClusterState) -> list[QuorumStore]:
     kinds: dict[str, tuple[str, Quorum]] = {}
     for row in live_owners(state):
         owner = state.owners[row]
-        if owner.kind not in ("Deployment", "StatefulSet"):
+        if owner.kind not in MEMBER_KINDS:
             continue
         has_volume = bool(owner.template.persistent_claims or owner.workload.claim_templates)
         store = detect_quorum_store(owner.template, has_volume=has_volume)
@@ -160,7 +173,7 @@ def _arbiters(state: ClusterState, row: int) -> list[int]:
     Bitnami's chart and Percona's operator name them ``NAME-arbiter``. MongoDB's operator uses ``NAME-arb``.
     """
     owner = state.owners[row]
-    arbiters = {f"{owner.name}-arbiter", f"{owner.name}-arb"}
+    arbiters = {owner.name + suffix for suffix in ARBITER_SUFFIXES}
     return [
         index
         for index, other in enumerate(state.owners)

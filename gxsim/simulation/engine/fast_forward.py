@@ -9,7 +9,7 @@ anything else happens.
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from gxsim.kube.controllers.disruption.eviction import Eviction
@@ -52,10 +52,10 @@ class Retrier(Protocol):
 class FastForward:
     """Tracks when the cluster last changed, and skips the idle retries and routine Jobs after that."""
 
-    def __init__(self, components: Components):
+    def __init__(self, components: Components, routine_jobs_s: Mapping[int, float]):
         self._components, self._state = components, components.state
         self._promises = self._state.records.get_or_create(NodeReservations)
-        self._routine_jobs = RoutineJobs(components)
+        self._routine_jobs = RoutineJobs(components, routine_jobs_s)
         self._changed_s = self._step_s = -math.inf
         self._revisions: tuple[int, ...] = ()
 

@@ -2,10 +2,11 @@
 
 A run is routine if the CronJob's last simulated Job went as planned, and its pod would fit and start on every node that
 the scheduler could choose. ``FastForward`` adds the last condition: nothing else happens before it completes.
+Before a CronJob's first Job, its Jobs in a run without faults can serve as the precedent.
 """
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -16,7 +17,7 @@ from gxsim.kube.controllers.workloads.cron_job import DueRun
 from gxsim.kube.controllers.workloads.job_queue import BATCH_PERIOD_S
 from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
-from gxsim.kube.state import Owner
+from gxsim.kube.state import NO_OWNER, Owner
 from gxsim.kube.state.control_plane import FailingServices, NodeReservations
 from gxsim.kube.state.selection import service_index
 from gxsim.kube.state.workloads import Jobs
@@ -48,14 +49,15 @@ class _Precedent(NamedTuple):
 
 
 class RoutineJobs:
-    """Predicts the CronJob runs of one simulation from their previous runs."""
+    """Predicts the CronJob runs of one simulation from their previous runs, or from what another *learned_s*."""
 
-    def __init__(self, components: Components):
+    def __init__(self, components: Components, learned_s: Mapping[int, float]):
+        self._learned_s = learned_s
         self._components, self._state = components, components.state
         self._statuses = self._state.records.get_or_create(Jobs).statuses
         self._precedents: dict[int, _Precedent] = {}  # by CronJob row
         self._depends_on_other_pods: dict[int, bool] = {}  # by CronJob row
-        self._is_plain: dict[int, bool] = {}  # by CronJob row
+        self._is_plain = dict.fromkeys(learned_s, True)  # by CronJob row
 
     def predict(self, runs: Sequence[DueRun], quiet_s: float) -> dict[DueRun, float]:
         """Return how long each routine one of the simultaneous *runs* takes. Nothing else happens for *quiet_s*.
@@ -82,11 +84,29 @@ class RoutineJobs:
             return False
         return not self._components.probes.is_followed(Vertex(*workload.full_key))
 
+    def learn(self) -> dict[int, float]:
+        """Return the duration of a Job for each CronJob row whose finished Jobs have all been routine."""
+        durations_s, irregular = dict[int, float](), set[int]()
+        for job, status in self._statuses.items():
+            owner = self._state.owners[job]
+            if owner.parent == NO_OWNER or owner.created_s <= 0 or status.ended_s is None:
+                continue
+            took_s = self._measure_s(job) if status.complete and self._has_plain_pod(owner.parent) else None
+            if took_s is None:
+                irregular.add(owner.parent)
+            else:
+                durations_s.setdefault(owner.parent, took_s)
+        return {cron_job: took_s for cron_job, took_s in durations_s.items() if cron_job not in irregular}
+
     # ---- the previous run ---------------------------------------------------------------------------------------
 
     def _find_duration_s(self, run: DueRun) -> float | None:
         """Return how long the Job before *run* took, or None if *run* may differ from it."""
         job = run.previous_job
+        if not run.is_certain:
+            return None
+        if job == NO_OWNER or self._state.owners[job].created_s <= 0:
+            return self._learned_s.get(run.cron_job)
         if job not in self._statuses or not self._statuses[job].complete:
             return None
         known = self._precedents.get(run.cron_job)
@@ -166,7 +186,8 @@ class RoutineJobs:
     def _do_all_fit(self, cron_jobs: Sequence[Owner]) -> bool:
         """Return True if a pod of each of *cron_jobs* fits and runs, wherever the scheduler puts the others."""
         state, framework = self._state, self._components.framework
-        requests = state.template_requests[[state.template(owner.template) for owner in cron_jobs]]
+        rows = [state.template(owner.template) for owner in cron_jobs]  # This may add rows.
+        requests = state.template_requests[rows]
         largest, free = requests.max(axis=0), (state.allocatable - state.requested).clip(min=0)
         slots = (free[:, largest > 0] // largest[largest > 0]).min(axis=1)  # No pod takes more than one.
         memory = state.resource_index["memory"]

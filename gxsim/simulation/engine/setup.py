@@ -42,6 +42,8 @@ class Setup:
     routine_jobs_until_s
         With *counts_routine_jobs*, leave out the later runs of CronJobs that a drain cannot make fail. Their pods then
         take no capacity, so the run does not prove that the cluster is safe.
+    routine_jobs_s
+        What ``RoutineJobs.learn`` found in a run without faults from the same state. It spares the first Jobs too.
     recoveries_s
         How long the pods of a workload, by namespace and name, take to serve after a crash.
     """
@@ -65,4 +67,5 @@ class Setup:
     counts_restarts_early: bool = False
     counts_routine_jobs: bool = False
     routine_jobs_until_s: float = math.inf
+    routine_jobs_s: Mapping[int, float] = field(default_factory=dict)
     recoveries_s: Mapping[tuple[str, str], float] = field(default_factory=dict)

@@ -25,11 +25,12 @@ MANY_MISSED = 100  # More missed starts than this cause a warning. Only the last
 
 
 class DueRun(NamedTuple):
-    """A run of the CronJob in row ``cron_job``. ``previous_job`` is NO_OWNER unless the run is certain to start."""
+    """A run of the CronJob in row ``cron_job``. ``previous_job`` is NO_OWNER if it has had none."""
 
     cron_job: int
     due_unix_s: float
     previous_job: int
+    is_certain: bool  # to start now
 
 
 class CronJob:
@@ -70,7 +71,7 @@ class CronJob:
                 state.delete_owner(job)
             return bool(jobs)
         assert controller.workload.cron is not None
-        changed = self._clean_up_history(state, controller.workload.cron, jobs)
+        changed = bool(jobs) and self._clean_up_history(state, controller.workload.cron, jobs)
         schedule = self._schedule(state, owner, controller.workload.cron, now)
         if schedule is None or controller.workload.cron.suspend or owner in state.records.get_or_create(Jobs).omitted:
             return changed
@@ -161,7 +162,7 @@ class CronJob:
             is_on_time = unix_s - due_unix_s < delay_s + ON_TIME_S
             is_idle = all(jobs.is_finished(job) for job in self._jobs.get(owner, ()))
             starts = is_on_time and is_idle and not (cron.suspend or state.owners[owner].deleted)
-            runs.append(DueRun(owner, due_unix_s, self._latest_job.get(owner, NO_OWNER) if starts else NO_OWNER))
+            runs.append(DueRun(owner, due_unix_s, self._latest_job.get(owner, NO_OWNER), starts))
         return runs, next_s
 
     def count_run(self, state: ClusterState, run: DueRun, now: float, took_s: float) -> None:

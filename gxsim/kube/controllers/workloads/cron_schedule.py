@@ -30,6 +30,7 @@ class Schedule:
             return
         self.minutes, self.hours, self.days, self.months, self.weekdays = parse_schedule(schedule)
         self._instants = lru_cache(maxsize=64)(self._compute_instants)
+        self._last = lru_cache(maxsize=64)(self._search_last)  # many CronJobs share a schedule
         self._gap = 0.0, 0.0  # A time that was asked for, and the first firing time after it.
 
     def after(self, unix_s: float) -> float:
@@ -55,6 +56,9 @@ class Schedule:
         if self.every_s:
             rounds = math.floor((unix_s - math.floor(since_s)) / self.every_s)
             return math.floor(since_s) + rounds * self.every_s if rounds > 0 else -math.inf
+        return self._last(unix_s, since_s)
+
+    def _search_last(self, unix_s: float, since_s: float) -> float:
         day, first = self._day(unix_s), self._day(since_s)
         while day >= first:
             instants = self._instants(day)
