@@ -69,10 +69,11 @@ def _from_profile(stored: StoredData, source: str, image_name: str) -> Datastore
     datastore = known if isinstance(known, Datastore) else Datastore(name=stored.name, images=(), source=source)
     if stored.full_disk:
         datastore = replace(datastore, at_full="ends", what=stored.full_disk, full_disk_source=source)
-    quorum = datastore.quorum or Quorum(effect="reads and writes fail", source=source)
+    quorum = datastore.quorum or Quorum(effect="reads and writes fail", stops_all=True, source=source)
     quorum = replace(
         quorum,
         effect=stored.without_quorum or quorum.effect,
+        stops_all=not stored.serves_without_quorum and (quorum.stops_all or bool(stored.without_quorum)),
         deployments=stored.quorum_name,
         labels=(),
         other_labels=(),

@@ -14,6 +14,7 @@ WRITES_WAIT = "writes block until space is freed; reads continue"
 FULL_MYSQL = "MySQL Reference Manual, 'How MySQL Handles a Full Disk'"
 ZOOKEEPER = Quorum(
     effect="reads and writes fail",
+    stops_all=True,
     source="ZooKeeper Administrator's Guide: 'For the ZooKeeper service to be active, there must be a majority'",
     peer_ports=(2888, 3888),  # Follower connections to the leader, and elections.
 )
@@ -126,6 +127,7 @@ DATASTORES = (
         full_disk_source="etcd server/etcdserver/raft.go: Fatal('failed to save Raft hard state and entries')",
         quorum=Quorum(
             effect="reads and writes fail",
+            stops_all=True,
             source="etcd FAQ, 'What is failure tolerance?'; Bitnami's readiness probe, etcdctl endpoint health, fails",
             needs_log=True,
             detection_s=2.0,  # up to twice the default election timeout
@@ -143,6 +145,7 @@ DATASTORES = (
         full_disk_source=FULL_MYSQL,
         quorum=Quorum(
             effect="reads and writes fail",
+            stops_all=True,
             source="Galera documentation, 'Weighted Quorum': nodes without quorum enter the non-primary state",
             peer_ports=(4567,),  # Percona XtraDB Cluster, 'Secure the network'; 4444 and 4568 are for state transfers
         ),
@@ -238,6 +241,7 @@ DATASTORES = (
         has_volume=True,  # Clients have no volume.
         quorum=Quorum(
             effect="reads and writes fail",
+            stops_all=True,
             source="Consul documentation, 'Consensus protocol': without a quorum no new logs can be committed",
             peer_ports=(8300,),
         ),
@@ -249,7 +253,10 @@ DATASTORES = (
         privileges=("exec",),  # It labels its active pod: server-discovery-role.yaml in hashicorp/vault-helm.
         has_volume=True,  # Other storage backends need no volume.
         quorum=Quorum(
-            effect="reads and writes fail", source="Vault documentation, 'Integrated storage'", peer_ports=(8201,)
+            effect="reads and writes fail",
+            stops_all=True,
+            source="Vault documentation, 'Integrated storage'",
+            peer_ports=(8201,),
         ),
     ),
     Datastore(
@@ -258,6 +265,7 @@ DATASTORES = (
         source="testcontainers/testcontainers-java",
         quorum=Quorum(
             effect="reads and writes fail",
+            stops_all=True,
             source="CockroachDB documentation, 'Replication Layer': a range needs a majority of its replicas",
             peer_ports=(26257,),
             operator_peer_port=26258,  # DefaultGRPCPort in cockroach-operator, apis/v1alpha1/webhook.go

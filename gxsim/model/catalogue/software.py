@@ -186,6 +186,7 @@ class Quorum:
 
     effect: str
     source: str
+    stops_all: bool = False  # Otherwise reads, or part of the data, remain available without a quorum.
     labels: Pairs = ()
     has_volume: bool = False
     other_labels: Pairs = ()
@@ -197,11 +198,6 @@ class Quorum:
     one_way_is_enough: bool = False
     detection_s: float | None = 30.0  # assumed: as slow as Redis Sentinel
     detection_setting: str = ""
-
-    @property
-    def stops_all(self) -> bool:
-        """True if nothing is served without a quorum. Otherwise reads, or part of the data, remain available."""
-        return self.effect in ("reads and writes fail", "its volumes hang")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
