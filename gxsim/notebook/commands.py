@@ -314,6 +314,7 @@ class ClusterCommands:
         duration_s: float | str | None = None,
         most: int = 0,
         jobs: int = 0,
+        dask: str = "",
         owner_label: str = "",
         namespace: str = "",
         score: bool | None = None,
@@ -330,7 +331,7 @@ class ClusterCommands:
 
         Parameters
         ----------
-        sizes, label, zones, horizon_s, duration_s, most, jobs, owner_label, namespace, score, advise, changes
+        sizes, label, zones, horizon_s, duration_s, most, jobs, dask, owner_label, namespace, score, advise, changes
             As for ``gxsim.survive``. ``sizes=1`` fails single nodes only.
         progress, after_singles, on_verdict, autoscaling, suite, max_downtime
             As for ``gxsim.survive``.
@@ -351,6 +352,7 @@ class ClusterCommands:
             duration_s=duration_s,
             most=most,
             jobs=jobs,
+            dask=dask,
             owner_label=owner_label,
             namespace=namespace,
             score=score,

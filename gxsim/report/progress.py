@@ -9,7 +9,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from shutil import get_terminal_size
 
 from gxsim.report.text.printable import printable_line
-from gxsim.util.progress import ProgressStep, watch_steps
+from gxsim.util.progress import PROGRESS_THREAD, ProgressStep, watch_steps
 
 BAR_DELAY_S = 2.0  # of silence before the bar appears
 LOG_INTERVAL_S = 10.0  # before the first line in a log, and between lines
@@ -80,7 +80,7 @@ def shown_progress() -> Iterator[None]:
                 display.refresh()
 
         _displays.append(display)
-        threading.Thread(target=refresh, daemon=True).start()
+        threading.Thread(target=refresh, name=PROGRESS_THREAD, daemon=True).start()
         try:
             yield
         finally:

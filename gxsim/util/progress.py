@@ -6,6 +6,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 
 LOAD, PLACE, SIMULATE, REPORT = "load", "place", "simulate", "report"
+PROGRESS_THREAD = "gxsim-progress"  # the name of the thread that displays the steps
 
 
 @dataclass

@@ -8,6 +8,7 @@ from contextvars import ContextVar
 from functools import partial
 from typing import TypeVar
 
+from gxsim.analysis.core.work_budget import NOTICEABLE_WORK
 from gxsim.util.progress import SIMULATE, step
 
 Item = TypeVar("Item")
@@ -15,6 +16,7 @@ Result = TypeVar("Result")
 Nodes = tuple[int, ...]
 SAMPLE_S = 1.0  # CPU time spent in this process to estimate the remaining work
 BATCH_S = 5.0  # minimum work that justifies starting a worker and sending it the state
+MAX_FORKS = 8  # by default; each holds a run in memory
 _HAS_WORKERS = ContextVar("has_workers", default=True)
 
 
@@ -43,6 +45,31 @@ def parallel_map(
     from gxsim.util.process_pool import map_in_workers  # joblib is slow to import
 
     return map_in_workers(function, items, jobs)
+
+
+def map_runs(
+    function: Callable[[Item], Result], items: Sequence[Item], jobs: int, work: int
+) -> Generator[Result, None, None]:
+    """Like ``parallel_map``, for runs on a large shared state that take an estimated *work* in all.
+
+    Workers are forked where that is safe, and otherwise get a pickled *function*. If one dies, this process takes over.
+    """
+    from concurrent.futures import BrokenExecutor  # start-up time
+
+    from gxsim.util.fork_pool import can_fork, map_in_forks
+
+    if can_fork():
+        if not jobs and work >= 2 * NOTICEABLE_WORK and _HAS_WORKERS.get():
+            jobs = min(cpu_count(), MAX_FORKS, work // NOTICEABLE_WORK)
+        yield from map_in_forks(function, items, jobs) if jobs > 1 else map(function, items)
+        return
+    done = 0
+    try:
+        for result in parallel_map(function, items, jobs):
+            yield result
+            done += 1
+    except BrokenExecutor:
+        yield from map(function, items[done:])
 
 
 def cpu_count() -> int:

@@ -16,6 +16,8 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.disruption.pdb import CurrentPDBs
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.kubelet.disks import DiskContents
+from gxsim.kube.kubelet.image_disk import build_image_index
+from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.trial_state import build_scheduler_indexes
@@ -177,6 +179,8 @@ def _build_indexes(state: ClusterState) -> None:
     build_scheduler_indexes(state)
     service_member_periods(state)
     pod_top_owners(state)
+    build_image_index(state)
+    find_network_daemon_sets(state)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -309,6 +313,8 @@ def create_simulation(
     *routine_jobs_s* and *routine_jobs_until_s*, see ``Setup``.
     """
     case = start.case
+    # A load that changes by itself can meet a Job on a busy node, and a custom filter may reject its pod.
+    every_job = every_job or bool(case.model.populations) or case.profile.has_custom_filter
     return Simulation(
         state,
         framework=start.create_scheduler(state),
@@ -324,13 +330,12 @@ def create_simulation(
             usage=case.model.usage,
             host_usage=case.model.host_usage,
             contents=start.contents,
-            recoveries_s=simulated_recoveries_s(state, case.model),
+            recoveries_s=simulated_recoveries_s(state, case.model) if case.model.stores else {},
             start_spread_s=START_SPREAD_S,
             began_unix_s=case.began_unix_s,
             model=case.model,
             follows_load=follows_load,
-            # A load that changes by itself can meet a Job on a busy node.
-            counts_routine_jobs=has_only_node_faults(faults) and not (every_job or case.model.populations),
+            counts_routine_jobs=has_only_node_faults(faults) and not every_job,
             routine_jobs_until_s=routine_jobs_until_s,
             routine_jobs_s=routine_jobs_s or {},
         ),

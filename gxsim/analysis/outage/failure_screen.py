@@ -21,10 +21,11 @@ from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck, reschedu
 from gxsim.analysis.core.runner import has_slow_links
 from gxsim.analysis.outage.job_preemption import JobPreemptionScreen
 from gxsim.analysis.outage.overload_screen import OverloadScreen
-from gxsim.kube.state import MEMORY, PENDING, ClusterState
+from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, host_paths
+from gxsim.kube.state import MEMORY, NO_OWNER, PENDING, ClusterState
 from gxsim.kube.state.operators import managed_groups
 from gxsim.kube.state.roles import current_leader
-from gxsim.kube.state.selection import pods_on_unknown_nodes
+from gxsim.kube.state.selection import one_off_pods, pods_on_unknown_nodes
 from gxsim.kube.state.usage import has_pod_usage, host_usage, pod_usage
 from gxsim.loader.case import Case
 from gxsim.simulation.dependencies.graph import (
@@ -42,6 +43,7 @@ from gxsim.simulation.dependencies.load_balancers import find_restricted_load_ba
 from gxsim.simulation.dependencies.outages import outage_candidates
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
 from gxsim.simulation.dependencies.single_points import Redundancy, SinglePoints
+from gxsim.simulation.engine.routine_jobs import can_survive_eviction
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
 
@@ -49,7 +51,7 @@ class FailureRisk(IntEnum):
     """Why a failure is worth simulating. Higher values go first."""
 
     NONE = 0
-    PENDING_PODS = 1  # no outage, but replacement pods may not fit
+    PENDING_PODS = 1  # no outage, but replacement pods may not fit, or Jobs and files may be lost
     OVERLOAD = 2  # no outage, but the remaining pods may get too little CPU
     LONGER_OUTAGE = 3  # an outage of one of its nodes may become permanent
     HIDDEN_OUTAGE = 4  # preemption, memory or timing may cause an outage that the graph does not show
@@ -150,13 +152,15 @@ class FailureScreen:
         return self._capacity.may_preempt(nodes)
 
     def is_conclusive(self, nodes: Nodes) -> bool:
-        """Return True if a simulation would find no other outage and no overload.
+        """Return True if a simulation would find no other outage, no overload and no lost data.
 
-        A failure without any outage counts as harmless, so all its pods must also fit on the remaining nodes.
+        A failure without any outage counts as harmless, so all its pods must also fit, and no work may be lost.
         """
-        if self.may_hide_outages(nodes) or self.may_overload(nodes):
+        if self.may_hide_outages(nodes) or self.may_overload(nodes) or not self._nodes_with_data.isdisjoint(nodes):
             return False
-        return bool(self.impact(nodes).down) or self._capacity.all_pods_fit(nodes)
+        if self.impact(nodes).down:
+            return True
+        return self._nodes_with_work.isdisjoint(nodes) and self._capacity.all_pods_fit(nodes)
 
     def find_stuck(self, nodes: Nodes) -> set[Vertex]:
         """Return the objects that go down and have no pod that is rescheduled. They probably stay down."""
@@ -185,7 +189,8 @@ class FailureScreen:
             return FailureRisk.LONGER_OUTAGE
         if self.may_overload(failure.nodes):
             return FailureRisk.OVERLOAD
-        return FailureRisk.NONE if all_pods_fit else FailureRisk.PENDING_PODS
+        has_side_effects = any(node in self._nodes_with_data or node in self._nodes_with_work for node in failure.nodes)
+        return FailureRisk.NONE if all_pods_fit and not has_side_effects else FailureRisk.PENDING_PODS
 
     def candidate_pairs(self) -> set[Nodes]:
         """Return every pair of nodes whose impact can exceed that of its two nodes alone.
@@ -290,6 +295,25 @@ class FailureScreen:
                 if len(group) > 1:
                     yield [*group, *(dependency.target for dependency in group)]
         yield from (denied.reachable_backends for denied in self._graph.restrictions.denied.values())
+
+    @cached_property
+    def _nodes_with_data(self) -> set[int]:
+        """The nodes of the pods that keep data outside a PersistentVolume."""
+        state = self._state
+        pods = np.flatnonzero(state.pod_active).tolist()
+        return {self._pod_nodes[pod] for pod in pods if data_directories(state, pod, empty_dirs(state, pod))}
+
+    @cached_property
+    def _nodes_with_work(self) -> set[int]:
+        """The nodes of the pods that would fail their Job or one-off task, or leave files behind."""
+        state, is_one_off, nodes = self._state, one_off_pods(self._state), set[int]()
+        for pod in np.flatnonzero(state.pod_active & ~state.pod_static).tolist():
+            workload = None if state.pod_owner[pod] == NO_OWNER else state.owners[state.pod_owner[pod]].workload
+            fails_job = workload and workload.kind == "Job" and not can_survive_eviction(workload)
+            leaves_files = workload and workload.kind != "DaemonSet" and host_paths(state, pod)
+            if is_one_off[pod] or fails_job or leaves_files:
+                nodes.add(self._pod_nodes[pod])
+        return nodes
 
     @cached_property
     def _overloads(self) -> OverloadScreen:

@@ -5,7 +5,8 @@ The size of a cluster decides only how many failures are simulated. Each of the 
 
 import gc
 import math
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Hashable, Iterable, Mapping, Sequence
+from contextlib import closing
 from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any, TypeVar
@@ -14,7 +15,7 @@ import numpy as np
 
 from gxsim.analysis.core.failures import BEGIN_S, Failure, FailureKind, fail_nodes
 from gxsim.analysis.core.missing_kinds import has_preempted
-from gxsim.analysis.core.parallel import parallel_map
+from gxsim.analysis.core.parallel import map_runs
 from gxsim.analysis.core.reschedule import choose_node_sets
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.core.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, count_work
@@ -43,6 +44,7 @@ from gxsim.simulation.engine.components import ETCD
 from gxsim.util.progress import SIMULATE, step
 
 Result = TypeVar("Result")
+Executor = Callable[[Sequence[Failure], Callable[[Damage], None]], None]  # reports each outcome, in any order
 MAX_EXHAUSTIVE = 64  # up to this many failures of one kind are simulated even if the screen shows no harm
 MAX_ENUMERATED = 5_000  # sets of nodes that are screened one by one: all pairs of 100 nodes
 
@@ -86,6 +88,7 @@ class FailureSweep:
         self.start, self.duration_s, self.jobs = start, duration_s, jobs
         self.namespace, self._measure, self._progress = namespace, measure, progress
         self._at_s, self._horizon_s, self._warm_up_s = at_s, horizon_s, max(warm_up_s, at_s)
+        self.executor: Executor | None = None  # replaces the local workers of ``evaluate_all``
         self.simulated: dict[Failure, Damage] = {}
         self._runs: dict[Hashable, Damage] = {}  # a zone shares its run with the same set of nodes
         self._predicted: dict[Failure, Damage] = {}
@@ -94,14 +97,16 @@ class FailureSweep:
         # A Health is large and compares its states by identity, so a worker that needs one simulates its own.
         rebuilt = ("baseline", "_baseline_run", "observed_baseline", "screen", "classifier")
         kept = {name: value for name, value in vars(self).items() if name not in rebuilt}
-        return kept | {"simulated": {}, "_runs": {}, "_predicted": {}, "_progress": None}
+        return kept | {"simulated": {}, "_runs": {}, "_predicted": {}, "_progress": None, "executor": None}
 
     # ---- outcomes -----------------------------------------------------------------------------------------------
 
     def evaluate(self, failure: Failure) -> Damage:
         """Return the outcome of *failure*, simulating it once."""
         if failure not in self.simulated:
-            self._record(failure, self._runs.get(self.run_key(failure)) or self._simulate_damage(failure))
+            if (key := self.run_key(failure)) not in self._runs:
+                self._runs[key] = self._simulate_damage(failure)
+            self.simulated[failure] = replace(self._runs[key], failure=failure)
         return self.simulated[failure]
 
     def evaluate_all(
@@ -111,20 +116,13 @@ class FailureSweep:
 
         Their estimated work is charged to *budget*, so that later choices do not depend on worker processes.
         """
-        pending = [failure for failure in dict.fromkeys(failures) if failure not in self.simulated]
-        new = {self.run_key(failure): failure for failure in pending if self.run_key(failure) not in self._runs}
+        new = {self.run_key(failure): failure for failure in failures if self.run_key(failure) not in self._runs}
         if budget:
             budget.charge(sum(map(self.estimate_work, new.values())))
-        planned = len(self.simulated) + len(pending)
-        results = self.map(FailureSweep._simulate_damage, list(new.values()))
-        with step(SIMULATE, subject) as progress:
-            for done, failure in enumerate(pending):
-                progress.advance(done, len(pending))
-                self._record(failure, self._runs.get(self.run_key(failure)) or next(results))
-                if self._progress is not None:
-                    self._progress(len(self.simulated), planned)
-        next(results, None)  # ends the workers
-        return [self.simulated[failure] for failure in failures]
+        earlier = len(self._runs)
+        with step(SIMULATE, subject, lambda: (len(self._runs) - earlier) / max(1, len(new))):
+            (self.executor or self._run_locally)(list(new.values()), partial(self._receive, earlier + len(new)))
+        return [self.evaluate(failure) for failure in failures]
 
     def cover(
         self,
@@ -162,9 +160,15 @@ class FailureSweep:
             return replace(damage, method=EvaluationMethod.SCREENED)
         return damage
 
-    def _record(self, failure: Failure, damage: Damage) -> None:
-        self._runs[self.run_key(failure)] = damage
-        self.simulated[failure] = replace(damage, failure=failure)
+    def _run_locally(self, failures: Sequence[Failure], on_result: Callable[[Damage], None]) -> None:
+        with closing(self.map(FailureSweep._simulate_damage, failures)) as damages:
+            for damage in damages:
+                on_result(damage)
+
+    def _receive(self, planned: int, damage: Damage) -> None:
+        self._runs[self.run_key(damage.failure)] = damage
+        if self._progress is not None:
+            self._progress(len(self._runs), planned)
 
     def _simulate_damage(self, failure: Failure) -> Damage:
         run = self.inspect(failure)
@@ -363,16 +367,20 @@ class FailureSweep:
 
     def map(
         self, measure: Callable[["FailureSweep", Failure], Result], failures: Sequence[Failure]
-    ) -> Iterator[Result]:
+    ) -> Generator[Result, None, None]:
         """Yield ``measure(self, failure)`` for each failure in order. Failures of the same nodes share one call."""
-        distinct = {self.run_key(failure): failure for failure in failures}
-        pending = parallel_map(partial(measure, self), list(distinct.values()), self.jobs)
+        distinct = list({self.run_key(failure): failure for failure in failures}.values())
+        if self.jobs == 1 or len(distinct) < 2:
+            pending = (measure(self, failure) for failure in distinct)
+        else:  # the estimate also simulates the baseline, which forked workers then share
+            pending = map_runs(partial(measure, self), distinct, self.jobs, sum(map(self.estimate_work, distinct)))
         results: dict[Hashable, Result] = {}
-        for failure in failures:
-            if (key := self.run_key(failure)) not in results:
-                results[key] = next(pending)
-            yield results[key]
-        next(pending, None)  # joblib warns about a generator that is not exhausted
+        with closing(pending):
+            for failure in failures:
+                if (key := self.run_key(failure)) not in results:
+                    results[key] = next(pending)
+                yield results[key]
+            next(pending, None)  # joblib warns about a generator that is not exhausted
 
     def run_key(self, failure: Failure) -> Hashable:
         """Return a key that is equal for failures of the same nodes. To node pools, it also matters why they fail."""

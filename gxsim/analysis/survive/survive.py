@@ -3,6 +3,7 @@
 import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import cached_property, partial
 from itertools import chain
@@ -35,7 +36,6 @@ from gxsim.analysis.placement.restart_tables import (
     build_not_restartable_table,
     find_irreplaceable_workloads,
 )
-from gxsim.analysis.placement.restarts import check_restarts
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.cluster_plan import LazyPlan
 from gxsim.analysis.remediation.fixes import parse_fixes
@@ -96,6 +96,7 @@ def survive(
     duration_s: float | str | None = None,
     most: int = 0,
     jobs: int = 0,
+    dask: str = "",
     owner_label: str = "",
     namespace: str = "",
     score: bool | None = None,
@@ -131,6 +132,8 @@ def survive(
         Simulate this many failures of each size, the riskiest first. 0 chooses by risk, within the budget.
     jobs : int, optional
         The number of worker processes. With 0, workers start only if they save time.
+    dask : str, optional
+        The address of a Dask scheduler whose workers simulate the node and zone failures.
     owner_label : str, optional
         The label that names the owner of an object, such as ``team``.
     namespace : str, optional
@@ -221,8 +224,9 @@ def survive(
         drains=_judge_drains(start, judge, namespace),
         drift=find_source_drift(start, namespace),
     )
-    stages = _Stages(survival, search, sizes, domains, most=most)
-    survival = stages.run(after_singles, on_verdict)
+    stages = _Stages(survival, search, sizes, domains, most=most, on_verdict=on_verdict)
+    with _use_dask(sweep, dask):
+        survival = stages.run(after_singles)
     if score is False:
         return survival
     score_budget = WorkBudget(math.inf) if score or advise else search.budget
@@ -231,6 +235,14 @@ def survive(
         start, namespace, jobs=jobs, budget=score_budget, known=known, planning=survival.planning, advise=advise
     )
     return replace(survival, scoring=scoring)
+
+
+def _use_dask(sweep: FailureSweep, address: str) -> AbstractContextManager[None]:
+    if not address:
+        return nullcontext()
+    from gxsim.analysis.survive.dask_failures import simulating_on_dask  # start-up time
+
+    return simulating_on_dask(sweep, address)
 
 
 def _judge_drains(start: SimulationStart, judge: Judge, namespace: str) -> JudgedFailure | None:
@@ -256,31 +268,27 @@ class _Stages:
         domains: Mapping[str, Sequence[Failure]],
         *,
         most: int,
+        on_verdict: Callable[[Survival], None] | None,
     ):
+        self._on_verdict = on_verdict
         self._survival, self._search, self._most = survival, search, most
         self._nodes, self._larger_sizes = search.sweep.node_sets(1) if 1 in sizes else [], sorted(set(sizes) - {1})
         self._areas = list(chain(*domains.values()))
 
-    def run(
-        self, after_singles: Callable[[Survival], None] | None, on_verdict: Callable[[Survival], None] | None
-    ) -> Survival:
-        """Return the complete result. The callbacks are those of ``survive``."""
+    def run(self, after_singles: Callable[[Survival], None] | None) -> Survival:
+        """Return the complete result. The callback is that of ``survive``."""
         search, nodes, areas = self._search, self._nodes, self._areas
-        if on_verdict and self._is_noticeable(nodes, areas):
-            predicted = _with_damages(self._survival, search.sweep, search.quick_damages(nodes))
-            if predicted.verdict.is_error:
-                on_verdict(predicted)
-                on_verdict = None
-        self._survival = _with_restart_checks(self._survival, search.sweep.start)
+        self._announce_error(nodes, areas)
+        self._survival = _with_restart_checks(self._survival, search.sweep)
         singles = self._decide_on_nodes()
         if after_singles and nodes and (areas or self._sets):
             after_singles(singles)
-        if on_verdict and singles.verdict.is_error and self._is_noticeable(areas, *self._sets):
-            on_verdict(singles)
-            on_verdict = None
+        if self._on_verdict and singles.verdict.is_error and self._is_noticeable(areas, *self._sets):
+            self._on_verdict(singles)
+            self._on_verdict = None
         search.simulate(areas, "zone failures")
-        if on_verdict and self._is_noticeable(*self._sets):
-            on_verdict(self._result(nodes, areas))
+        if self._on_verdict and self._is_noticeable(*self._sets):
+            self._on_verdict(self._result(nodes, areas))
 
         if singles.has_advice and singles.single_points():
             search.budget.reserve(DEFAULT_WORK)  # ``Survival.explain`` asks ``lose`` for the fix
@@ -292,6 +300,14 @@ class _Stages:
             else:
                 search.simulate_sets(sets, are_printed=not singles.single_points())
         return self._result(nodes, *self._sets, areas)
+
+    def _announce_error(self, *remaining: Sequence[Failure]) -> None:
+        """Report the verdict if the node failures already make it an error, and the *remaining* ones take long."""
+        if self._on_verdict and self._is_noticeable(*remaining):
+            so_far = _with_damages(self._survival, self._search.sweep, self._search.quick_damages(self._nodes))
+            if so_far.verdict.is_error:
+                self._on_verdict(so_far)
+                self._on_verdict = None
 
     @cached_property
     def _sets(self) -> list[list[Failure]]:
@@ -307,6 +323,7 @@ class _Stages:
         else:
             search.simulate_worst_nodes(nodes)
             if self._survival.judge.suite:
+                self._announce_error(nodes)
                 search.simulate_needed(nodes, partial(needs_run, self._survival.judge))
         singles = self._result(nodes)
         if not (self._most or singles.verdict.is_error):
@@ -386,10 +403,10 @@ def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> S
     )
 
 
-def _with_restart_checks(survival: Survival, start: SimulationStart) -> Survival:
+def _with_restart_checks(survival: Survival, sweep: FailureSweep) -> Survival:
     """Return *survival* with the pods that could not be recreated."""
-    case, state, namespace = start.case, start.state, survival.namespace
-    restarts = check_restarts(case, state)
+    case, state, namespace = sweep.start.case, sweep.start.state, survival.namespace
+    restarts = sweep.restarts
     return replace(
         survival,
         never_replaced=find_irreplaceable_workloads(case, state, restarts, namespace),

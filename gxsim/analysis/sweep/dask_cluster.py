@@ -1,4 +1,4 @@
-"""Simulate the runs of a study on an existing Dask cluster.
+"""Simulate the runs of a study, or the failures of ``survive``, on an existing Dask cluster.
 
 This uses Dask's own client, because joblib's Dask backend waits forever on a run that kills its workers.
 """
@@ -16,7 +16,7 @@ from typing import Any
 
 from distributed import Client, Future, KilledWorker
 
-from gxsim.analysis.sweep.worker import KILLED, RunTask, code_digest, run_task
+from gxsim.analysis.sweep.worker import KILLED, RunTask, code_digest
 from gxsim.errors import Argument, ScenarioError
 from gxsim.util.units import human_duration
 
@@ -35,10 +35,12 @@ _LOG = logging.getLogger("gxsim")
 class DaskCluster:
     """Engine that submits runs to the Dask scheduler at *address*. Raises ScenarioError.
 
+    Workers call *function* with the digest of this build, the *payload* and the ``arguments`` of a task.
     The scheduler itself reassigns the runs of a lost worker.
     """
 
-    def __init__(self, payload: bytes, address: str):
+    def __init__(self, payload: bytes, address: str, function: Callable[..., Any], resume_hint: str):
+        self._function_name, self._resume_hint = f"{function.__module__}:{function.__name__}", resume_hint
         self._where, self._payload, self._stack = Argument("dask", address), payload, ExitStack()
         for logger in map(logging.getLogger, LOGGERS):
             self._stack.callback(logger.setLevel, logger.level)
@@ -66,7 +68,7 @@ class DaskCluster:
         except Exception as error:
             if self._client.status == "running" and not isinstance(error, OSError | CancelledError):
                 raise
-            raise ScenarioError(self._where, "lost the connection to the scheduler; continue with --resume") from None
+            raise ScenarioError(self._where, f"lost the connection to the scheduler; {self._resume_hint}") from None
 
     def close(self) -> None:
         """Disconnect. The cluster then drops the runs that have not started."""
@@ -105,7 +107,7 @@ class DaskCluster:
             except Exception as error:
                 if future.status != "error":
                     raise
-                raise ScenarioError(self._where, f"a worker cannot run the study: {error}; {INSTALL_HINT}") from None
+                raise ScenarioError(self._where, f"a worker cannot run gxsim: {error}; {INSTALL_HINT}") from None
             else:
                 on_result(running.pop(future), outcome)
         return abandoned
@@ -119,14 +121,12 @@ class DaskCluster:
         if self._payload_future is None or self._payload_future.status == "error":
             with warnings.catch_warnings(action="ignore"):  # Dask warns about a large graph
                 self._payload_future = self._client.submit(bytes, self._payload, pure=False)
-        name = f"{run_task.__module__}:{run_task.__name__}"
+        name = self._function_name
 
         def gxsim_run(*arguments: Any) -> str:  # pickled by value, so the scheduler does not need gxsim
             return resolve_name(name)(*arguments)
 
-        return self._client.submit(
-            gxsim_run, code_digest(), self._payload_future, task.point, task.seed, task.start, pure=False
-        )
+        return self._client.submit(gxsim_run, code_digest(), self._payload_future, *task.arguments, pure=False)
 
     def _count_workers(self) -> int:
         """Return the number of workers. Raises ScenarioError if there have been none for too long."""
@@ -139,7 +139,7 @@ class DaskCluster:
         if self._workers:
             self._had_workers_s = now_s
         elif now_s > self._had_workers_s + NO_WORKER_TIMEOUT_S:
-            raise ScenarioError(self._where, f"the cluster has had no workers for {limit}; continue with --resume")
+            raise ScenarioError(self._where, f"the cluster has had no workers for {limit}; {self._resume_hint}")
         elif now_s > self._had_workers_s + NO_WORKER_WARNING_S:
             _LOG.warning("the Dask cluster has no workers; waiting up to %s", limit)
         return self._workers

@@ -98,6 +98,11 @@ class RunTask(NamedTuple):
     seed: int | None
     start: str
 
+    @property
+    def arguments(self) -> tuple[bytes, int | None, str]:
+        """The arguments of ``run_task`` that follow the payload."""
+        return self.point, self.seed, self.start
+
 
 class RunOutcome(NamedTuple):
     """The result of a run: a value per metric, notes on its start and its fault exposure, or else an *error*."""
@@ -131,8 +136,7 @@ def run_task(code: str, payload: bytes, point: bytes, seed: int | None, start: s
     key share their initial state. Raises ImportError if *code*, the digest of the coordinator's gxsim build, differs
     from the worker's.
     """
-    if code != code_digest():
-        raise ImportError(f"the worker has a different build of gxsim ({VERSION})")
+    check_build(code)
     with _RUN_LOCK:
         unpacked, _ = _unpack(payload)
         try:
@@ -145,6 +149,12 @@ def run_task(code: str, payload: bytes, point: bytes, seed: int | None, start: s
         except Exception as error:  # the replay command writes the bug report
             outcome = RunOutcome(error=f"{type(error).__name__}: {error}. This is a bug in gxsim")
     return json.dumps(outcome)
+
+
+def check_build(code: str) -> None:
+    """Raise ImportError unless *code* is the digest of this gxsim build."""
+    if code != code_digest():
+        raise ImportError(f"the worker has a different build of gxsim ({VERSION})")
 
 
 def _simulate(payload: StudyPayload, case: Case, start: tuple[bytes, str]) -> RunOutcome:

@@ -60,6 +60,9 @@ def survive(
         int, typer.Option(min=0, help="Failures of each size to simulate, riskiest first (0: automatic).")
     ] = 0,
     jobs: Annotated[int, typer.Option(min=0, help="Worker processes (0: automatic).")] = 0,
+    dask: Annotated[
+        str, typer.Option(metavar="tcp://HOST:PORT", help="Run on the Dask cluster of this scheduler.")
+    ] = "",
     owner_label: Annotated[
         str, typer.Option(metavar="LABEL", help="Show who owns the affected workloads by this label, such as team.")
     ] = "",
@@ -128,6 +131,7 @@ def survive(
         duration_s=duration or None,
         most=max_losses,
         jobs=jobs,
+        dask=dask,
         owner_label=owner_label,
         namespace=view.namespace,
         score=True if badge else score,

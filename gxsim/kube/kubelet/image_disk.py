@@ -39,6 +39,12 @@ def has_small_disks(state: ClusterState) -> bool:
     return any(0 < _disk_bytes(node) < total_bytes for node in state.nodes)
 
 
+def build_image_index(state: ClusterState) -> None:
+    """Measure the images of all templates once, so that no copy of *state* has to."""
+    if has_small_disks(state):
+        _largest_pod_bytes(state)
+
+
 def explain_disk_shortage(
     state: ClusterState, template: PodTemplate, node: int, *, ignored_pods: Collection[int] = ()
 ) -> str:

@@ -21,6 +21,7 @@ from gxsim.kube.state import NO_OWNER, Owner
 from gxsim.kube.state.control_plane import FailingServices, NodeReservations
 from gxsim.kube.state.selection import service_index
 from gxsim.kube.state.workloads import Jobs
+from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.job import JobRules
 from gxsim.model.k8s.pod import PodAffinity
 from gxsim.model.spec.fault import Fault
@@ -41,6 +42,12 @@ def has_only_node_faults(faults: Iterable[Fault]) -> bool:
     return all(fault.action in NODE_ACTIONS for fault in faults)
 
 
+def can_survive_eviction(job: Workload) -> bool:
+    """Return True if the Job or CronJob *job* simply retries a pod that it loses."""
+    has_limits = job.active_deadline_s is not None or job.job_rules != JobRules()
+    return not has_limits and job.backoff_limit >= MIN_OMITTED_BACKOFF_LIMIT
+
+
 class _Precedent(NamedTuple):
     """A finished Job, and the time that it took. That is None if the next Job could go differently."""
 
@@ -55,6 +62,8 @@ class RoutineJobs:
         self._learned_s = learned_s
         self._components, self._state = components, components.state
         self._statuses = self._state.records.get_or_create(Jobs).statuses
+        self._eligible: dict[int, NDArray[np.bool_]] = {}  # by template row, until a node changes
+        self._node_revisions = 0
         self._precedents: dict[int, _Precedent] = {}  # by CronJob row
         self._depends_on_other_pods: dict[int, bool] = {}  # by CronJob row
         self._is_plain = dict.fromkeys(learned_s, True)  # by CronJob row
@@ -79,10 +88,7 @@ class RoutineJobs:
         workload, took_s = self._state.owners[run.cron_job].workload, self._find_duration_s(run)
         if took_s is None or took_s > MAX_OMITTED_JOB_S or not self._has_plain_pod(run.cron_job):
             return False
-        has_limits = workload.active_deadline_s is not None or workload.job_rules != JobRules()
-        if has_limits or workload.backoff_limit < MIN_OMITTED_BACKOFF_LIMIT:
-            return False
-        return not self._components.probes.is_followed(Vertex(*workload.full_key))
+        return can_survive_eviction(workload) and not self._components.probes.is_followed(Vertex(*workload.full_key))
 
     def learn(self) -> dict[int, float]:
         """Return the duration of a Job for each CronJob row whose finished Jobs have all been routine."""
@@ -192,7 +198,10 @@ class RoutineJobs:
         slots = (free[:, largest > 0] // largest[largest > 0]).min(axis=1)  # No pod takes more than one.
         memory = state.resource_index["memory"]
         is_working = self._find_working_nodes(np.minimum(free[:, memory], requests[:, memory].sum()))
-        masks = {id(mask): mask for mask in (framework.eligible(owner.template) for owner in cron_jobs)}
+        if self._node_revisions != len(state.revised_nodes):
+            self._node_revisions, self._eligible = len(state.revised_nodes), {}
+        self._eligible |= {row: framework.eligible(state.templates[row]) for row in rows if row not in self._eligible}
+        masks = {self._eligible[row].tobytes(): self._eligible[row] for row in rows}
         return all(slots[mask].sum() >= len(cron_jobs) and is_working[mask].all() for mask in masks.values())
 
     def _find_working_nodes(self, added_bytes: NDArray[np.int64]) -> NDArray[np.bool_]:

@@ -12,6 +12,8 @@ import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.lose import build_failure_case
 from gxsim.analysis.lose.result import LossAnswer
+from gxsim.analysis.outage.find_impacts import is_race
+from gxsim.analysis.outage.impact import impact_row
 from gxsim.cli import app
 from gxsim.kube.decode.pods import MIRROR
 from gxsim.report.common.answer import STATUS_WORDS
@@ -19,6 +21,7 @@ from gxsim.report.render import render
 from gxsim.simulation.dependencies.outages import OutageKind
 from tests.support import builders
 from tests.support.cases.entry_points import cert_manager, proxy, shop, write_snapshot
+from tests.support.cases.real_clusters import DUMPS
 from tests.support.random_clusters import RandomCluster, random_cluster
 
 SEEDS = [0, 3, 4, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2, *range(5, 12)))]
@@ -179,3 +182,24 @@ def test_a_run_with_a_failed_expectation_is_not_ok(tmp_path):
     document = builders.document("Scenario", "calm", manifests=[snapshot.name], horizon="1m", expect=["moved == 1"])
     result = gxsim.run(builders.write_yaml(tmp_path / "scenario.yaml", [document]), advise=False)
     assert (result.passed, result.verdict, render(result).status_word) == (False, Verdict.WARNING, "WARNING")
+
+
+def assert_lose_lists_the_impacts_of(survival) -> None:
+    for damage in survival.damages:
+        loss = gxsim.lose(survival.start, f"node/{damage.label}", advise=False)
+        caused = (impact for impact in loss.impacts if not (impact.is_preexisting or is_race(impact)))
+        assert list(map(impact_row, damage.impacts)) == [pytest.approx(impact_row(i), abs=1) for i in caused]
+
+
+def test_lose_and_survive_list_the_same_impacts(example):
+    assert_lose_lists_the_impacts_of(gxsim.survive(example.files, sizes=1, score=False, advise=False, jobs=1))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["eks", "fury-aws", "kubeops", "kublr-aws", "oneke-rke2", "own-openshift"])
+def test_lose_and_survive_list_the_same_impacts_in_real_clusters(name):
+    if not (paths := list(DUMPS.glob(f"{name}/dump*"))):
+        pytest.skip("the real snapshots are not available")
+    survival = gxsim.survive(paths, sizes=1, most=99, score=False, advise=False, jobs=1)
+    assert len(survival.damages) == len(survival.nodes)
+    assert_lose_lists_the_impacts_of(survival)

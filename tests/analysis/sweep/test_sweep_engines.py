@@ -1,12 +1,8 @@
 """A study on real worker processes and on a real Dask cluster, whose workers are killed."""
 
-import json
 import os
 import pickle
 import signal
-import subprocess
-import sys
-import time
 from pathlib import Path
 
 import psutil
@@ -18,6 +14,7 @@ from gxsim.analysis.sweep.store import RunStore
 from gxsim.analysis.sweep.tasks import TaskFactory
 from gxsim.analysis.sweep.worker import KILLED, RunOutcome
 from gxsim.report.files.sweep_page import write_sweep
+from tests.support.dask_cluster import local_dask_cluster
 from tests.support.studies import GRACE, REPLICAS, Serial, scenario, study
 
 pytestmark = pytest.mark.slow
@@ -78,32 +75,9 @@ def on_processes(monkeypatch):
 
 @pytest.fixture
 def on_dask(tmp_path):
-    """The same for a scheduler and two workers that start in an empty folder."""
-    from distributed import Client
-
-    (folder := tmp_path / "empty").mkdir()
-    file, started = tmp_path / "scheduler.json", []
-    environment = os.environ | {"DASK_DISTRIBUTED__SCHEDULER__ALLOWED_FAILURES": "0"}  # each costs a new worker
-
-    def start(*words):
-        command = [sys.executable, "-m", "dask", *words, "--host", "127.0.0.1", "--scheduler-file", str(file)]
-        command += ["--no-dashboard", "--dashboard-address", "127.0.0.1:0"]
-        started.append(subprocess.Popen(command, cwd=folder, env=environment, start_new_session=True))
-
-    try:
-        start("scheduler", "--port", "0")
-        start("worker", "--nworkers", "2", "--nthreads", "1", "--local-directory", str(tmp_path))
-        while not (file.exists() and file.read_text().rstrip().endswith("}")):
-            assert started[0].poll() is None
-            time.sleep(0.1)
-        with Client(address := json.loads(file.read_text())["address"], set_as_default=False) as client:
-            client.wait_for_workers(2, timeout=120)
-            workers = [*client.run(os.getpid).values()]
+    """The same for a Dask cluster."""
+    with local_dask_cluster(tmp_path) as (address, workers):
         yield {"dask": address}, lambda: workers
-    finally:
-        for process in started:
-            os.killpg(process.pid, signal.SIGKILL)
-            process.wait()
 
 
 @pytest.mark.parametrize("engine", ["on_processes", "on_dask"])

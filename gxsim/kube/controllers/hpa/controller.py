@@ -140,7 +140,8 @@ class HorizontalAutoscaler:
 
     def _refresh_tracked(self, state: ClusterState, now: float) -> None:
         """Rebuild the list of tracked HPAs if the HPAs, the Services or a target's template changed."""
-        revised = [(row, state.owners[row]) for row in self._owners.read_new(state.revised)]
+        owners = state.owners
+        revised = [(row, owners[row]) for row in self._owners.read_new(state.revised) if owners[row].parent == NO_OWNER]
         if state.cluster is not self._cluster:
             self._target_keys = {hpa.target for hpa in state.cluster.autoscalers}
         names = self._target_keys

@@ -1,0 +1,98 @@
+"""Worker processes that share the memory of their parent, so that a large cluster need not be sent to them."""
+
+import gc
+import logging
+import multiprocessing
+import os
+import signal
+import sys
+import threading
+import warnings
+from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import ExitStack, suppress
+from multiprocessing.connection import Connection, wait
+from typing import Any, NoReturn, TypeVar, cast
+
+from gxsim.util.progress import PROGRESS_THREAD
+
+Item = TypeVar("Item")
+Result = TypeVar("Result")
+
+
+def can_fork() -> bool:
+    """Return True on Linux, unless another thread may hold a lock that a child needs, as in Jupyter."""
+    others = (thread for thread in threading.enumerate() if thread is not threading.main_thread())
+    return sys.platform == "linux" and all(thread.name == PROGRESS_THREAD for thread in others)
+
+
+def map_in_forks(
+    function: Callable[[Item], Result], items: Sequence[Item], workers: int
+) -> Generator[Result, None, None]:
+    """Yield ``function(item)`` for each item in order, computed by copies of this process.
+
+    This process takes over the item of a worker that is killed or meets an error, and so raises that error itself.
+    Closing the generator ends all workers.
+    """
+    unassigned = iter(range(len(items)))
+    running: dict[Connection, int] = {}
+    results: dict[int, Result] = {}
+    with ExitStack() as cleanup:
+        for _ in range(min(workers, len(items))):
+            with suppress(OSError):  # the limit on processes or memory is reached
+                worker = _fork(lambda index: function(items[index]), list(running), cleanup)
+                _assign(worker, unassigned, running)
+        for index, item in enumerate(items):
+            while index in running.values():
+                for worker in cast("list[Connection]", wait(list(running))):
+                    with suppress(EOFError, OSError):
+                        finished = running.pop(worker)
+                        results[finished] = worker.recv()
+                        _assign(worker, unassigned, running)
+            yield results.pop(index) if index in results else function(item)
+
+
+def _assign(worker: Connection, unassigned: Iterator[int], running: dict[Connection, int]) -> None:
+    """Send *worker* the next index. If there is none, let it exit, which frees its memory."""
+    if (index := next(unassigned, None)) is None:
+        worker.close()
+        return
+    worker.send(index)
+    running[worker] = index
+
+
+def _fork(compute: Callable[[int], Any], siblings: Sequence[Connection], cleanup: ExitStack) -> Connection:
+    """Start a worker that *cleanup* ends. It ignores Ctrl-C, which a terminal sends to every process."""
+    parent_end, child_end = multiprocessing.Pipe()
+    cleanup.enter_context(parent_end)
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})
+    try:
+        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about the progress thread
+            pid = os.fork()
+        if pid == 0:
+            _serve(compute, child_end, inherited=[parent_end, *siblings])
+        cleanup.callback(_stop, pid)
+    finally:
+        child_end.close()
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+    return parent_end
+
+
+def _serve(compute: Callable[[int], Any], parent: Connection, inherited: Sequence[Connection]) -> NoReturn:
+    """Answer each index that *parent* sends, until it closes the connection or dies."""
+    try:
+        for connection in inherited:
+            connection.close()
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGTERM})
+        logging.disable()  # the progress thread may have held the lock of the terminal
+        gc.freeze()  # a collection would write to every shared page
+        while True:
+            parent.send(compute(parent.recv()))
+    finally:
+        os._exit(0)  # without the parent's exit handlers and buffered output
+
+
+def _stop(pid: int) -> None:
+    with suppress(ProcessLookupError, ChildProcessError):
+        os.kill(pid, signal.SIGKILL)
+        os.waitpid(pid, 0)

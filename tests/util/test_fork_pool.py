@@ -1,0 +1,69 @@
+"""Forked workers return results in order, and leave no process behind."""
+
+import os
+import signal
+import sys
+import threading
+import time
+
+import psutil
+import pytest
+
+from gxsim.util.fork_pool import can_fork, map_in_forks
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="workers are forked only on Linux")
+
+
+@pytest.fixture(autouse=True)
+def leaves_no_process():
+    before = set(psutil.Process().children())
+    yield
+    assert set(psutil.Process().children()) <= before
+
+
+def test_results_come_in_order_from_other_processes():
+    items, pids = zip(*map_in_forks(lambda item: (item, os.getpid()), range(9), 2), strict=True)
+    assert (items, len(set(pids) - {os.getpid()})) == (tuple(range(9)), 2)
+
+
+@pytest.mark.parametrize("deadly", [{3}, {0, 1}])
+def test_the_parent_takes_over_from_killed_workers(deadly):
+    parent = os.getpid()
+
+    def square(item):
+        if item in deadly and os.getpid() != parent:
+            os.kill(os.getpid(), signal.SIGKILL)
+        return item * item
+
+    assert list(map_in_forks(square, range(6), 2)) == [0, 1, 4, 9, 16, 25]
+
+
+def test_an_error_is_raised_in_the_parent():
+    with pytest.raises(ZeroDivisionError):
+        list(map_in_forks(lambda item: 1 / item, [2, 0, 1], 2))
+
+
+def test_ctrl_c_ends_busy_workers():
+    parent = os.getpid()
+
+    def interrupt_parent(item):
+        if item:
+            os.kill(parent, signal.SIGINT)
+        time.sleep(60)
+
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            list(map_in_forks(interrupt_parent, range(2), 2))
+    finally:
+        signal.signal(signal.SIGINT, handler)
+
+
+def test_a_process_with_other_threads_is_not_forked():
+    ended = threading.Event()
+    thread = threading.Thread(target=ended.wait)
+    thread.start()
+    is_forked = can_fork()
+    ended.set()
+    thread.join()
+    assert not is_forked
