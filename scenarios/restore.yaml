@@ -7,20 +7,20 @@ metadata: {name: restore}
 spec:
   question: What do the documented restores bring back if srv1089618 loses its disk?
   base: gx
-  horizon: 6h
+  horizon: 130m
   faults:
-    # §9.2: a repair takes at least 4 hours.
-    - {name: disk, kind: NodeChaos, action: node-reinstall, selector: {nodes: [srv1089618]}, at: 5m, duration: 4h,
+    # Assumed: the node is back in 50 minutes, as on 13 December. §9.2 allows 4 to 8 hours.
+    - {name: disk, kind: NodeChaos, action: node-reinstall, selector: {nodes: [srv1089618]}, at: 5m, duration: 50m,
        parameters: {rejoinsEtcd: true}}
     - name: databases
       kind: Operation
       action: restore
-      at: 250m
+      at: 1h
       selector: {workloads: [backend-mainnet/StatefulSet/postgres, backend-mainnet/StatefulSet/redis]}
     - name: fabric
       kind: Operation
       action: restore
-      at: 250m
+      at: 1h
       selector:
         workloads:
           - fabric/StatefulSet/orderer0
@@ -33,7 +33,7 @@ spec:
   expect:
     - writes_lost(fabric/peer*) == 0s                      # the other peers have every block
     - writes_lost(fabric/ca-*) <= 1d
-    - unavailable(fabric/ca-root) < 320m
+    - unavailable(fabric/ca-root) < 2h
     - writes_lost(backend-mainnet/postgres) > 365d         # everything
     - ready(backend-mainnet/postgres) == 3
-    - unavailable(backend-mainnet/postgres-primary) > 350m # Ready, but empty until the end
+    - unavailable(backend-mainnet/postgres-primary) > 2h   # Ready, but empty until the end

@@ -174,10 +174,13 @@ def _in_last_interval(column: str, value: str, tables: Tables) -> Iterator[str]:
 
 
 def _failing_at_end(tables: Tables) -> Iterator[str]:
-    """Yield the Services that end the run down, for lack of endpoints or of a dependency."""
+    """Yield the Services that end the run down, for lack of endpoints, data or a dependency."""
     yield from _without_endpoint_at_end(tables)
     rows = (row for row in tables["failing"].rows() if (row["kind"], row["state"]) == (SERVICE, STATES[FAILS]))
-    yield from (row["object"] for row in rows if row["to_s"] is None and not row["by_itself"])
+    services = tables["services"].rows()
+    recovered = {row["service"] for row in services if not row["none_s"] or row["none_to_s"] is not None}
+    ongoing = (row for row in rows if row["to_s"] is None)
+    yield from (row["object"] for row in ongoing if row["object"] in recovered or not row["by_itself"])
 
 
 def _short_at_end(tables: Tables) -> Iterator[str]:

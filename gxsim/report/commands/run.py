@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from gxsim.analysis.core.races import RACES
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.scenario.impacts import SYMPTOMS
 from gxsim.analysis.scenario.result import Result
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_ETCD, ABOUT_NODE_FAILURE, ABOUT_OUTAGES
@@ -14,6 +15,7 @@ from gxsim.model.base.table import SOONEST_S
 from gxsim.report.common.advice import advice_caveats, advice_fixes, as_sentence
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.faults import describe_fault
+from gxsim.report.failures.data_recovery import disk_loss_facts
 from gxsim.report.failures.overloads import overload_facts
 from gxsim.report.failures.races import race_caveats, race_facts, race_grids
 from gxsim.report.run.expectations import describe_expectations, expectation_caveats
@@ -53,6 +55,9 @@ def summary_answer(summary: RunSummary, *, command: Sequence[str] | None = None,
     facts = list(filter(None, [_full_cause(summary, table), describe_faults(result), describe_expectations(result)]))
     races = result.tables[RACES.name] if RACES.name in result.tables else RACES.table(())
     facts = [*race_facts(races), *overload_facts(summary.caused), *facts, *pool_facts(*find_pool_tables(result.tables))]
+    copies = [impact for impact in summary.caused if impact.effect is Effect.COPY_LOST]
+    copies.sort(key=lambda impact: impact.details["recovery"].lost_s or 0.0, reverse=True)
+    facts = [*disk_loss_facts(copies, "Among replicated stores"), *facts]
     fixes = _fixes(summary, result.command if command is None else command) if with_fixes else []
     return Answer(
         verdict=result.verdict,

@@ -141,10 +141,12 @@ class Health:
 
     def dependency_downtime_s(self, vertex: Vertex, from_s: float = 0.0) -> float:
         """Return how long after *from_s* *vertex* has endpoints but lacks a dependency, data or an eligible node."""
-        from_dependencies = worst(self.states.from_dependencies(vertex), self.unpropagated(vertex))
+        data = self.intrinsic.data_state(vertex)
+        from_dependencies = worst(self.states.from_dependencies(vertex), self.unpropagated(vertex), data)
         if from_dependencies is WORKING or from_dependencies.states.max() != FAILS:
             return 0.0
-        times_s, (dependency_states, intrinsic_states) = align_series([from_dependencies, self.intrinsic(vertex)])
+        endpoints = self.intrinsic(vertex) if data is WORKING else self.intrinsic.endpoint_state(vertex)
+        times_s, (dependency_states, intrinsic_states) = align_series([from_dependencies, endpoints])
         durations_s = durations(np.maximum(times_s, from_s), self.timeline.horizon_s)
         return float(durations_s[(dependency_states == FAILS) & (intrinsic_states != FAILS)].sum())
 

@@ -258,13 +258,21 @@ class IntrinsicHealth:
         return self._pods_state(pods) if pods else WORKING
 
     def _service_state(self, service: Vertex) -> StateSeries:
+        endpoints, data = self.endpoint_state(service), self.data_state(service)
+        return endpoints if data is WORKING else worst(endpoints, data)
+
+    def data_state(self, service: Vertex) -> StateSeries:
+        """Return FAILS while no pod of *service* serves with its data, if any of them loses it."""
+        if self.empty_pods and not self.empty_pods.keys().isdisjoint(self.pods(service)):
+            return self._pods_state(self.pods(service))
+        return WORKING
+
+    def endpoint_state(self, service: Vertex) -> StateSeries:
         """Return FAILS while no endpoint of *service* serves, and DEGRADED while fewer do than at first.
 
         A Service that never has a pod fails throughout if it has a selector, unless the input may lack its pods.
         """
         series = self.series.get(service.key)
-        if series is not None and self.empty_pods and not self.empty_pods.keys().isdisjoint(self.pods(service)):
-            return worst(_state_from_counts(series.times_s, series.answering, 1), self._pods_state(self.pods(service)))
         if series is not None and len(series.times_s) == 1 and series.answering[0]:
             return WORKING
         if series is not None:

@@ -59,7 +59,7 @@ UNDO_ROLLOUT = "run kubectl rollout undo (Kubernetes does not roll back after th
 RELAX_RULE = "relax the affinity or spread constraint, or add a node that satisfies it"
 REMEDIES: dict[str, str] = {
     Cause.VOLUME_ZONE: f"add a node in its zone and, once the failed node is powered off, {OUT_OF_SERVICE}",
-    Cause.DATA_LOST: "delete the PVC and the pod to start with an empty volume",
+    Cause.DATA_LOST: "delete the PVC and the pod to start with an empty volume, then restore the data",
     Cause.HOST_PATH: "create the path on the node, or use a hostPath type that creates it",
     Cause.ATTACH: "wait for the volume to detach, or force-detach it once the old node is powered off",
     Cause.UNSCHEDULABLE: "add a node, or free up the resource that is insufficient",
