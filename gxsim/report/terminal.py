@@ -16,6 +16,7 @@ from gxsim.report.text.wrapping import display_width, wrap_text
 SCREEN_LINES = 24
 DEFAULT_WIDTH = 100  # when the output is not a terminal
 MAX_FIXES = 3
+MIN_FACTS = 2
 MAX_CAVEAT_LINES = 2
 MIN_ROWS = 3  # shown even if a narrow terminal leaves no space for them
 DETAILS_POINTER = "Details: -v"
@@ -40,6 +41,9 @@ def terminal_lines(answer: Answer, screen: Screen = Screen()) -> list[str]:
     closing = list(_closing(answer, screen))
     blocks = [opening]
     if answer.table is not None and answer.table.rows:
+        if answer.table.min_rows > MIN_ROWS and not (screen.verbose or screen.wide):
+            pinned_lines = len(_table(answer.table, screen, 0))
+            closing = _fit_closing(answer, screen, SCREEN_LINES - len(opening) - pinned_lines - 2)
         blank_lines = 2 if closing else 1
         space = SCREEN_LINES - len(opening) - len(closing) - blank_lines
         blocks.append(_table(answer.table, screen, None if screen.verbose or screen.wide else space))
@@ -95,11 +99,21 @@ def _titled_table(grid: Grid, screen: Screen) -> list[Line]:
     return lines + _table(grid, screen, None)
 
 
-def _closing(answer: Answer, screen: Screen) -> Iterator[Line]:
+def _fit_closing(answer: Answer, screen: Screen, max_lines: int) -> list[Line]:
+    """Return the lines below the table. To approach *max_lines*, leave later fixes and facts to ``-v``."""
+    for max_fixes in range(MAX_FIXES, 0, -1):
+        lines = list(_closing(answer, screen, max_fixes))
+        if len(lines) <= max_lines:
+            return lines
+    brief = replace(answer, facts=answer.facts[:MIN_FACTS], caveats=[*answer.caveats, *answer.facts[MIN_FACTS:]])
+    return list(_closing(brief, screen, 1))
+
+
+def _closing(answer: Answer, screen: Screen, max_fixes: int = MAX_FIXES) -> Iterator[Line]:
     """Yield the lines below the table: facts, fixes, the next command and caveats."""
     for fact in answer.facts:
         yield from _paragraph(fact, screen.width)
-    fixes = answer.fixes if screen.verbose else [fix for fix in answer.fixes if not fix.is_contingency][:MAX_FIXES]
+    fixes = answer.fixes if screen.verbose else [fix for fix in answer.fixes if not fix.is_contingency][:max_fixes]
     for number, fix in enumerate(sorted(fixes, key=lambda fix: fix.is_decision)):
         if fix.is_decision:
             verb, _, rest = fix.text.partition(" ")

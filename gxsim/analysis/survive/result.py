@@ -23,7 +23,7 @@ from gxsim.analysis.outage.damage import (
     sort_worst_first,
 )
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE
-from gxsim.analysis.outage.impact import IMPACTS, Effect, Impact, impact_row
+from gxsim.analysis.outage.impact import IMPACTS, Effect, Impact, impact_row, object_ref
 from gxsim.analysis.placement.restart_tables import (
     NOT_RESTARTABLE,
 )
@@ -39,6 +39,7 @@ from gxsim.kube.state.usage import UsageCoverage
 from gxsim.loader.scenario.targets import LABELS
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.health import FAILING
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
@@ -319,11 +320,12 @@ class Survival(CommandResult):
 
     @property
     def without_pods(self) -> list[str]:
-        """The Services that select no pods, which is no outage. A suite can accept them."""
+        """The Services that select no pods, which is no outage. With targets, only those that one of them names."""
         statuses = self.beginning.services if self.beginning else {}
         names = [name for name in self.failing_before.columns["service"] if statuses.get(name) in WITHOUT_OUTAGE]
         if self.judge.suite.relaxes:
-            names = [name for name in names if statuses[name] is not ServiceStatus.PLANNED]
+            named = (name for name in names if self.judge.is_named(object_ref(name, SERVICE)))
+            names = [name for name in named if statuses[name] is not ServiceStatus.PLANNED]
         return [name for name in names if not self.judge.exceptions.find(name, "no-endpoint")]
 
     @property

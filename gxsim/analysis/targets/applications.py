@@ -19,6 +19,7 @@ from gxsim.util.nested_fields import mapping_at
 
 INSTANCE, PART_OF = "app.kubernetes.io/instance", "app.kubernetes.io/part-of"
 RELEASE = "release"  # older charts set this in place of the instance
+CONTROL_PLANE_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 FLUX_ROOT = "flux-system"  # the Kustomization that deploys a whole repository
 
 
@@ -158,7 +159,17 @@ class Applications:
         if vertex == DNS or vertex in self.workloads(ObjectRef(*DNS)):
             return DNS_APPLICATION
         if workload := self.find_workload(vertex):
-            return Application(ApplicationKind.APP, ref.namespace, next(filter(None, self._candidate_names(workload))))
+            name = next(filter(None, self._candidate_names(workload)))
+            if workload.owner and workload.name == f"{workload.owner.kind.lower()}-{name}":
+                name = workload.name  # prometheus-main says more than main
+            return Application(ApplicationKind.APP, ref.namespace, name)
+        if ref.kind == "Pod" and (component := self._static_pods.get(str(ref))):
+            is_control_plane = component.startswith(CONTROL_PLANE_PODS)
+            return (
+                CONTROL_PLANE_APPLICATION
+                if is_control_plane
+                else Application(ApplicationKind.APP, ref.namespace, component)
+            )
         host, _, path = ref.name.partition("/")
         if routes := self._classifier.routes_by_host.get(replace(ref, name=host)):
             route = min(routes, key=lambda route: (route.path != f"/{path}", route.path, route.backend))
@@ -194,6 +205,15 @@ class Applications:
         kinds = {part.kind for workload in workloads for part in (workload, workload.owner) if part}
         documents = (document for document in self._classifier.case.objects if document.kind in kinds)
         return {tuple(document.identity[1:]): document for document in documents if document.identity}
+
+    @cached_property
+    def _static_pods(self) -> dict[str, str]:
+        """The name of each static pod without that of its node, by the pod's key."""
+        state = self._classifier.state
+        return {
+            state.pod_key(pod): state.pod_names[pod].removesuffix(f"-{state.nodes[state.pod_node[pod]].name}")
+            for pod in (state.pod_static & (state.pod_node >= 0)).nonzero()[0].tolist()
+        }
 
     @cached_property
     def _name_counts(self) -> Counter[str]:

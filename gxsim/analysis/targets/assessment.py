@@ -1,7 +1,7 @@
 """Judge many failures, and summarise them per application."""
 
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, is_route
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.judge import (
     LOST_REDUNDANCY,
@@ -23,8 +23,10 @@ from gxsim.analysis.targets.judge import (
 )
 from gxsim.kube.state import PENDING
 from gxsim.model.base.notes import Gap
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import brief_text
 
 APPLICATIONS = TableSchema(
@@ -84,6 +86,12 @@ class ApplicationOutcome:
     def overload(self) -> Judgement | None:
         """The longest overload."""
         return max((item for item in self.judgements if item.impact.is_overload), key=_duration_rank, default=None)
+
+    @property
+    def stays_down(self) -> bool:
+        """True if somebody notices that the application is down until repair, and that is not accepted."""
+        unsettled = (judgement for judgement in self.judgements if not judgement.is_settled)
+        return any(judgement.impact.is_felt and judgement.downtime_s == math.inf for judgement in unsettled)
 
     @property
     def loses_data(self) -> bool:
@@ -194,7 +202,27 @@ class Assessment:
         for (application, kind), group in groups.items():
             judgements, names = zip(*group, strict=True)
             outcomes.setdefault(application, {})[kind] = ApplicationOutcome(application, kind, names[0], judgements)
-        return outcomes
+        leading = {application: next(iter(by_kind.values())) for application, by_kind in outcomes.items()}
+        return dict(sorted(outcomes.items(), key=lambda item: self._weigh(leading[item[0]]), reverse=True))
+
+    def _weigh(self, outcome: ApplicationOutcome) -> Sequence[float]:
+        """Return a key that is larger for a worse outcome. Among similar ones, what users and clients need leads."""
+        worst, impacts = outcome.worst, [judgement.impact for judgement in outcome.judgements]
+        return (
+            self.counts(worst),
+            worst.status,
+            outcome.stays_down,
+            outcome.loses_data,
+            not worst.impact.is_background,
+            is_certain(worst.impact),
+            round(_duration_rank(outcome.outage or worst) / 60),
+            any(impact.is_entry_point or impact.object.kind in LEADING_KINDS for impact in impacts if impact.is_down),
+            max(self._dependents[impact.object] for impact in impacts),
+        )
+
+    @cached_property
+    def _dependents(self) -> Counter[ObjectRef | None]:
+        return Counter(judgement.impact.dependency for judgement in self.judgements)
 
     @cached_property
     def applications(self) -> list[Application]:
@@ -304,6 +332,7 @@ def _rank(judgement: Judgement) -> Sequence[float]:
         _duration_rank(judgement),
         impact.dependency is None,
         not is_route(impact),
+        impact.object.kind == GROUP,
         impact.impact_class,
     )
 

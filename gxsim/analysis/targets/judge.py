@@ -151,6 +151,10 @@ class Judge:
             self._targets[ref] = [target for target in self.suite.targets if self._matches(target, ref)]
         return [target for target in self._targets[ref] if target.failure is failure and target.measure == measure]
 
+    def is_named(self, ref: ObjectRef) -> bool:
+        """Return True if a target for node failures matches *ref*, and not by matching everything."""
+        return any(target.pattern not in CATCH_ALL for target in self.find_targets(ref, Disruption.NODE))
+
     def find_application_target(
         self, application: Application, failure: Disruption | None, *, is_asked: bool = False
     ) -> Target | None:

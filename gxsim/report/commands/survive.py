@@ -41,7 +41,7 @@ from gxsim.report.failures.survive import (
     detail_grids,
     main_grid,
 )
-from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, plural
+from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, PATH, SERVICE
@@ -77,7 +77,8 @@ def survive_answer(
     loss = result.explain(worst) if worst else None
     fixes = _fixes(loss, command) if loss else overload_fixes(_overloads(result) if with_fixes else ())
     if loss:
-        facts[MAX_FACTS - 1 : MAX_FACTS - 1] = _worst_facts(loss)
+        position = 2 if result.judge.suite.files else 1  # after the summary and the names of the suites
+        facts[position:position] = _worst_facts(loss)
     return Answer(
         verdict=result.verdict,
         headline=survive_headline(result),
@@ -152,18 +153,15 @@ def _describe_outages(result: Survival) -> str:
     unknown = {item.application for item in felt if item.downtime_s is None} - staying
     recovering = down - staying - unknown
     longest_s = max((item.downtime_s or 0.0 for item in felt if item.application in recovering), default=0.0)
-    total = f" of {counted(len(assessment.applications), 'application')}"
-    clauses: list[str] = []
-    for group, singular, several, rest in (
-        (staying, "stays", "stay", "down"),
-        (recovering, "recovers", "recover", f"within {approximate_duration(longest_s)}"),
-        (unknown, "goes", "go", "down for an unknown time"),
-    ):
-        if group:
-            clauses.append(f"{len(group)}{'' if clauses else total} {plural(len(group), singular, several)} {rest}")
-    if recovering == down:
-        clauses = [f"{len(down)}{total} {plural(len(down), 'is', 'are')} down for {approximate_duration(longest_s)}"]
-    return f"If a node fails, {listed(clauses)}. {_describe_entry_points([item.impact for item in felt])}".strip()
+    share = f"{len(down)} of {counted(len(assessment.applications), 'application')}"
+    longest = approximate_duration(longest_s)
+    durations = {UNTIL_REPAIR: staying, f"for up to {longest}": recovering, "for an unknown time": unknown}
+    counts = {duration: len(group) for duration, group in durations.items() if group}
+    if len(counts) == 1:
+        outcome = f"{share} {next(iter(counts))}"
+    else:
+        outcome = f"{share}: {', '.join(f'{count} {duration}' for duration, count in counts.items())}"
+    return f"Node failures take down {outcome}. {_describe_entry_points([item.impact for item in felt])}".strip()
 
 
 def _describe_entry_points(outages: Sequence[Impact]) -> str:
@@ -260,13 +258,13 @@ def _overloads(result: Survival) -> Sequence[Impact]:
 
 
 def _facts(result: Survival) -> Iterator[str]:
-    if main_grid(result).name != result.failing_before.name:
+    if not result.runs_nothing and (summary := " ".join(_summary(result))):
+        yield summary
+    yield from suite_facts(result.assessment)
+    if result.already_down and main_grid(result).name != result.failing_before.name:
         yield from (f"{name}: {cause}." for name, cause in islice(result.already_down.items(), 1))
     if result.runs_nothing:
         return
-    if summary := " ".join(_summary(result)):
-        yield summary
-    yield from suite_facts(result.assessment)
     if result.lacks_nodes:
         yield from ["Recovery is unknown, because the snapshot has no Nodes."] if result.verdict.is_error else []
     elif not (result.assessment.outcomes or result.judge.suite.relaxes):
@@ -276,7 +274,9 @@ def _facts(result: Survival) -> Iterator[str]:
     if paused := background_names(impact for damage in result.unsafe() for impact in damage.down):
         yield f"Only paused (background): {fit_names(paused, MAX_PAUSED_WIDTH)}."
     planned = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
-    without_pods = [name for name in result.without_pods if name not in planned]
+    without_pods = [
+        name for name in result.failing_before.columns["service"] if name not in (*planned, *result.down_now)
+    ]
     if without_pods and not result.already_down:
         yield f"Services that select no pods: {listed(without_pods, 2)}."
     if result.cannot_restart:

@@ -66,7 +66,7 @@ def applications_grid(
         component, cause = _name_component(assessment, worst), describe_cause(worst)
         rows.append(row(*cells, f"{component}: {cause}" if component else cause))
         narrow_rows.append(row(*cells, cause))
-        if worst.status is Status.VIOLATED or (assessment.counts(worst) and stays_down(outcomes[worst.failure])):
+        if worst.status is Status.VIOLATED or (assessment.counts(worst) and outcomes[worst.failure].stays_down):
             pinned = len(rows)
     grid = Grid(
         name=APPLICATIONS.name,
@@ -84,18 +84,11 @@ def _only_pauses(outcomes: Outcomes) -> bool:
     return all(item.impact.is_background and not (item.fails or item.loses_data) for item in judgements)
 
 
-def stays_down(outcome: ApplicationOutcome) -> bool:
-    """Return True if somebody notices that the application is down until repair, and that is not accepted."""
-    return any(
-        item.impact.is_felt and item.downtime_s == math.inf and not item.is_settled for item in outcome.judgements
-    )
-
-
 def _outcome_cell(assessment: Assessment, outcome: ApplicationOutcome | None) -> Cell:
     if outcome is None:
         return Cell("–", "quiet")
     worst = outcome.worst
-    tone: Tone = "bad" if worst.status is Status.VIOLATED or stays_down(outcome) else "warn"
+    tone: Tone = "bad" if worst.status is Status.VIOLATED or outcome.stays_down else "warn"
     if worst.verdict is Verdict.OK or not assessment.counts(worst):
         tone = ""
     is_lesser = worst.downtime_s == 0 and "recovery" not in worst.impact.details
@@ -115,7 +108,7 @@ def describe_harm(judgement: Judgement) -> str:
     if downtime_s == 0:
         return "degraded"
     if not is_certain(impact):
-        return "at risk"
+        return f"maybe {approximate_duration(downtime_s)}" if downtime_s and downtime_s < math.inf else "at risk"
     if downtime_s is None:
         return "down" if impact.is_down else "at risk"
     if impact.is_overload and downtime_s == math.inf:
@@ -136,6 +129,8 @@ def _target_cell(assessment: Assessment, worst: Judgement) -> Cell:
         return Cell(f"{_describe_limit(worst)} ({worst.failure})" if is_other_kind else _describe_limit(worst), "bad")
     if worst.status is Status.UNTARGETED:
         return Cell("met" if worst.target else "none", "quiet")
+    if worst.status is Status.MET and worst.target is None:
+        return Cell("background", "quiet")
     return Cell(str(worst.status), "warn" if worst.fails else "good")
 
 

@@ -1,5 +1,7 @@
 """The report of ``gxsim survive`` for one cluster and for several."""
 
+import re
+
 import pytest
 from typer.testing import CliRunner
 
@@ -18,6 +20,10 @@ FRAGILE = [*pinned_app("db", on="a"), *pinned_app("mail"), *pinned_app("web", re
 REDUNDANT = pinned_app("web", replicas=3)
 
 
+def node_rows(answer):
+    return grid_rows(next(grid for grid in answer.details() if grid.title == "Failure of a node"))
+
+
 @pytest.mark.parametrize(("name", "objects"), [("survive-at-risk", FRAGILE), ("survive-safe", REDUNDANT)])
 def test_transcript(request, tmp_path, name, objects):
     assert_transcript(request, name, screen(gxsim.survive(written(tmp_path, objects))))
@@ -34,7 +40,12 @@ def test_transcript_of_several_clusters(request, tmp_path, monkeypatch):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["gx", *DUMPS])
 def test_a_real_cluster_fits_one_screen(name):
-    answer = render(gxsim.survive(real_cluster(name)))
+    result = gxsim.survive(real_cluster(name))
+    answer = render(result)
+    rows = result.tables["applications"].rows()
+    down = [row["application"] for row in rows if row["failure"] == "node" and row["permanent"] and row["certain"]]
+    shown = {re.split("[/:]", line.partition("  ")[0])[-1] for line in screen(answer, width=80).splitlines()}
+    assert shown >= set(down[:12])
     assert_fits_screen(screen(answer))
     assert screen(answer, verbose=True)
 
@@ -54,7 +65,7 @@ def test_an_unsafe_zone_is_shown_if_no_node_is(tmp_path):
     web[0]["spec"]["template"]["spec"]["nodeSelector"] = {ZONE: "x"}
     answer = render(gxsim.survive(written(tmp_path, [*nodes, *web], nodes=""), score=False))
     (row,) = grid_rows(answer.table)
-    assert (answer.verdict, row["Failure"], row["Stay down"]) == (Verdict.WARNING, "zone x", "1")
+    assert (answer.verdict, row["Node fails"], row["Zone fails"]) == (Verdict.WARNING, "–", "until repair")
     assert answer.next_command == ["lose", "zone/x"]
 
 
@@ -71,7 +82,8 @@ def test_a_service_that_is_down_now_is_an_outage_unless_it_selects_no_pods(tmp_p
 def test_screened_failures_have_unknown_counts_and_a_caveat(tmp_path):
     objects = [*pinned_app("db", on="a"), *pinned_app("cache", on="b")]
     answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, most=1, score=False))
-    assert [row["Stay down"] for row in grid_rows(answer.table)] == ["1", "unknown"]
+    assert [row["Stay down"] for row in node_rows(answer)] == ["1", "unknown"]
+    assert [row["Node fails"] for row in grid_rows(answer.table)] == ["until repair", "down"]
     assert "1 of 3" in answer.caveats[0]
 
 
@@ -84,27 +96,27 @@ def test_out_writes_the_map_beside_the_patches(tmp_path, options):
     assert ((out / "report.html").exists(), any(out.glob("patches/*.yaml"))) == (True, True)
 
 
-def test_a_quorum_outranks_more_services_and_leads_the_verdict(tmp_path):
+def test_a_quorum_outranks_more_services_and_leads_the_table(tmp_path):
     etcd = store([0, 1, 1], volumes="local", image="quay.io/coreos/etcd:v3.5.9")
     pinned = "".join(store([2], volumes="local").replace("db", f"cache{number}") for number in range(3))
     path = write_text(tmp_path / "cluster.yaml", NODES + etcd + pinned)
     answer = render(gxsim.survive(path, sizes=1, score=False))
-    assert [row["Node"] for row in grid_rows(answer.table)][:2] == ["node-1", "node-2"]
-    assert (answer.next_command, "quorum" in answer.headline) == (["lose", "node-1"], True)
+    assert [row["Node"] for row in node_rows(answer)][:2] == ["node-1", "node-2"]
+    assert (answer.next_command, "quorum" in grid_rows(answer.table)[0]["Cause"]) == (["lose", "node-1"], True)
 
 
 def test_a_workload_without_a_service_counts_as_an_outage(tmp_path):
     objects = [pinned_app("worker", on="a")[0], *pinned_app("db", on="b"), pinned_app("cron", on="b")[0]]
     answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, score=False))
-    counts = [(row["Node"], row["Outages"], row["Stay down"]) for row in grid_rows(answer.table)]
+    counts = [(row["Node"], row["Outages"], row["Stay down"]) for row in node_rows(answer)]
     assert counts == [("b", "2 (1 Service)", "2"), ("a", "1", "1")]
 
 
-def test_pairs_are_counted_as_additional_and_services_as_in_lose(tmp_path):
+def test_pairs_are_counted_as_additional_and_a_leftover_service_is_no_application(tmp_path):
     path = written(tmp_path, [*pinned_app("db", on="a"), *pinned_app("web", replicas=2), *pinned_app("leftover")[1:]])
     facts = " ".join(render(gxsim.survive(path, score=False)).facts)
     assert "additional outages" in facts
-    assert "1 of 2 Services" in facts
+    assert "1 other has no outage" in facts
 
 
 def test_the_first_fix_is_that_of_lose_for_the_worst_node(tmp_path):
