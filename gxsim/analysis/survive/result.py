@@ -23,7 +23,7 @@ from gxsim.analysis.outage.damage import (
     sort_worst_first,
 )
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE
-from gxsim.analysis.outage.impact import IMPACTS, Effect, Impact, impact_row, object_ref
+from gxsim.analysis.outage.impact import IMPACTS, Effect, Impact, impact_row
 from gxsim.analysis.placement.restart_tables import (
     NOT_RESTARTABLE,
 )
@@ -37,9 +37,10 @@ from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.kube.state.usage import UsageCoverage
 from gxsim.loader.scenario.targets import LABELS
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.health import FAILING
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
@@ -320,13 +321,17 @@ class Survival(CommandResult):
 
     @property
     def without_pods(self) -> list[str]:
-        """The Services that select no pods, which is no outage. With targets, only those that one of them names."""
+        """The Services that select no pods, which is no outage. With targets, only those that are named or called."""
         statuses = self.beginning.services if self.beginning else {}
         names = [name for name in self.failing_before.columns["service"] if statuses.get(name) in WITHOUT_OUTAGE]
         if self.judge.suite.relaxes:
-            named = (name for name in names if self.judge.is_named(object_ref(name, SERVICE)))
-            names = [name for name in named if statuses[name] is not ServiceStatus.PLANNED]
+            names = [name for name in names if statuses[name] is not ServiceStatus.PLANNED and self._is_needed(name)]
         return [name for name in names if not self.judge.exceptions.find(name, "no-endpoint")]
+
+    def _is_needed(self, service: str) -> bool:
+        vertex, classifier = service_vertex(service), self.judge.classifier
+        is_called = classifier.count_hosts(vertex) or classifier.graph.direct_dependents(vertex)
+        return bool(is_called) or vertex in classifier.load_balancers or self.judge.is_named(ObjectRef(*vertex))
 
     @property
     def cannot_restart(self) -> list[str]:

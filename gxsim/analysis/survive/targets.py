@@ -8,7 +8,7 @@ from gxsim.analysis.outage.impact import Effect, Impact, object_ref
 from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, judge_damages, judge_disks
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.dependencies.graph import SERVICE, service_vertex
 from gxsim.simulation.reasons import Reason, ReasonCode
 
 
@@ -21,9 +21,14 @@ def with_assessment(survival: Survival) -> Survival:
 
 
 def _judge_failures(survival: Survival) -> Iterator[JudgedFailure]:
-    judge, node = survival.judge, Disruption.NODE
+    judge, graph, node = survival.judge, survival.judge.classifier.graph, Disruption.NODE
     if survival.down_now:
         yield JudgedFailure("", node, judge.judge(survival.down_now.values(), node))
+    for name in survival.without_pods if judge.suite.relaxes else ():
+        # Its pods may be outside the input, but a workload of the same name suggests a wrong selector.
+        if graph.workloads_named(name) and not graph.backends.get(service_vertex(name)):
+            unknown = Impact(object_ref(name, SERVICE), Effect.UNKNOWN_PLACEMENT, Reason(ReasonCode.SELECTS_NO_POD))
+            yield JudgedFailure("", node, judge.judge([unknown], node))
     if survival.has_one_node or survival.lacks_nodes or ONE_NODE not in survival.possible:
         yield JudgedFailure("node failures, which are not simulated", node, (), is_incomplete=True)
     yield from judge_damages(judge, survival.damages)

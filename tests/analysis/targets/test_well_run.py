@@ -75,6 +75,12 @@ def test_the_possible_client_of_an_accepted_outage_is_undecided():
 
 
 @pytest.mark.slow
+def test_a_service_that_misses_its_workload_does_not_pass():
+    web = [component("prod/web", "shop")[0], b.service("prod/web", selector={"app": "wbe"})]
+    assert survive(well_run(web=web)).assessment.fails
+
+
+@pytest.mark.slow
 def test_zones_and_drains_are_judged_only_under_a_target():
     nodes = [b.node(name, zone=name[0]) for name in ("a1", "a2", "b", "c")]
     in_one_zone = {"nodeSelector": {"topology.kubernetes.io/zone": "a"}, "affinity": b.anti_affinity("cart")}
