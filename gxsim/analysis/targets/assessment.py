@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -205,7 +205,7 @@ class Assessment:
         leading = {application: next(iter(by_kind.values())) for application, by_kind in outcomes.items()}
         return dict(sorted(outcomes.items(), key=lambda item: self._weigh(leading[item[0]]), reverse=True))
 
-    def _weigh(self, outcome: ApplicationOutcome) -> Sequence[float]:
+    def _weigh(self, outcome: ApplicationOutcome) -> tuple[float, ...]:
         """Return a key that is larger for a worse outcome. Among similar ones, what users and clients need leads."""
         worst, impacts = outcome.worst, [judgement.impact for judgement in outcome.judgements]
         return (
@@ -321,7 +321,7 @@ def _duration_rank(judgement: Judgement) -> float:
     return 0.5 if judgement.downtime_s is None else math.ceil(min(judgement.downtime_s, 1e9))
 
 
-def _rank(judgement: Judgement) -> Sequence[float]:
+def _rank(judgement: Judgement) -> tuple[float, ...]:
     """Return a key that is larger for a worse judgement. Among equal ones, a cause comes before its consequences."""
     impact = judgement.impact
     return (
