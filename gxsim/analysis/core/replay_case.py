@@ -10,6 +10,7 @@ from gxsim.analysis.core.case import with_settled_hpas
 from gxsim.errors import ScenarioError
 from gxsim.kube.demand.workloads import build_demand
 from gxsim.loader.case import Case
+from gxsim.loader.files.size_limits import check_horizon
 from gxsim.loader.node_pools.pools import CONSOLIDATION_NOTE, SCALE_DOWN_NOTE
 from gxsim.model.k8s.metrics import CpuSeries
 
@@ -62,14 +63,13 @@ def prepare_replay(case: Case, period: ReplayPeriod | None = None) -> Case:
     measured = case.cluster.measured
     all_series = _list_series(case)
     if not all_series:
-        has_sample = measured.workloads or measured.hpa_cpu_milli
-        problem = (
-            "the CPU usage in the input is a single sample" if has_sample else "the input has no CPU and memory usage"
-        )
+        has_sample = any(usage.pod.cpu_milli is not None for usage in measured.table.values()) or measured.hpa_cpu_milli
+        problem = "the CPU usage in the input is a single sample" if has_sample else "the input has no CPU usage"
         if measured.cpu_series:
             problem = "no usage series belongs to a long-running workload whose usage the Model leaves open"
         raise ScenarioError("replay", f"{problem}; add usage over time, from Prometheus or a CSV with a time column")
     start_unix_s, horizon_s, _ = period or _span(all_series)
+    check_horizon(horizon_s, "the timestamps of the usage")
     start = datetime.fromtimestamp(start_unix_s, UTC)
     scenario = replace(
         case.scenario,

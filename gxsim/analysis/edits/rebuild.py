@@ -128,7 +128,7 @@ def follow_demand(present: Cluster, cluster: Cluster, model: Model, scaled: Set[
     An HPA whose steady state is the same as in *present* keeps its replicas: the edit is not what would move them. A
     workload that was *scaled* by hand keeps at least that count.
     """
-    if not (cluster.autoscalers and (demand := build_demand(cluster, model.usage))):
+    if not (cluster.autoscalers and ((demand := build_demand(cluster, model.usage)) or demand.memory)):
         return cluster, []
     before = find_steady_states(present, build_demand(present, model.usage), model.control_plane)
     after = find_steady_states(cluster, demand, model.control_plane)
@@ -142,13 +142,15 @@ def follow_demand(present: Cluster, cluster: Cluster, model: Model, scaled: Set[
                 replicas = new.replicas
             if replicas != workload.replicas:
                 reason = f"HPA {new.hpa.name} scales it from {workload.replicas} to {counted(replicas, 'replica')}"
+                if new.is_held_by_memory:
+                    reason += " on memory"
                 subject = f"{workload.kind} {workload.key}"
                 notes.append(Note(category=ASSUMED, subject=subject, reason=reason, first=True))
                 workload = replace(workload, replicas=replicas)
         workloads.append(workload)
     if len(notes) > 1:  # Beside the verdict, their names alone would not say what is assumed.
         subject = f"HPAs have scaled {counted(len(notes), 'workload')}"
-        summary = Note(category=ASSUMED, subject=subject, reason="they follow the CPU demand", first=True)
+        summary = Note(category=ASSUMED, subject=subject, reason="they follow the measured usage", first=True)
         notes = [summary, *(replace(note, first=False) for note in notes)]
     return replace(cluster, workloads=tuple(workloads)), notes
 
@@ -177,7 +179,12 @@ def _build_with_usage(
     """
     if any(map(is_metrics, {*before} ^ {*after})):
         cluster, old = build_cluster(after, strict=strict), present.measured
-        measured = replace(cluster.measured, replicas=old.replicas, hpa_cpu_milli=old.hpa_cpu_milli)
+        measured = replace(
+            cluster.measured,
+            replicas=old.replicas,
+            hpa_cpu_milli=old.hpa_cpu_milli,
+            hpa_memory_bytes=old.hpa_memory_bytes,
+        )
         return replace(cluster, measured=measured)
     return replace(build_cluster([*filterfalse(is_metrics, after)], strict=strict), measured=present.measured)
 

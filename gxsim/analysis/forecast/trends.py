@@ -10,9 +10,11 @@ import numpy as np
 
 from gxsim.analysis.core.reschedule import reschedule_stranded_pods
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
+from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.forecast.growth import single_node_failures
 from gxsim.analysis.forecast.urgency import SOON_DAYS
+from gxsim.analysis.headroom.confirmation import confirm_load_limits
 from gxsim.analysis.headroom.load_limits import N_MINUS_1, NOW, find_load_limits
 from gxsim.analysis.placement.place import Placed
 from gxsim.kube.demand.containers import find_memory_peaks
@@ -214,9 +216,10 @@ def _find_load_limits(today: Placed, namespace: str) -> list[TrendLimit]:
         row: trend for row, series in by_row.items() if (trend := _fit_load(series)) and trend.per_day[1] > min_rate
     }
     urgent = sorted(faster, key=lambda row: faster[row].days_until(1 / max(saturation[row], 1e-9))[1])
-    limits = list(_search_limits(today, LoadScope(namespace=namespace), common))
+    budget = WorkBudget()
+    limits = list(_search_limits(today, LoadScope(namespace=namespace), common, budget))
     for row in urgent[:MAX_OWN_TRENDS]:
-        limits += _search_limits(today, LoadScope(workload=cpu.demand.entries[row].workload.key), faster[row])
+        limits += _search_limits(today, LoadScope(workload=cpu.demand.entries[row].workload.key), faster[row], budget)
     latest_first = sorted(limits, key=lambda limit: -limit.days[1])
     return list({(limit.kind, limit.object): limit for limit in latest_first}.values())
 
@@ -236,12 +239,15 @@ def _fit_load(series: CpuSeries) -> Trend | None:
     return trend._replace(level=1.0, above=max(trend.level + trend.above - 1, 0.0)) if trend else None
 
 
-def _search_limits(today: Placed, scope: LoadScope, trend: Trend | None) -> Iterator[TrendLimit]:
+def _search_limits(today: Placed, scope: LoadScope, trend: Trend | None, budget: WorkBudget) -> Iterator[TrendLimit]:
     """Yield the load in *scope* that overloads a workload, and the lower one at N-1 if the load grows."""
     failures = single_node_failures(today) if trend and trend.is_growing else None
     load = find_load_limits(today.state, today.case.model, today.framework.profile, failures, scope)
     if load is None:
         return
+    if failures:
+        without_zones = {name: limit for name, limit in load.limits.items() if name in (NOW, N_MINUS_1)}
+        load = confirm_load_limits(today, replace(load, limits=without_zones), budget)
     for situation, kind in ((NOW, LimitKind.LOAD), (N_MINUS_1, LimitKind.LOAD_N_MINUS_1)):
         limit = load.limits.get(situation)
         if limit and limit.overloaded and (situation == NOW or limit.factor < load.limits[NOW].factor):

@@ -112,8 +112,8 @@ def _follow(candidate: Candidate, own: _CommonLoad, common: _CommonLoad) -> Valu
             return milli  # It has traffic of its own.
         fitted, base = np.full(len(load), np.quantile(own.steady, HIGH)), 0.0  # It idles noisily between bursts.
 
-    # A burst may be traffic if the common load is high just then.
-    quiet_milli = np.median(load) if candidate.has_service else RISE_RATIO * np.median(load)
+    # A burst may be traffic if the common load is high just then or, without a Service, has a burst too.
+    quiet_milli = np.median(load) if candidate.has_service else RISE_RATIO * np.quantile(load, HIGH)
     is_background = _is_burst(milli, fitted) & (load <= quiet_milli) & ~is_shared_spike
     milli = np.where(is_background, fitted, milli)
     # One varying neighbour does not show that a flat Service ignores traffic: each may have its own users.

@@ -7,6 +7,7 @@ from datetime import date
 import numpy as np
 
 from gxsim.analysis.forecast.forecast import StorageForecast
+from gxsim.analysis.forecast.trends import TRENDS
 from gxsim.analysis.forecast.urgency import find_filling, has_any_date, has_date
 from gxsim.model.base.notes import ABOUT_ETCD
 from gxsim.report.capacity.forecast import (
@@ -20,6 +21,7 @@ from gxsim.report.capacity.forecast import (
 from gxsim.report.capacity.forecast_document import forecast_document
 from gxsim.report.capacity.growth import load_growth_answer, pod_growth_answer
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
+from gxsim.report.capacity.trends import trend_answer, trend_headline
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted
@@ -36,6 +38,29 @@ NOUNS = {"node": "disk of", "volume": "PVC", "copies": "PVC", "etcd": "quota of"
 
 def forecast_answer(result: StorageForecast, first_day: date | None = None) -> Answer:
     """Report the earliest limit, then the others: as dates from *first_day* if given, otherwise as times from now."""
+    configured, trends = _configured_answer(result, first_day), result.trends
+    if trends is None:
+        return configured
+    if not result.is_trend_first:
+        return (
+            replace(configured, facts=[*configured.facts, trend_headline(trends, first_day)])
+            if trends.reached
+            else configured
+        )
+    answer = trend_answer(trends, configured, first_day)
+    if result.has_only_trends:
+        return replace(answer, main_table=TRENDS.name, about=())
+    tables = [configured.table] if configured.table else []
+    return replace(
+        answer,
+        facts=[*answer.facts, f"With the configured growth: {configured.headline}"],
+        fixes=[*answer.fixes, *configured.fixes],
+        details=lambda: [*tables, *configured.details()],
+    )
+
+
+def _configured_answer(result: StorageForecast, first_day: date | None) -> Answer:
+    """Report the storage simulation, and any growth of replicas or load that was asked for."""
     storage = _storage_answer(result, first_day)
     if result.pod_growth:
         growth = pod_growth_answer(result.pod_growth, storage, first_day)

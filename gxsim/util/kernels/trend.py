@@ -19,6 +19,7 @@ SLACK_DAYS = 0.1  # by which a history may fall short
 DROP_SHARE = 0.25  # of the whole range, lost between two samples
 STEP_DEVIATIONS = 5.0  # median absolute deviations of the daily change, beyond which one is a step
 MIN_SPREAD = 0.15  # of the slope, because even steady growth changes
+SLIGHT_SHARE = 0.1  # of the level; a smaller change needs twice the evidence, as a cluster has hundreds of series
 MAX_PEAKS = 400
 
 
@@ -75,9 +76,11 @@ def fit_trend(times_s: ArrayLike, values: ArrayLike) -> Trend | None:
     trend = Trend(float(peaks[-1]), (0.0, 0.0, 0.0), float(times[-1]), history_days)
     if _is_sawtooth(days, levels, drops):
         return _fit_teeth(trend, days, levels, drops)
-    trend = _fit_peaks(trend, peak_days, peaks)
+    # A few peaks may line up by chance. They are no more exact than one sample is beside its neighbours.
+    jitter = float(np.median(np.abs(np.diff(changes)))) / 2
+    trend = _fit_peaks(trend, peak_days, peaks, jitter)
     slow, usual, fast = trend.per_day
-    if recent := _find_recent_surge(days, levels, peak_days, peaks):
+    if (recent := _find_recent_surge(days, levels, peak_days, peaks)) > STEP_DEVIATIONS * jitter:
         usual, fast = max(usual, recent), max(fast, (1 + MIN_SPREAD) * recent)
     if is_reset:  # It may be the first tooth of a sawtooth.
         slow = min(slow, 0.0)
@@ -90,6 +93,7 @@ def _find_peaks(days: Values, levels: Values, period_days: float) -> tuple[Value
     _, starts = np.unique(periods, return_index=True)
     ends, peaks = days[np.append(starts[1:], len(days)) - 1], np.maximum.reduceat(levels, starts)
     is_whole = (periods[starts] - 1) * period_days >= days[0] - max(SLACK_DAYS, np.median(np.diff(days)))
+    is_whole &= np.diff(ends, prepend=-math.inf) >= period_days / 4  # A hole in the series may have cut it short.
     return ends[is_whole][-MAX_PEAKS:], peaks[is_whole][-MAX_PEAKS:]
 
 
@@ -99,12 +103,12 @@ def _median_slope(days: Values, peaks: Values) -> float:
 
 
 def _is_sawtooth(days: Values, levels: Values, drops: NDArray[np.intp]) -> bool:
-    """Return True if the series climbs gradually between *drops* that are over a day apart, and has not stopped."""
+    """Return True if the series climbs gradually between *drops*, at times for over a day, and still drops."""
     if len(drops) < 2:
         return False
-    teeth_days, changes = np.diff(days[drops]), np.diff(levels)
+    longest_days, changes = np.diff(days[drops], prepend=days[0]).max(), np.diff(levels)
     is_gradual = changes.max() < -0.6 * changes[drops].max()
-    return bool(is_gradual and np.median(teeth_days) > 1 + SLACK_DAYS and -days[drops[-1]] <= 1.5 * teeth_days.max())
+    return bool(is_gradual and longest_days > 1 + SLACK_DAYS and -days[drops[-1]] <= 1.5 * longest_days)
 
 
 def _fit_teeth(trend: Trend, days: Values, levels: Values, drops: NDArray[np.intp]) -> Trend:
@@ -124,7 +128,7 @@ def _step_threshold(rates: Values) -> float:
     return float(max(STEP_DEVIATIONS * np.median(np.abs(rates - usual)), 2 * abs(usual)))
 
 
-def _fit_peaks(trend: Trend, days: Values, peaks: Values) -> Trend:
+def _fit_peaks(trend: Trend, days: Values, peaks: Values, jitter: float) -> Trend:
     """Fit the *peaks* of regular periods. Steps that recur, such as weekly imports, are part of the trend."""
     gaps = np.diff(days)
     rates = np.diff(peaks) / gaps
@@ -137,7 +141,7 @@ def _fit_peaks(trend: Trend, days: Values, peaks: Values) -> Trend:
         smooth = peaks + np.append(np.cumsum((excess * gaps * is_step)[::-1])[::-1], 0.0)
     slope, count = _median_slope(days, smooth), len(peaks)
     offsets = smooth - slope * days - trend.level
-    scatter = float(np.std(offsets, ddof=2))
+    scatter = max(float(np.std(offsets, ddof=2)), jitter)
     student = 2 + 4 / (count - 2)  # about the 97.5% quantile of Student's t, but lower for three peaks
     error = student * scatter / math.sqrt(count * np.var(days))
     # The future may also wander like a random walk, or continue like either half of the history.
@@ -145,7 +149,9 @@ def _fit_peaks(trend: Trend, days: Values, peaks: Values) -> Trend:
     spread = max(error, wander, MIN_SPREAD * abs(slope))
     halves = [_median_slope(days[half], smooth[half]) for half in (slice(count // 2 + 1), slice(count // 2, None))]
     has_settled = count > 4 and np.ptp(smooth[count // 2 :]) < 0.05 * np.ptp(smooth)  # as a cache does once it is warm
-    usual = slope if abs(slope) > error + 1e-9 * abs(trend.level) and not has_settled else 0.0
+    is_slight = abs(slope) * trend.history_days < SLIGHT_SHARE * abs(trend.level)
+    noise = (2 * error if is_slight else error) + 1e-9 * abs(trend.level)
+    usual = slope if abs(slope) > noise and not has_settled else 0.0
     return trend._replace(
         per_day=(min(slope - spread, *halves, usual), usual, max(slope + spread, *halves, usual)),
         below=float(scatter - offsets[-7:].min()),

@@ -52,6 +52,13 @@ def test_a_failure_a_timeout_or_empty_output_is_an_error(command, problem):
         review({"web.txt": WEB}, {"web.txt": CUT}, render_command=command, render_timeout_s=timeout_s)
 
 
+@pytest.mark.parametrize("command", ["yes", "yes >&2"])
+def test_endless_output_ends_the_command(command, monkeypatch):
+    monkeypatch.setattr("gxsim.analysis.review.source.render_command.MAX_OUTPUT_MIB", 1)
+    with pytest.raises(ScenarioError, match="printed too much"):
+        review({"web.txt": WEB}, {"web.txt": CUT}, render_command=command)
+
+
 def test_random_output_is_no_change():
     files = {"web.txt": WEB.replace("web:1", "web:TAG")}
     assert review(files, {}, render_command='sed "s/TAG/$$/" web.txt').object_changes == ()

@@ -41,7 +41,10 @@ class Handler(BaseHTTPRequestHandler):
             self.server.last_query = query["query"]
             values = [[time_s, "1"] for time_s in range(int(query["start"]), int(query["end"]) + 1, int(query["step"]))]
             if len(values) > self.server.max_points:
-                return 422, {"status": "error", "error": self.server.error}
+                return self.server.status, {"status": "error", "error": self.server.error}
+            if "cpu" in query["query"] and self.server.busy_for:
+                self.server.busy_for -= 1
+                return 429, "slow down"
             labels = {"pod": "web-0", "resource": "cpu" if "cpu" in query["query"] else "memory"}
             series = [{"metric": labels | {"cluster": name}, "values": values} for name in self.server.clusters]
             data = {"resultType": "matrix", "result": series}
@@ -52,16 +55,35 @@ class Handler(BaseHTTPRequestHandler):
 def server():
     with HTTPServer(("127.0.0.1", 0), Handler) as mock:
         mock.url, mock.clusters, mock.max_points = f"http://127.0.0.1:{mock.server_port}", ["prod"], 11_000
+        mock.status, mock.busy_for = 422, 0
         threading.Thread(target=mock.serve_forever, args=(0.01,), daemon=True).start()
         yield mock
         mock.shutdown()
 
 
-@pytest.mark.parametrize("error", ["too many samples", "-search.maxSamplesPerQuery", "err-mimir-max-chunks-per-query"])
-def test_a_split_query_returns_each_point_once(server, error):
-    server.max_points, server.error = 300, error
+@pytest.mark.parametrize(
+    ("status", "error"),
+    [
+        (400, "-search.maxSamplesPerQuery"),
+        (422, "too many samples"),
+        (422, "a new limit"),
+        (503, "timed out"),
+        (504, ""),
+    ],
+)
+def test_a_split_query_returns_each_point_once(server, status, error):
+    server.max_points, server.status, server.error = 300, status, error
     cpu = [series for series in query_usage(server.url).usage.series if series.resource == CPU]
     assert [time_s for series in cpu for time_s in series.times_s] == [*range(NOW_S - WEEK_S, NOW_S + 1, 300)]
+
+
+def test_a_busy_server_is_retried_a_few_times(server, monkeypatch):
+    monkeypatch.setattr("gxsim.loader.usage.prometheus_client.RETRY_DELAYS_S", (0, 0))
+    server.busy_for = 2
+    assert len(query_usage(server.url, "1h").usage.series) == 2
+    server.busy_for = 3
+    with pytest.raises(ScenarioError, match=r"busy.*429"):
+        query_usage(server.url, "1h")
 
 
 def test_splitting_ends_at_one_point(server):

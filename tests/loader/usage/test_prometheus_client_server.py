@@ -22,8 +22,9 @@ from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.usage.prometheus_client import TIMEOUT, TOKEN, query_usage, sample_times
 from gxsim.loader.usage_formats.prometheus import CPU_COUNTER, WORKING_SET, build_queries
+from gxsim.model.base.notes import GapReason
 from tests.support import builders
-from tests.support.cases.usage import GI, GONE, cluster, written
+from tests.support.cases.usage import GI, GONE, cluster, database, written
 
 HOUR_S, DAY_S = 3600, 86_400
 # Pod, how long ago it began, for how long it ran, cores, GiB. The first is of an earlier rollout, and a tenth of all.
@@ -58,6 +59,29 @@ def openmetrics(now_s, runs):
     return "\n".join([*lines, "# EOF\n"])
 
 
+def growth_history(now_s):
+    """Four days, by the hour, of a PVC and two node disks that gain 1Gi a day. The first two were resized."""
+    pvc, root = '{namespace="shop",persistentvolumeclaim="data-db-0"}', 'mountpoint="/",pod="exporter"'
+    gib_by_series = {
+        f"kubelet_volume_stats_used_bytes{pvc}": lambda day: 94 + day,
+        f"kubelet_volume_stats_available_bytes{pvc}": lambda day: (96 if day > -2 else 93) - 94 - day,
+        f'node_filesystem_size_bytes{{instance="192.0.2.1:9100",{root}}}': lambda day: 50 if day > -2 else 40,
+        f'node_filesystem_avail_bytes{{instance="192.0.2.1:9100",{root}}}': lambda day: (10 if day > -2 else 0) - day,
+        f'node_filesystem_size_bytes{{instance="b:9100",{root}}}': lambda day: 50,
+        f'node_filesystem_avail_bytes{{instance="b:9100",{root}}}': lambda day: 30 - day,
+        'node_uname_info{instance="192.0.2.1:9100",nodename="a"}': lambda day: 1 / GI,
+    }
+    lines = [
+        f"{name} {gib(hour / 24) * GI} {now_s + hour * HOUR_S - 30}"
+        for name, gib in gib_by_series.items()
+        for hour in range(-96, 1)
+    ]
+    for container, peak_gib in (("main", 3), ("proxy", 1)):  # for 15 seconds, between two steps of a query
+        name = f'{WORKING_SET}{{namespace="shop",pod="db-0",container="{container}"}}'
+        lines += [f"{name} {(peak_gib if ago_s == 615 else 0.5) * GI} {now_s - ago_s}" for ago_s in range(1200, 0, -15)]
+    return "\n".join([*lines, "# EOF\n"])
+
+
 @pytest.fixture(scope="module")
 def prometheus(tmp_path_factory):
     """The address of a server that has the history of RUNS."""
@@ -65,9 +89,10 @@ def prometheus(tmp_path_factory):
         pytest.skip("prometheus and promtool are not installed")
     folder, now_s = tmp_path_factory.mktemp("prometheus"), int(time.time())
     (folder / "prometheus.yml").write_text("")
-    for runs in (RUNS[:1], RUNS[1:]):  # promtool goes through a file once for every two hours that it spans
-        (folder / "history").write_text(openmetrics(now_s, runs))
-        fill = ["promtool", "tsdb", "create-blocks-from", "openmetrics", "history", "data"]
+    # promtool goes through a file once for every block that it spans.
+    for history in (openmetrics(now_s, RUNS[:1]), openmetrics(now_s, RUNS[1:]), growth_history(now_s)):
+        (folder / "history").write_text(history)
+        fill = ["promtool", "tsdb", "create-blocks-from", "--max-block-duration=200h", "openmetrics", "history", "data"]
         subprocess.run(fill, cwd=folder, check=True, capture_output=True)
     options = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--storage.tsdb.retention.time=1y"]
     with (folder / "log").open("w") as log:
@@ -117,6 +142,27 @@ def test_graph_shows_the_calls_of_each_system(prometheus, tmp_path):
     result = CliRunner().invoke(app, ["graph", "-f", str(snapshot), "--prometheus", prometheus, "-o", "rows"])
     rows = json.loads(result.stdout)["tables"]["dependencies"]
     assert [row["to"] for row in rows if row["source"] == "observed"] == [f"Service/{name}" for name in names]
+
+
+def test_a_short_memory_peak_is_read_per_container(prometheus, tmp_path):
+    case = gxsim.cluster(written(tmp_path, [*cluster(), *database("a")]), prometheus=prometheus).case
+    containers = case.cluster.measured.table["shop/db"].containers
+    assert {name: usage.peak_memory_bytes / GI for name, usage in containers.items()} == {"main": 3, "proxy": 1}
+    assert case.cluster.measured.table["shop/web"].pod.cpu.pods.max() == 2
+
+
+def test_pvcs_and_node_disks_are_forecast_without_a_model(prometheus, tmp_path):
+    case = gxsim.cluster(written(tmp_path, [*cluster(), *database("a")]), prometheus=prometheus).case
+    reached = gxsim.forecast(case, paths=100, horizon_days=60).trends.reached
+    days = {str(limit.object): limit.days[1] for limit in reached}
+    assert days == pytest.approx({"shop/data-db-0": 2, "a": 10, "b": 30}, rel=0.02)
+    assert [f.object for f in gxsim.check(case).all_findings if f.rule == "disk-full"] == ["shop/data-db-0", "a"]
+
+
+@pytest.mark.parametrize(("since", "gaps"), [("7d", [GapReason.SHORT_USAGE]), ("5h", [])])
+def test_five_hours_are_no_week(prometheus, snapshot, since, gaps):
+    result = gxsim.headroom(gxsim.cluster(snapshot, prometheus=prometheus, since=since).case)
+    assert [gap.reason for gap in result.beginning.gaps] == gaps
 
 
 def test_the_default_period_is_a_week(prometheus, snapshot):

@@ -1,6 +1,6 @@
 """Snapshots of the Deployment ``shop/web`` under a measured CPU load."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import gxsim
@@ -76,3 +76,29 @@ def load_cluster(folder: Path, *objects: Object, usage: str = "", nodes: Sequenc
     """Load the snapshot of `write_cluster`, together with the CSV text *usage*."""
     files = [write_text(folder / "usage.csv", usage)] if usage else []
     return gxsim.load([write_cluster(folder, *objects, nodes=nodes, cpu=cpu), *files])
+
+
+END_S = 1_773_014_400  # midnight on 2026-03-09
+
+
+def usage_csv(days: float, step_s: int = 1800, **pods: Callable[[float], tuple[float, float]]) -> str:
+    """Build a history in which each pod, such as ``web_0``, has millicores and MiB as a function of the day."""
+    lines = ["time,pod,cpu_milli,memory_mib"]
+    for offset_s in range(0, round(days * 86_400) + 1, step_s):
+        for pod, function in pods.items():
+            milli, mib = function(offset_s / 86_400)
+            time_s = END_S - round(days * 86_400) + offset_s
+            lines.append(f"{time_s},shop/{pod.replace('_', '-5d9c-')},{milli:.2f},{mib:.2f}")
+    return "\n".join(lines)
+
+
+def started(objects: Sequence[Object], ready_after: str = "00:00") -> list[Object]:
+    """Return *objects* with pods that started on 2026-01-01, and became Ready minutes:seconds later."""
+    ready = {"type": "Ready", "status": "True", "lastTransitionTime": f"2026-01-01T00:{ready_after}Z"}
+    status = {"phase": "Running", "startTime": "2026-01-01T00:00:00Z", "conditions": [ready]}
+    return [obj | {"status": status} if obj["kind"] == "Pod" else obj for obj in objects]
+
+
+def memory_metric(**target: object) -> Object:
+    kind = "AverageValue" if "averageValue" in target else "Utilization"
+    return {"type": "Resource", "resource": {"name": "memory", "target": {"type": kind, **target}}}

@@ -74,3 +74,14 @@ def answer(*results: dict) -> str:
 def history(snapshot: Path, cores: Sequence[object], memory: Sequence[object]) -> list[Path]:
     cpu = beside(snapshot, answer(series(cores, resource="cpu")), "cpu.json")
     return [snapshot, cpu, beside(snapshot, answer(series(memory, resource="memory")), "memory.json")]
+
+
+def database(on: str) -> list[Object]:
+    """The running StatefulSet shop/db, whose PVC data-db-0 is a network disk of 100Gi."""
+    containers = [builders.container(image="postgres:16", volumeMounts=[{"name": "data", "mountPath": "/data"}])]
+    db = builders.stateful_set("shop/db", 1, storage=builders.pvc_spec("100Gi"), containers=containers)
+    volume = builders.local_pv("pv", on, "100Gi", bound_to="shop/data-db-0")
+    spec = {name: value for name, value in volume["spec"].items() if name not in ("local", "hostPath", "nodeAffinity")}
+    volume["spec"] = spec | {"csi": {"driver": "ebs.csi.aws.com", "volumeHandle": "vol-1"}}
+    claim = builders.pvc("shop/data-db-0", "100Gi", bound_to="pv")
+    return [*builders.running(db, [on]), *builders.snapshot(claim, volume, builders.service("shop/db"))]

@@ -1,0 +1,85 @@
+"""Forecasts from measured history, without a Model."""
+
+import math
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from tests.support.answers import screen
+from tests.support.builders import container, document
+from tests.support.cases.load import END_S, load_cluster, usage_csv, web
+from tests.support.cases.usage import GI, answer, database
+
+
+def volume_case(folder, *objects, now_gib, per_day_gib=1, days=4):
+    labels = {"__name__": "kubelet_volume_stats_used_bytes", "namespace": "shop", "persistentvolumeclaim": "data-db-0"}
+    values = [[END_S + 3600 * hour, str((now_gib + per_day_gib * hour / 24) * GI)] for hour in range(-24 * days, 1)]
+    return load_cluster(folder, *database("a1"), *objects, usage=answer({"metric": labels, "values": values}))
+
+
+def forecast(case, **options):
+    return gxsim.forecast(case, paths=100, horizon_days=400, **options)
+
+
+def dates(result):
+    rows = result.tables["trends"].rows()
+    return {(row["kind"], row["object"]): row["probable_days"] for row in rows if row["probable_days"] is not None}
+
+
+def full_days(result):
+    return next(row["p50_full_days"] for row in result.tables["disks"].rows() if row["kind"] == "volume")
+
+
+def test_a_measured_volume_feeds_the_storage_simulation(tmp_path):
+    result = forecast(volume_case(tmp_path, now_gib=97))
+    assert dates(result) == {("volume", "shop/data-db-0"): pytest.approx(3)}
+    assert (result.verdict, full_days(result)) == (Verdict.AT_RISK, pytest.approx(3))
+    assert result.outages[0].fails == ("shop/db",)
+    assert "2 to 4 days" in screen(result).splitlines()[0]
+
+
+def test_a_run_starts_from_the_measured_level(tmp_path):
+    case = volume_case(tmp_path, document("Scenario", "idle", horizon="20m"), now_gib=99.99)
+    assert gxsim.run(case).verdict is Verdict.OUTAGE
+
+
+def test_configured_growth_starts_from_the_measured_level(tmp_path):
+    growth = {"name": "data", "namespace": "shop", "workload": "db", "perDay": ["2Gi", "2Gi"], "source": "plan"}
+    result = forecast(volume_case(tmp_path, document("Model", "growth", growth=[growth]), now_gib=80))
+    assert (full_days(result), result.is_trend_first) == (10, False)
+
+
+@pytest.mark.parametrize(("options", "verdict"), [({"days": 1}, Verdict.UNKNOWN), ({"per_day_gib": 0}, Verdict.OK)])
+def test_short_or_flat_history_gives_no_date(tmp_path, options, verdict):
+    result = forecast(volume_case(tmp_path, now_gib=97, **options))
+    assert (result.verdict, dates(result)) == (verdict, {})
+    assert screen(result).startswith(verdict.name)
+
+
+@pytest.mark.parametrize(
+    ("now_gib", "per_day_gib", "warns"), [(88, 1, True), (70, 1, False), (95, 0, False), (100, 0, True)]
+)
+def test_check_warns_two_weeks_ahead(tmp_path, now_gib, per_day_gib, warns):
+    findings = gxsim.check(volume_case(tmp_path, now_gib=now_gib, per_day_gib=per_day_gib)).all_findings
+    assert [finding.object for finding in findings if finding.rule == "disk-full"] == ["shop/data-db-0"] * warns
+
+
+@pytest.mark.parametrize("options", [{}, {"load": "2%/month"}])
+def test_a_leak_leads_the_forecast(tmp_path, options):
+    objects = web(None, on=["a1"], containers=[container(resources={"limits": {"cpu": "1", "memory": "1000Mi"}})])
+    result = forecast(
+        load_cluster(tmp_path, *objects, usage=usage_csv(7, web_0=lambda day: (50, 340 + 60 * day))), **options
+    )
+    assert dates(result) == {("memory", "shop/web"): pytest.approx(4)}
+    assert (result.verdict, result.is_trend_first) == (Verdict.AT_RISK, True)
+
+
+def test_a_small_growing_workload_is_not_hidden_by_a_large_one(tmp_path):
+    def growing(day):
+        return (335 + 10 * day) * math.sin(math.pi * day) ** 2, 100  # 400m at the last noon
+
+    objects = [*web(None, on=["a1", "b1"]), *web(None, on=["c1"], key="shop/big", limit=None)]
+    usage = usage_csv(7, web_0=growing, web_1=growing, big_0=lambda day: (3000, 100))
+    days = dates(forecast(load_cluster(tmp_path, *objects, usage=usage, cpu="32")))
+    assert days == pytest.approx({("load-n-1", "shop/web"): 10, ("load", "shop/web"): 60}, rel=0.05)

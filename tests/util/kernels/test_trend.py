@@ -1,0 +1,82 @@
+"""What counts as a trend, on series whose growth is known."""
+
+import math
+
+import numpy as np
+import pytest
+
+from gxsim.util.kernels.trend import DAY_S, fit_trend
+
+PATTERNS = {
+    "flat": lambda days: 0 * days,
+    "daily cycle": lambda days: 20 * np.sin(2 * np.pi * days),
+    "weekend": lambda days: np.where(days % 7 < 2, 5, 20) * np.sin(np.pi * days) ** 2,
+    "nightly purge": lambda days: 30 * (days % 1),
+    "retention": lambda days: 10 * (days % 3),
+    "long retention": lambda days: 6 * (days % 5),
+    "step up": lambda days: 30.0 * (days > 5.3),
+    "late step up": lambda days: 30.0 * (days > days[-1] - 0.3),
+    "clean-up": lambda days: -30.0 * (days > 5.3),
+    "spike": lambda days: 40.0 * (abs(days - 11.5) < 0.1),
+    "warm-up": lambda days: 30 * (1 - np.exp(-2 * days)),
+}
+
+
+def fit(function, history_days=14, noise=0.0):
+    days = np.arange(history_days * 48 + 1) / 48
+    return fit_trend(days * DAY_S, 100 + function(days) + np.random.default_rng(1).normal(0, noise, len(days)))
+
+
+@pytest.mark.parametrize("noise", [0, 0.1])
+@pytest.mark.parametrize("pattern", PATTERNS)
+def test_cycles_steps_and_teeth_are_no_trend(pattern, noise):
+    assert fit(PATTERNS[pattern], noise=noise).days_until(200) == (math.inf,) * 3
+
+
+@pytest.mark.parametrize("pattern", PATTERNS)
+def test_growth_is_found_beneath_them(pattern):
+    slow, usual, fast = fit(lambda days: PATTERNS[pattern](days) + 2 * days, noise=0.1).per_day
+    assert slow < 2 < fast
+    assert usual == pytest.approx(2, rel=0.1)
+
+
+@pytest.mark.parametrize("history_days", [2, 3, 30])
+def test_linear_growth_has_the_date_of_arithmetic(history_days):
+    earliest, probable, latest = fit(lambda days: days, history_days).days_until(110 + history_days)
+    assert 8 < earliest < probable == pytest.approx(10)
+    assert 10 < latest < 12
+
+
+@pytest.mark.parametrize("since_days", [0.5, 2])
+def test_growth_that_began_lately_counts(since_days):
+    trend = fit(lambda days: 10 * np.maximum(days - 14 + since_days, 0), noise=0.01)
+    assert trend.per_day[1] == pytest.approx(10, rel=0.1)
+
+
+def test_a_recent_clean_up_lowers_the_level():
+    trend = fit(lambda days: days - 50 * (days > 13.9))
+    assert (trend.level, trend.per_day[1]) == pytest.approx((64, 1), rel=0.01)
+
+
+def test_weekly_imports_are_growth():
+    assert fit(lambda days: 7 * ((days + 3) // 7), 28).per_day[1] == pytest.approx(1, rel=0.2)
+
+
+def test_a_short_history_has_no_trend():
+    assert fit(lambda days: days, 1) is None
+    assert fit(PATTERNS["daily cycle"], 2) is None
+    assert fit_trend([0, 1, 9 * DAY_S], [1, 2, 3]) is None
+
+
+def test_spiky_noise_is_rarely_a_trend():
+    rng, times_s = np.random.default_rng(3), np.arange(7 * 96) * 900
+    assert sum(fit_trend(times_s, rng.lognormal(0, 0.3, len(times_s))).is_growing for _ in range(100)) <= 5
+
+
+def test_the_range_holds_for_most_random_walks():
+    rng, times_s, held = np.random.default_rng(7), np.arange(21 * 24) * 3600, 0
+    for _ in range(50):
+        values = 1000 + np.cumsum(rng.normal(rng.uniform(0, 0.5), 1, len(times_s)))
+        low, high = fit_trend(times_s[: 14 * 24], values[: 14 * 24]).range_after(7)
+        held += low <= values[-24:].max() <= high
+    assert held >= 40
