@@ -137,8 +137,8 @@ class SimulationStart:
 
     @cached_property
     def contents(self) -> DiskContents | None:
-        """The initial data on each disk, or None if the Model defines no disk growth."""
-        if not (self.case.model.growth or self.case.model.host_growth):
+        """The initial data on each disk, or None if it is neither configured nor measured."""
+        if not (self.case.model.growth or self.case.model.host_growth or self.case.cluster.measured.volumes):
             return None
         from gxsim.simulation.storage import contents  # the growth model takes longer to import than most runs
 
