@@ -240,7 +240,7 @@ def _build(
     )
     graph.unreplicated = find_unreplicated_pods(databases, graph)
     graph.internal = find_internal_vertices(workloads)
-    graph.redundant_members = find_redundant_members(graph, model, members)
+    graph.redundant_members = find_redundant_members(graph, model, workloads, members)
     return graph
 
 

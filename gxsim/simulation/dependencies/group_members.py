@@ -8,6 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from gxsim.kube.datastores.replication import is_exporter
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.spec.dependencies import ANSWER
 from gxsim.model.spec.model import Model
@@ -21,6 +22,7 @@ from gxsim.simulation.dependencies.graph import (
     Vertex,
     service_vertex,
 )
+from gxsim.simulation.dependencies.workloads import WorkloadIndex
 
 # The labels by which a Service selects one pod: those of the StatefulSet controller, and Strimzi's.
 POD_IDENTITY_LABELS = ("statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index", "strimzi.io/pod-name")
@@ -69,7 +71,9 @@ def with_members_as_alternatives(edges: Sequence[Dependency], members: Mapping[V
     return [grouped.get(edge, edge) for edge in edges] if grouped else list(edges)
 
 
-def find_redundant_members(graph: Graph, model: Model, members: Mapping[Vertex, Vertex]) -> dict[Vertex, list[Vertex]]:
+def find_redundant_members(
+    graph: Graph, model: Model, workloads: WorkloadIndex, members: Mapping[Vertex, Vertex]
+) -> dict[Vertex, list[Vertex]]:
     """Map each member's Service on which no client depends alone to its consensus groups and channels."""
     groups = {service: [group] for service, group in members.items()}
     for service, channel in _channel_members(graph, model):
@@ -84,6 +88,7 @@ def find_redundant_members(graph: Graph, model: Model, members: Mapping[Vertex, 
         for edge in (graph.dependencies if groups else ())
         if edge.target in groups
         and is_sole_dependency(edge)
+        and not _is_exporter(workloads, edge.source)
         and groups_by_workload.get(edge.source, set()).isdisjoint(groups[edge.target])
     ]
     # A member that is needed passes that on, as a peer does to its state database.
@@ -93,6 +98,12 @@ def find_redundant_members(graph: Graph, model: Model, members: Mapping[Vertex, 
         )
     )
     return {service: its_groups for service, its_groups in groups.items() if service not in needed}
+
+
+def _is_exporter(workloads: WorkloadIndex, vertex: Vertex) -> bool:
+    """Return True for a metrics exporter, which watches a member and is no client of it."""
+    templates = workloads.templates.get(vertex)
+    return templates is not None and all(map(is_exporter, templates[0].containers))
 
 
 def _channel_members(graph: Graph, model: Model) -> Iterator[tuple[Vertex, Vertex]]:

@@ -9,6 +9,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.failovers import PROMOTION_S
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Effect
+from gxsim.simulation.dependencies.build import get_graph
 from tests.support import builders as b
 from tests.support.cases.operator_clusters import TOLERANT, load
 
@@ -109,3 +110,12 @@ DATA = {
 @pytest.mark.parametrize(("objects", "is_lost"), DATA.values(), ids=DATA)
 def test_only_the_last_copy_is_lost_data(tmp_path, objects, is_lost):
     assert bool(names(lose(tmp_path, *objects, duration_s=540), Effect.STARTS_EMPTY)) == is_lost
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "has_one_event_peer"), [("gx", True), ("gx/improved", False)])
+def test_peers_and_their_databases_are_redundant_unless_a_client_needs_one(name, has_one_event_peer):
+    start = SimulationStart(gxsim.load(name))
+    members = {service.name for service in get_graph(start.state, start.case.model).redundant_members}
+    assert {"peer1-org2", "couchdb-peer1-org2"} <= members
+    assert members.isdisjoint({"peer0-org1", "couchdb-peer0-org1"}) == has_one_event_peer

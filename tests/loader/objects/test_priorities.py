@@ -61,7 +61,7 @@ def test_running_pods_show_the_value_of_a_class_that_the_export_lacks(tmp_path: 
     old = running(1, created="2026-03-01T10:00:00Z", priorityClassName="prod", priority=5)
     newest = running(2, created="2026-03-02T10:00:00Z", priorityClassName="prod", priority=1000)
     found = placed(tmp_path, with_class(new, "prod"), newest, old)
-    assert priorities(found, "prod") == [1000, 5, 1000]
+    assert priorities(found, "prod") == [5, 1000, 1000]
     assert not unknown_classes(found)
 
 

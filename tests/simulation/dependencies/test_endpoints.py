@@ -271,4 +271,7 @@ def test_a_service_that_publishes_unready_addresses_keeps_a_dead_one_until_its_p
         "shop/web": 0,
         "shop/peers": 1,
     }
-    assert [service_endpoints(future.timeline, one).count[-1] for one in future.state.cluster.services] == [1, 2]
+    counts = {
+        service.name: service_endpoints(future.timeline, service).count[-1] for service in future.state.cluster.services
+    }
+    assert counts == {"web": 1, "peers": 2}

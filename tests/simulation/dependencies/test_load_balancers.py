@@ -20,8 +20,8 @@ from tests.support.cases.startup import app
 
 NODES = [
     b.node("edge", labels={"role": "edge"}),
-    b.node("worker"),
     b.node("excluded", labels={EXCLUDE_FROM_LOAD_BALANCERS: ""}),
+    b.node("worker"),
 ]
 EDGE = {"matchLabels": {"role": "edge"}}
 
@@ -51,7 +51,7 @@ def eligible(tmp_path, objects):
     return find_eligible_nodes(state, service).tolist()
 
 
-ALL, NOT_EXCLUDED, ONLY_EDGE = [True, True, True], [True, True, False], [True, False, False]
+ALL, NOT_EXCLUDED, ONLY_EDGE = [True, True, True], [True, False, True], [True, False, False]
 ELIGIBLE = [
     (proxy(), NOT_EXCLUDED),
     (proxy(annotations={TARGET_TYPE: "ip"}), ALL),
