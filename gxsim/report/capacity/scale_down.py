@@ -79,11 +79,12 @@ def settled_facts(scale_down: Table, cost: Table) -> list[str]:
 
 
 def keeping_facts(scale_down: Table) -> Iterator[str]:
-    """Yield what keeps the first node that stays for the sake of certain pods."""
+    """Yield the workloads whose pods keep nodes, and the causes."""
     kept = [node for node in scale_down.rows() if node["action"] == Action.KEEP and node["workloads"]]
     if kept:
-        others = f"; {len(kept) - 1} more: -v" if kept[1:] else "."
-        yield f"{kept[0]['node']} stays: {_with_workloads(kept[0])}{others}"
+        workloads = sorted({name for node in kept for name in node["workloads"].split(", ")})
+        causes = listed(sorted({node["causes"] for node in kept}), 2)
+        yield f"Pods of {join_names(workloads, 36)} keep {counted(len(kept), 'node')} ({causes}; see -v)."
 
 
 def drift_facts(drifted: Table | None) -> Iterator[str]:
