@@ -37,10 +37,8 @@ from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.kube.state.usage import UsageCoverage
 from gxsim.loader.scenario.targets import LABELS
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.health import FAILING
 from gxsim.simulation.results.node_pools import NEW_NODES, POOL_REFUSALS
@@ -325,13 +323,10 @@ class Survival(CommandResult):
         statuses = self.beginning.services if self.beginning else {}
         names = [name for name in self.failing_before.columns["service"] if statuses.get(name) in WITHOUT_OUTAGE]
         if self.judge.suite.relaxes:
-            names = [name for name in names if statuses[name] is not ServiceStatus.PLANNED and self._is_needed(name)]
+            names = [
+                name for name in names if statuses[name] is not ServiceStatus.PLANNED and self.judge.is_needed(name)
+            ]
         return [name for name in names if not self.judge.exceptions.find(name, "no-endpoint")]
-
-    def _is_needed(self, service: str) -> bool:
-        vertex, classifier = service_vertex(service), self.judge.classifier
-        is_called = classifier.count_hosts(vertex) or classifier.graph.direct_dependents(vertex)
-        return bool(is_called) or vertex in classifier.load_balancers or self.judge.is_named(ObjectRef(*vertex))
 
     @property
     def cannot_restart(self) -> list[str]:

@@ -18,11 +18,12 @@ from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker
 from gxsim.analysis.targets.suite import CATCH_ALL, Suite, Target
 from gxsim.kube.datastores.catalog import keeps_data
 from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.objects.ingresses import find_backends
 from gxsim.model.base.notes import Gap
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import TypedCell
 from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, UNAVAILABLE, WRITES_LOST, Accepted, Disruption
-from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.dependencies.graph import SERVICE, service_vertex
 from gxsim.simulation.storage.rpo_rto import Copy
 
 # The effects that count as downtime. The possible ones rest on a guess, such as an inferred dependency.
@@ -151,9 +152,18 @@ class Judge:
             self._targets[ref] = [target for target in self.suite.targets if self._matches(target, ref)]
         return [target for target in self._targets[ref] if target.failure is failure and target.measure == measure]
 
-    def is_named(self, ref: ObjectRef) -> bool:
-        """Return True if a target for node failures matches *ref*, and not by matching everything."""
-        return any(target.pattern not in CATCH_ALL for target in self.find_targets(ref, Disruption.NODE))
+    def is_needed(self, service: str) -> bool:
+        """Return True if *service* gets requests, is named after a workload, or is named by a target."""
+        vertex, graph = service_vertex(service), self.classifier.graph
+        targets = self.find_targets(ObjectRef(*vertex), Disruption.NODE)
+        if service in self._routed or vertex in self.classifier.load_balancers:
+            return True
+        is_named = any(target.pattern not in CATCH_ALL for target in targets)
+        return is_named or bool(graph.direct_dependents(vertex) or graph.workloads_named(service))
+
+    @cached_property
+    def _routed(self) -> set[str]:
+        return {backend.service for backend in find_backends(self.classifier.case.objects)}
 
     def find_application_target(
         self, application: Application, failure: Disruption | None, *, is_asked: bool = False
