@@ -63,7 +63,7 @@ from gxsim.loader.snapshot.coverage import find_partial_kinds, notes_on_edited_r
 from gxsim.loader.snapshot.missing_nodes import MissingNodes, resolve_missing_nodes
 from gxsim.loader.snapshot.outdated import drop_outdated
 from gxsim.loader.snapshot.same_cluster import check_same_cluster
-from gxsim.loader.usage.cpu_demand import with_usage_baseline
+from gxsim.loader.usage.baseline import with_usage_baseline
 from gxsim.loader.usage.workload_usage import notes_on_excessive_usage
 from gxsim.model.base.notes import GapReason, Note, NoteCode, missing_kind_note
 from gxsim.model.base.origin import OwningRelease

@@ -82,6 +82,18 @@ class CsvTable:
                 amounts[cell] = cell if value is None else str(value).removesuffix(".0") + unit
         return [amounts[cell] for cell in cells]
 
+    def plain_numbers(self, column: str) -> list[float] | None:
+        """Return *column* quickly if it has only digits and decimal points, with NaN for an empty cell; else None."""
+        cells = self.texts(column)
+        text = "".join(cells)
+        has_clear_sign = "." not in text or any("." in cell and _PLAIN.fullmatch(cell) for cell in cells)
+        try:
+            return (
+                [float(cell or "nan") for cell in cells] if has_clear_sign and not text.strip("0123456789.") else None
+            )
+        except ValueError:
+            return None
+
     def names(self, column: str) -> list[str]:
         """Return the row names in *column*. Raises ScenarioError for an empty or repeated name, or a total row."""
         lines: dict[str, int] = {}

@@ -20,7 +20,7 @@ from gxsim.analysis.forecast.urgency import find_filling, has_any_date, judge_st
 from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.size_limits import check_forecast
-from gxsim.model.base.notes import Action
+from gxsim.model.base.notes import Action, GapReason
 from gxsim.model.base.table import Table
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
 from gxsim.simulation.storage import forecast as storage
@@ -235,7 +235,8 @@ def forecast(
     today, model, streams = Revision.first(case), case.model, Streams(case.scenario.seed)
     placed = today.placed if (rate or load_rate) and today.has_nodes else place_case(case)
     state, pod_growth = placed.state, forecast_pod_growth(today, rate, whole_days) if rate else None
-    beginning = placed.beginning
+    beginning = placed.beginning.touching(Action.FILL)
+    has_unread_disks = any(gap.reason is GapReason.UNREAD_DISKS for gap in beginning.gaps)
     if growth:
         beginning = beginning.with_notes(notes_on_growth([growth], today.growth_basis)).touching(Action.COUNT)
     load_growth = forecast_load(today.placed, load_rate, whole_days) if load_rate else None
@@ -245,7 +246,7 @@ def forecast(
     if trends and (loads := [limit for limit in trends.limits if limit.cause]):
         notes = dict.fromkeys(note for limit in loads if limit.days[1] <= whole_days for note in limit.notes)
         beginning = beginning.with_notes(notes).touching(Action.COUNT | Action.MEASURE, namespace=namespace)
-    if (pod_growth or load_growth or trends) and not has_storage_growth(state, model):
+    if (pod_growth or load_growth or trends or has_unread_disks) and not has_storage_growth(state, model):
         return replace(
             _without_storage(beginning, whole_days), pod_growth=pod_growth, load_growth=load_growth, trends=trends
         )

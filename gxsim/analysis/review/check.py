@@ -327,7 +327,7 @@ def check(
         *_skipped_failure_notes(scheduled, findings),
     ]
     beginning = _summarise_input(inspection, findings).with_notes(notes)
-    beginning = beginning.with_node_failures(scheduled.state, namespace)
+    beginning = beginning.with_node_failures(scheduled.state, namespace).touching(Action.FILL)
     if case.cluster.pods_of_absent_nodes and not any(finding.failed_node for finding in findings):  # those are proven
         beginning = beginning.with_notes([MISSING_NODES]).touching(Action.COUNT)
     if allow_unrendered:

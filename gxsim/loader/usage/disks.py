@@ -17,7 +17,7 @@ from gxsim.loader.usage_formats.series import (
     UsageSubject,
     merge_series,
 )
-from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.model.base.notes import NO_EFFECT, UNKNOWN, Gap, GapReason, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.metrics import DiskUsage, MeasuredUsage, Series
 from gxsim.util.units import listed
@@ -28,8 +28,15 @@ def with_disks(
 ) -> MeasuredUsage:
     """Add the PVCs and node disks in *files* to *measured*. *notes* receives those that cannot be used."""
     by_subject = defaultdict[UsageSubject, dict[int, list[UsageSeries]]](dict)
-    for series in (series for file in files for series in file.series if series.resource in DISK_RESOURCES):
-        by_subject[series.subject].setdefault(series.resource, []).append(series)
+    for file in files:
+        all_series = [series for series in file.series if series.resource in DISK_RESOURCES]
+        if file.lacks_disks or (all_series and file.is_partial):
+            notes.append(_gap_note("the server's response is incomplete"))
+        if all_series and len(file.clusters) > 1:
+            notes.append(_gap_note("the series mix several clusters"))
+            continue
+        for series in all_series:
+            by_subject[series.subject].setdefault(series.resource, []).append(series)
     if not by_subject:
         return measured
     claims, nodes = _pvc_keys(cluster), _node_names(cluster)
@@ -49,12 +56,15 @@ def with_disks(
         node: disks[path] for node, disks in mounts.items() for path in KUBELET_MOUNTPOINTS[::-1] if path in disks
     }
     if unused:
-        reason = "no matching PVC or node in the input, or no used bytes"
-        subject_of_note = f"disk usage of {listed(sorted(unused), 3)}"
-        notes.append(
-            Note(category=NO_EFFECT, subject=subject_of_note, reason=reason, first=not (volumes or node_disks))
-        )
+        reason = "no used bytes match a PVC or node in the input"
+        notes.append(Note(category=NO_EFFECT, subject=f"disk usage of {listed(sorted(unused), 3)}", reason=reason))
+        if claims and not volumes and any(subject.pvc for subject in by_subject):
+            notes.append(_gap_note(reason))
     return replace(measured, volumes=volumes, node_disks=node_disks)
+
+
+def _gap_note(cause: str) -> Note:
+    return Note(category=UNKNOWN, subject="disk usage", reason=cause, gap=Gap((), GapReason.UNREAD_DISKS, cause))
 
 
 def _pvc_keys(cluster: Cluster) -> set[str]:

@@ -6,7 +6,7 @@ Usage is kept per pod, because a primary and its standby can differ tenfold.
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from itertools import product
@@ -22,7 +22,7 @@ from gxsim.loader.files.typed_values import InvalidFieldError, convert_typed
 from gxsim.loader.objects.pod_owners import Key
 from gxsim.loader.usage.disks import with_disks
 from gxsim.loader.usage.pod_workloads import WorkloadLookup, owning_workloads, workload_owners
-from gxsim.loader.usage.table import Precedence, Reading, Readings, build_table
+from gxsim.loader.usage.table import FIRST_SAMPLE_S, Precedence, Reading, Readings, build_table
 from gxsim.loader.usage.workload_usage import MAX_LISTED, add_series
 from gxsim.loader.usage_formats.series import (
     CPU,
@@ -129,16 +129,21 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Problem
     unmatched = add_series(readings, cluster, supplied, flaws.notes) if supplied else set()
     source = _describe_source(readings, matched)
     templates = {workload.key: workload.template for workload in cluster.workloads}
-    usable = [file for file in files if len(file.clusters) <= 1]
     measured = MeasuredUsage(
         table=build_table(readings, by_workload, templates, source),
         source=source,
         requested_s=max((file.requested_s for file in files), default=0.0),
-        calls=tuple(sorted({call for file in usable for call in file.calls or ()})),
+        calls=tuple(sorted({call for file in files for call in file.calls or ()})),
     )
-    measured = replace(measured, flaws=dict(_find_flaws(cluster, measured, files, unmatched)))
+    end_s = max(readings.period_s, default=math.inf)
+    due = {
+        key
+        for key, pods in by_workload.items()
+        if any(pod.ready and (pod.start_s or 0) + FIRST_SAMPLE_S < end_s for pod in pods)
+    }
+    measured = replace(measured, flaws=dict(_find_flaws(cluster, measured, files, unmatched, due)))
     measured = _with_pods_and_hosts(measured, cluster, running, readings)
-    measured = with_disks(measured, cluster, usable, flaws.notes)
+    measured = with_disks(measured, cluster, files, flaws.notes)
     flaws.notes += _notes_on_usage(cluster, measured, readings)
     flaws.notes += _notes_on_hosts(cluster, running, measured)
     return replace(cluster, measured=measured)
@@ -172,11 +177,15 @@ def _add_metrics(
 
 
 def _find_flaws(
-    cluster: Cluster, measured: MeasuredUsage, files: Sequence[UsageFile], unmatched: Iterable[UsageSubject]
+    cluster: Cluster,
+    measured: MeasuredUsage,
+    files: Sequence[UsageFile],
+    unmatched: Iterable[UsageSubject],
+    due: Set[str],
 ) -> Iterator[tuple[str, UsageFlaw]]:
     """Yield the workloads whose CPU usage *files* were meant to describe, but do not.
 
-    Usage may well cover only some namespaces, and a manifest may be newer than the measurement.
+    Usage may well cover only some namespaces, and only the workloads in *due* are known to have run by then.
     """
     files = [file for file in files if _is_about_pods(file)]
     if not files:
@@ -194,7 +203,7 @@ def _find_flaws(
         elif usage and usage.pod.cpu_milli is not None:  # The snapshot has measured it.
             if stray_names and not covered:
                 yield workload.key, UsageFlaw.UNMATCHED
-        elif not covered or workload.key in stray_names or (workload.uid and workload.namespace in covered):
+        elif not covered or workload.key in stray_names or (workload.key in due and workload.namespace in covered):
             yield workload.key, UsageFlaw.UNMATCHED
 
 

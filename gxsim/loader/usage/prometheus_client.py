@@ -30,7 +30,7 @@ from gxsim.loader.usage_formats.prometheus import (
 from gxsim.loader.usage_formats.series import DISK_RESOURCES, UsageFile
 from gxsim.loader.usage_formats.timestamps import LAST_UNIX_S
 from gxsim.util.shell_command import command_words
-from gxsim.util.units import duration_s, human_duration, listed
+from gxsim.util.units import duration_s, human_duration
 
 TOKEN, TIMEOUT = "GXSIM_PROMETHEUS_TOKEN", "GXSIM_PROMETHEUS_TIMEOUT"
 USER, PASSWORD, HEADERS = "GXSIM_PROMETHEUS_USER", "GXSIM_PROMETHEUS_PASSWORD", "GXSIM_PROMETHEUS_HEADERS"
@@ -80,7 +80,7 @@ def query_usage(address: str, since: str | float = "", selector: str = "", *, ca
     parts = [*pods, *disks]
     for query in build_call_queries(period_s, matchers, cluster_labels(matchers)):
         try:
-            parts.append(server.read(server.get("query", query=query)))
+            parts.append(read_response(server.name, server.get("query", query=query)))
         except ScenarioError as error:
             if calls_only:
                 raise
@@ -101,6 +101,7 @@ def query_usage(address: str, since: str | float = "", selector: str = "", *, ca
         calls=calls or None,
         requested_s=0.0 if calls_only else period_s,
         is_partial=any(part.is_partial for part in pods),
+        lacks_disks=any(part.is_partial for part in disks),
     )
     options: dict[str, list[object]] = {
         "--prometheus": [without_credentials(address)],
@@ -116,7 +117,7 @@ def _query_disks(server: "_PrometheusClient", matchers: list[str], times_s: rang
     try:
         parts = [part for query in build_disk_queries(matchers) for part in server.query_range(query, times_s)]
     except ScenarioError as error:
-        return [UsageFile(series=(), unknown=(f"disk levels could not be read: {error.problem}",))]
+        return [UsageFile(series=(), is_partial=True, unknown=(f"disk levels could not be read: {error.problem}",))]
     return [replace(part, series=[s for s in part.series if s.resource in DISK_RESOURCES]) for part in parts]
 
 
@@ -230,18 +231,8 @@ class _PrometheusClient:
                 points = len(window) // 2
             else:
                 timeouts = 0
-                yield self.read(body)
+                yield read_response(self.name, body, is_live=True)
                 times_s = times_s[points:]
-
-    def read(self, body: bytes) -> UsageFile:
-        """Parse the response *body*. Raises ScenarioError if it mixes clusters, since a selector can avoid that."""
-        usage = read_response(self.name, body)
-        if len(usage.clusters) > 1:
-            problem = (
-                f"contains usage from several clusters ({listed(usage.clusters, 3)}); select one, for example with "
-            )
-            raise ScenarioError(self.name, problem, Argument("prometheus_selector", usage.clusters[0]))
-        return usage
 
     def get(self, path: str, **parameters: str | int) -> bytes:
         """Call the API endpoint *path* and return its JSON response. Raises ScenarioError."""

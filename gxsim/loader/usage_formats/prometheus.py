@@ -11,7 +11,7 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.usage_formats.calls import find_call_metric, parse_call
 from gxsim.loader.usage_formats.series import (
     CLUSTER_LABELS,
@@ -113,8 +113,11 @@ def is_response(head: bytes) -> bool:
     return bool(_BEGIN.match(head))
 
 
-def read_response(file: str, data: bytes) -> UsageFile:
-    """Parse the response to a range or instant query into pod and node series, and calls. Raises ScenarioError."""
+def read_response(file: str, data: bytes, *, is_live: bool = False) -> UsageFile:
+    """Parse the response to a range or instant query into pod and node series, and calls.
+
+    Raises ScenarioError, also for a mix of clusters in calls or if the server *is_live*, where a selector avoids it.
+    """
     try:
         reply = msgspec.json.decode(data, type=Reply)
         if reply.status != "success" or reply.data is None:
@@ -131,6 +134,9 @@ def read_response(file: str, data: bytes) -> UsageFile:
     if usage_rows and not named:
         raise ScenarioError(file, f"no series has a persistentvolumeclaim, pod or node label; {_QUERY}")
     clusters = find_clusters(labels for labels, _ in rows)
+    if len(clusters) > 1 and (is_live or calls is not None):
+        problem = f"contains usage from several clusters ({listed(clusters, 3)}); select one, for example with "
+        raise ScenarioError(file, problem, Argument("prometheus_selector", clusters[0]))
     labelled = [_resource(file, labels) for _, labels, _ in named]
     unlabelled = [points[:, 1] for (*_, points), resource in zip(named, labelled, strict=True) if resource is None]
     guess, assumed = _guess_resource(file, unlabelled)

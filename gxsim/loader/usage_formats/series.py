@@ -55,7 +55,7 @@ class UsageFile:
     If it ``has_bare_names``, what it calls a pod may be a node or a workload.
     ``assumed`` and ``unknown`` are reasons to report as notes. ``calls`` is None unless it holds call metrics.
     ``clusters`` has a selector for each cluster that it names. A server was asked for a period of ``requested_s``, and
-    may have said that its response ``is_partial``.
+    may have said that its response ``is_partial``. It ``lacks_disks`` if the queries for those failed, even in part.
     """
 
     series: Sequence[UsageSeries] = field(repr=False)
@@ -68,6 +68,7 @@ class UsageFile:
     clusters: tuple[str, ...] = ()
     requested_s: float = 0.0
     is_partial: bool = False
+    lacks_disks: bool = False
 
 
 class UsageRows:

@@ -191,13 +191,7 @@ class _Reader:
             columns = [map(itemgetter(index), rows) for index in indices]
             distinct.add(part, zip(*columns, strict=True) if columns else [()] * len(rows))
         for index, column in self._columns.items():
-            texts, cells = part.amounts(header[index]), {}
-            for text in dict.fromkeys(texts):
-                try:
-                    cells[text] = _parse_cell(text, column.measure.resource)
-                except ValueError as error:
-                    raise part.error(lines[texts.index(text)][0], f"column {column.heading!r}: {error}") from None
-            column.parts.append(np.array([cells[text] for text in texts], _CELL))
+            column.parts.append(_parse_cells(part, header[index], column.measure.resource))
 
     def finish(self) -> UsageFile:
         """Return the series of all parts."""
@@ -320,6 +314,22 @@ def _may_be_cores(values: NDArray[np.float64], *, is_stated: bool) -> bool:
     if not is_stated:
         return bool(np.median(values) < 1 and values.max() <= MAX_WHOLE_CORES)
     return bool((values % 1).any() or values.max() <= MAX_WHOLE_CORES or len(np.unique(values)) < 3)
+
+
+def _parse_cells(part: CsvTable, heading: str, resource: int | None) -> NDArray:
+    """Return the column *heading* as an array of ``_CELL``. Raises ScenarioError."""
+    if (numbers := part.plain_numbers(heading)) is not None:
+        plain = np.empty(len(numbers), _CELL)
+        plain["value"], plain["resource"] = numbers, _PLAIN
+        if not (plain["value"] >= MAX_USAGE).any():
+            return plain
+    texts, cells = part.amounts(heading), {}
+    for text in dict.fromkeys(texts):
+        try:
+            cells[text] = _parse_cell(text, resource)
+        except ValueError as error:
+            raise part.error(part.rows[texts.index(text)][0], f"column {heading!r}: {error}") from None
+    return np.array([cells[text] for text in texts], _CELL)
 
 
 def _parse_cell(text: str, resource: int | None) -> tuple[float, int]:

@@ -64,6 +64,7 @@ class Action(Flag):
     STOP_MAJORITY = auto()  # leaves no majority of its pods up
     CALL = auto()  # sends requests to it
     MEASURE = auto()  # relies on its measured usage
+    FILL = auto()  # relies on the measured levels of disks
     POWER_OFF = auto()  # lets a node fail or reboot
 
 
@@ -82,6 +83,7 @@ class GapReason(Enum):
     NO_USAGE = "no-usage"  # for a question about load
     PARTIAL_USAGE = "partial-usage"  # usage was supplied, but does not describe it
     SHORT_USAGE = "short-usage"  # its series covers too little of the period
+    UNREAD_DISKS = "unread-disks"  # their levels were supplied or asked for, but cannot be used
     HPA_METRIC = "hpa-metric"  # it cannot be derived from the load
     UNREADY_PODS = "unready-pods"  # its status reports no ready pod, and its pods are not in the input
     UNKNOWN_CONTROL_PLANE = "unknown-control-plane"  # a node may run it
@@ -106,6 +108,7 @@ HIDDEN_ACTIONS = {
     GapReason.NO_USAGE: Action.COUNT,
     GapReason.PARTIAL_USAGE: Action.MEASURE,
     GapReason.SHORT_USAGE: Action.MEASURE,
+    GapReason.UNREAD_DISKS: Action.FILL,
     GapReason.HPA_METRIC: Action.COUNT,
     GapReason.UNREADY_PODS: Action.STOP | Action.CALL,
     GapReason.UNKNOWN_CONTROL_PLANE: Action.POWER_OFF,

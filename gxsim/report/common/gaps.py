@@ -64,6 +64,10 @@ TEXTS = {
         "The usage of {names} may miss the peak: {cause}.",
         "Supply at least a day of usage, or accept a shorter period with --since.",
     ),
+    GapReason.UNREAD_DISKS: GapText(
+        "It is unknown how full the disks are: {cause}.",
+        "Supply kubelet_volume_stats_used_bytes for the PVCs of this one cluster.",
+    ),
     GapReason.HPA_METRIC: GapText(
         "The HPA of {names} follows {cause}, which cannot be derived from CPU load.",
         "Set the replicas that you expect with --scale, or use --grow instead.",

@@ -35,7 +35,7 @@ SCALINGS = TableSchema(
         Column("metric", str, "Metric with the highest recommendation", "Metric"),
         Column("value", float, "Current value, across the pods that report it"),
         Column("target", float, "Target value"),
-        Column("unit", str, "Unit of value and target: % of requests, m (millicores) or /s"),
+        Column("unit", str, "Unit of value and target: % of requests, m (millicores), Mi or /s"),
         Column(
             "visits_per_s", float, "Request rate across all pods of the workload, according to the Model", "Visits/s"
         ),
@@ -123,12 +123,14 @@ def _pods_by_scaling(state: ClusterState, scalings: Sequence[ScalingDecision | R
 
 
 def _metric_columns(scaling: ScalingDecision) -> dict[str, object]:
-    """Return the ``scalings`` columns for the metric behind an HPA decision, in percent, millicores or per second."""
+    """Return the ``scalings`` columns for the metric behind an HPA decision."""
     metric = scaling.metric
     if metric is None:
         return {"metric": "", "value": None, "target": None, "unit": ""}
     if metric.target_type == UTILIZATION:
         unit, parts = "%", 1
+    elif metric.is_memory:
+        unit, parts = "Mi", 1000 * 2**20
     else:
         unit, parts = ("m", 1) if metric.is_cpu else ("/s", 1000)
     value = None if scaling.value is None else scaling.value / parts

@@ -12,8 +12,8 @@ from tests.support.cases.load import END_S, load_cluster, usage_csv, web
 from tests.support.cases.usage import GI, answer, database
 
 
-def volume_case(folder, *objects, now_gib, per_day_gib=1, days=4):
-    labels = {"__name__": "kubelet_volume_stats_used_bytes", "namespace": "shop", "persistentvolumeclaim": "data-db-0"}
+def volume_case(folder, *objects, now_gib, per_day_gib=1, days=4, pvc="data-db-0"):
+    labels = {"__name__": "kubelet_volume_stats_used_bytes", "namespace": "shop", "persistentvolumeclaim": pvc}
     values = [[END_S + 3600 * hour, str((now_gib + per_day_gib * hour / 24) * GI)] for hour in range(-24 * days, 1)]
     return load_cluster(folder, *database("a1"), *objects, usage=answer({"metric": labels, "values": values}))
 
@@ -41,7 +41,14 @@ def test_a_measured_volume_feeds_the_storage_simulation(tmp_path):
 
 def test_a_run_starts_from_the_measured_level(tmp_path):
     case = volume_case(tmp_path, document("Scenario", "idle", horizon="20m"), now_gib=99.99)
-    assert gxsim.run(case).verdict is Verdict.OUTAGE
+    assert gxsim.run(case).verdict is Verdict.PERMANENT_OUTAGE
+
+
+@pytest.mark.parametrize("command", [forecast, gxsim.check])
+def test_levels_that_match_no_pvc_are_a_gap(tmp_path, command):
+    result = command(volume_case(tmp_path, now_gib=97, pvc="other"))
+    assert [gap.reason.value for gap in result.beginning.gaps] == ["unread-disks"]
+    assert screen(result).startswith("UNKNOWN")
 
 
 def test_configured_growth_starts_from_the_measured_level(tmp_path):

@@ -30,6 +30,7 @@ from gxsim.util.units import counted, human_duration, listed
 
 METRIC_RESOLUTION_S = 15.0  # Window for turning a trace into a rate: --metric-resolution in metrics-server's manifests.
 MAX_LOOKAHEAD_CHANGES = 100  # Number of rate changes to look ahead at once.
+CONSTANT_MEMORY = "memory per pod is constant"
 NO_REQUEST = "a container has no CPU request, so Kubernetes cannot compute utilization either"
 
 
@@ -134,7 +135,10 @@ class ConfiguredLoad:
         others = tuple(metric for metric in hpa.metrics if not watched_bytes(memory, template, metric))
         # As the only metric, memory also counts as unknown: it then scales up, but never down.
         load = self._varying_load(state, replace(hpa, metrics=others or hpa.metrics), owner, template)
-        return structs.replace(load, known=(*load.known, *on_memory), memory=memory)
+        if not on_memory:
+            return load
+        source = f"{load.cpu_source}; {CONSTANT_MEMORY}" if load.known and load.cpu_source else CONSTANT_MEMORY
+        return structs.replace(load, known=(*load.known, *on_memory), memory=memory, cpu_source=source)
 
     def _varying_load(
         self, state: ClusterState, hpa: HorizontalPodAutoscaler, owner: int, template: PodTemplate
