@@ -17,14 +17,15 @@ from gxsim.analysis.advise.trials import (
     build_recommendation,
     saving_cells,
 )
+from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.impact import ImpactClass
-from gxsim.analysis.outage.outages import DOWNTIME_NOISE_S, QUORUM, OutageSubject
+from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
 from gxsim.analysis.remediation.advice_tables import advice_row
 from gxsim.analysis.remediation.fixes import Fixes, FixKind, ObjectionCode
+from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Advice, Plan
 from gxsim.analysis.remediation.problems import OVERLOAD
-from gxsim.analysis.remediation.resilience import BASELINE, Resilience
 from gxsim.analysis.remediation.scopes import AllFailures
 from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
 
@@ -37,7 +38,9 @@ def list_background_pauses(plan: Plan) -> frozenset[str]:
 
 def list_outage_trials(plan: Plan, scope: AllFailures) -> Iterator[Trial]:
     """Yield a recommendation for each set of fixes in *plan*, and the reason for each outage that remains."""
-    for subject in filter(scope.is_in_scope, scope.before.downtimes_s(BASELINE)):
+    baseline = scope.before.baseline
+    down = [*filter(baseline.is_desired, baseline.downtime_s), *([API] if baseline.api_downtime_s else [])]
+    for subject in filter(scope.is_in_scope, down):
         yield NoAdvice(OUTAGE, NONE_APPLIES, "it is already down; repair it first", _display_name(subject))
     outages = [advice for advice in plan.advice if advice.subject.kind != OVERLOAD or advice.fixes]
     by_fixes: dict[Fixes, list[Advice]] = {}
@@ -70,7 +73,7 @@ def _recommend(scope: AllFailures, group: Sequence[Advice], dependents: Sequence
     )
 
 
-def _cost_cells(before: Resilience, fixes: Fixes) -> dict[str, Any]:
+def _cost_cells(before: Outcomes, fixes: Fixes) -> dict[str, Any]:
     """Compute the cost of the nodes that *fixes* add."""
     cluster = before.start.state.cluster
     nodes = {node.name: node for node in cluster.nodes}

@@ -7,7 +7,8 @@ from typing import NamedTuple
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.runner import SimulationStart, create_simulation
 from gxsim.analysis.optimise.mover import MovePlan
-from gxsim.analysis.outage.outages import RunOutages
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.outages import RunSubjects
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.endpoints import series_since
 from gxsim.simulation.dependencies.graph import SERVICE
@@ -62,12 +63,12 @@ def simulate_plan(start: SimulationStart, plan: MovePlan, rows: Sequence[int]) -
     with step(SIMULATE, "moves", lambda: len(operator.outcomes) / len(orders)):
         timeline = run.run(math.inf, is_over=lambda _: operator.over_s is not None)
     assert operator.over_s is not None
-    disrupted = _build_disrupted_table(RunOutages(Health(timeline, start.case.model), BEGIN_S))
+    disrupted = _build_disrupted_table(RunSubjects(ObservedRun(start, Health(timeline, start.case.model), BEGIN_S)))
     pending = sum(not state.templates[state.pod_template[pod]].scheduling_gates for pod in state.pending_pods())
     return MoveSimulation(operator.outcomes, operator.over_s - BEGIN_S, pending, disrupted)
 
 
-def _build_disrupted_table(outages: RunOutages) -> Table:
+def _build_disrupted_table(outages: RunSubjects) -> Table:
     """Build the table of everything that had fewer ready pods during the moves, longest downtime first."""
     rows = []
     for subject, full_series in outages.series.items():

@@ -1,9 +1,10 @@
-"""The outages of one run together with the pods behind them, for comparing a run with and without a fix."""
+"""Index the outages that the evaluator found in a run by Service, workload or quorum, with the pods behind each."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from functools import cached_property
 from math import inf
 from typing import NamedTuple
@@ -11,27 +12,25 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.core.runner import RunSpec, SimulationStart, simulate_failures
-from gxsim.analysis.outage.impact import ImpactClass
+from gxsim.analysis.outage.comparison import find_regressions
+from gxsim.analysis.outage.find_impacts import outage_impacts
+from gxsim.analysis.outage.impact import Impact, ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, pod_top_owner, pod_top_owners
 from gxsim.kube.state.selection import all_member_pods, long_running_services, workloads_without_service
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.k8s.names import split_key
-from gxsim.model.spec.dependencies import ALIVE, READY
 from gxsim.model.spec.fault import Fault, FaultEffect
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since
-from gxsim.simulation.dependencies.graph import SERVICE, Dependency, Vertex, group_vertex
+from gxsim.simulation.dependencies.graph import SERVICE, Vertex, group_vertex
 from gxsim.simulation.dependencies.health import Health, HealthInterval
-from gxsim.simulation.dependencies.outages import Baseline, Outage, api_status, evaluated_groups, find_outages
-from gxsim.simulation.dependencies.propagation import FAILS
-from gxsim.simulation.dependencies.root_cause import RootCauseFinder
+from gxsim.simulation.dependencies.outages import Outage, api_status, evaluated_groups
 from gxsim.simulation.results.health import count_dependents
-from gxsim.simulation.results.services import time_in_condition
 from gxsim.util.kernels.intervals import at, durations
 
 WORKLOAD, QUORUM, CONTROL_PLANE = "workload", "majority", "control plane"
-DOWNTIME_NOISE_S = 30.0  # assumed: random timing alone can change a downtime by this much
 REPLICA_NOISE_S = 120.0  # assumed: event order alone can leave a workload with fewer pods for this long
 
 
@@ -45,16 +44,16 @@ class OutageSubject(NamedTuple):
 API = OutageSubject(CONTROL_PLANE, "the control plane")
 
 
-class RunOutages:
-    """The outages in one run from *from_s* on.
+class RunSubjects:
+    """The subjects of a *run*.
 
     ``pods`` maps each subject to its pod rows, and ``series`` to its serving pods over time. The series of a quorum is
     1 while it holds.
     """
 
-    def __init__(self, health: Health, from_s: float, baseline: Baseline = None):
-        self.baseline = baseline
-        self.health, self.timeline, self.state, self.from_s = health, health.timeline, health.timeline.state, from_s
+    def __init__(self, run: ObservedRun):
+        self.run, health = run, run.health
+        self.health, self.timeline, self.state, self.from_s = health, run.timeline, run.state, run.from_s
         services = {name: all_member_pods(periods) for name, periods in long_running_services(self.state).items()}
         workloads = workloads_without_service(self.state)
         self.pods = {OutageSubject(SERVICE, name): pods for name, pods in services.items()}
@@ -80,18 +79,25 @@ class RunOutages:
     @classmethod
     def simulate(
         cls, start: SimulationStart, spec: RunSpec, from_s: float, actions: Sequence[Fault] = ()
-    ) -> RunOutages:
+    ) -> RunSubjects:
         """Simulate *spec* with the operator's *actions*. Raise ScenarioError if a target does not exist."""
-        return cls(Health(next(simulate_failures(start, actions, [spec])).timeline, start.case.model), from_s)
+        timeline = next(simulate_failures(start, actions, [spec])).timeline
+        return cls(ObservedRun(start, Health(timeline, start.case.model), from_s))
+
+    @cached_property
+    def by_vertex(self) -> dict[Vertex, OutageSubject]:
+        return {self.vertex(subject): subject for subject in self.series}
 
     @cached_property
     def by_subject(self) -> dict[OutageSubject, Outage]:
-        """The outage of each subject that has one, new or pre-existing."""
-        subjects = {self.vertex(subject): subject for subject in self.series}
-        outages = find_outages(
-            self.health, self.baseline, from_s=self.from_s, vertices=subjects, include_preexisting=True
-        )
-        return {subjects[outage.vertex]: outage for outage in outages}
+        """The certain outage of each subject that has one, new or pre-existing."""
+        certain = (outage for outage in self.run.outages if outage.is_certain)
+        return {self.by_vertex[outage.vertex]: outage for outage in certain if outage.vertex in self.by_vertex}
+
+    @cached_property
+    def impacts(self) -> list[Impact]:
+        """The outages of the run with their causes."""
+        return list(outage_impacts(self.run.outages, self.health))
 
     @cached_property
     def downtime_s(self) -> dict[OutageSubject, float]:
@@ -169,47 +175,18 @@ class RunOutages:
         return quorums
 
     def find_root_causes(self, subjects: Sequence[OutageSubject]) -> dict[OutageSubject, OutageSubject]:
-        """Map each of *subjects* that is down only because another of them is down to that root cause.
-
-        Such a subject either has endpoints but lacks a dependency, or has pods that a failed dependency keeps unready
-        through a probe. The latter is checked at the start and in the middle of its outage.
-        """
-        finder, root_causes = RootCauseFinder(self.health), dict[OutageSubject, OutageSubject]()
+        """Map each of *subjects* that is down only because another of them is down to that root cause."""
         by_vertex = {self.vertex(subject): subject for subject in subjects}
-        for subject in subjects:
-            if (outage := self.by_subject.get(subject)) and not outage.is_direct:
-                links = reversed(finder.chain(outage.vertex, outage.start_s)[1:])
-                if root := next((by_vertex[link.vertex] for link in links if link.vertex in by_vertex), None):
-                    root_causes[subject] = root
-                continue
-            series, pods = series_since(self.series[subject], self.from_s), set(self.pods[subject])
-            _, begin_s, end_s = time_in_condition(series, series.answering == 0, self.timeline.horizon_s)
-            workloads = {self.health.intrinsic.pod_workloads[pod] for pod in pods}
-            if begin_s is None or len(workloads) != 1:
-                continue
-            times_s = begin_s, (begin_s + (end_s or self.timeline.horizon_s)) / 2
-            unmet = (
-                dependency
-                for dependency in self.health.graph.direct_dependencies(*workloads)
-                if self._keeps_pods_unready(dependency, times_s)
-            )
-            chains = (reversed(finder.chain(dependency.target, begin_s)) for dependency in unmet)
-            others = (by_vertex.get(reason.vertex) for chain in chains for reason in chain)
-            if root_cause := next((other for other in others if other and pods.isdisjoint(self.pods[other])), None):
-                root_causes[subject] = root_cause
+        root_causes = {}
+        for impact in self.impacts:
+            subject, needed = by_vertex.get(impact.vertex), impact.dependency
+            cause = by_vertex.get(Vertex(needed.kind, needed.namespace, needed.name)) if needed else None
+            if subject and cause and impact.outage:
+                has_own_cause = impact.outage.is_direct and not set(self.pods[subject]).isdisjoint(self.pods[cause])
+                if not has_own_cause:
+                    root_causes[subject] = cause
         resolved = {subject: root_causes.get(cause, cause) for subject, cause in root_causes.items()}
         return {subject: cause for subject, cause in resolved.items() if cause not in root_causes}
-
-    def _keeps_pods_unready(self, dependency: Dependency, times_s: Sequence[float]) -> bool:
-        """Return True if the failed *dependency* keeps all pods of its source unready at each of *times_s*."""
-        if (
-            not dependency.is_certain
-            or dependency.group
-            or (dependency.kind not in (READY, ALIVE) and dependency.ends_after_s is None)
-        ):
-            return False
-        target, allowed_s = self.health.states.overall(dependency.target), dependency.older_than_s or 0.0
-        return all(target.at(time_s) == FAILS and target.since_s(time_s) + allowed_s <= time_s for time_s in times_s)
 
     def sort_by_dependents(
         self, subjects: Sequence[OutageSubject], root_causes: Mapping[OutageSubject, OutageSubject]
@@ -233,6 +210,8 @@ class RunOutages:
 
     def vertex(self, subject: OutageSubject) -> Vertex:
         """Return the vertex of *subject* in the dependency graph."""
+        if subject == API:
+            return graph.CONTROL_PLANE
         if subject.kind == QUORUM:
             return group_vertex(subject.name)
         if subject.kind == WORKLOAD:
@@ -258,21 +237,20 @@ class RunOutages:
         names = (name for event in self.timeline.fault_events if event.effect in effects for name in event.targets)
         return {self.state.node_index[name] for name in names if name in self.state.node_index}
 
-    def worse_than(self, other: RunOutages) -> list[str]:
+    def worse_than(self, other: RunSubjects) -> list[str]:
         """Return the names of the Services, workloads and quorums that fare worse in this run than in *other*.
 
-        Each is down only here, is down for more than ``DOWNTIME_NOISE_S`` longer, or never recovers and is already down
-        before the failure, unlike in *other*.
+        An outage that begins before the failure only here counts too.
         """
-        names = []
-        for subject, down_s in self.downtime_s.items():
-            allowed_s = other.downtime_s[subject] + DOWNTIME_NOISE_S if subject in other.downtime_s else 0.0
-            fails_earlier = down_s == inf and other.was_up_before(subject) and not self.was_up_before(subject)
-            if down_s > allowed_s or fails_earlier:
-                names.append(subject.name)
-        return names
+        before, after = ([replace(impact, is_preexisting=False) for impact in run.impacts] for run in (other, self))
+        worse = {regression.after.vertex for regression in find_regressions(before, after)}
+        return [
+            subject.name
+            for subject in self.downtime_s
+            if self.vertex(subject) in worse or (other.was_up_before(subject) and not self.was_up_before(subject))
+        ]
 
-    def fewer_pods_than(self, other: RunOutages) -> list[str]:
+    def fewer_pods_than(self, other: RunSubjects) -> list[str]:
         """List what has fewer ready pods than in *other*, at its minimum or for longer than ``REPLICA_NOISE_S``."""
         names = []
         for subject in (subject for subject in self.series if subject in other.series):

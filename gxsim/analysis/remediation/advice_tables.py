@@ -12,13 +12,17 @@ from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.core.work_budget import NOTICEABLE_WORK, WorkBudget, count_work
+from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import IMPACTS, ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.outages import API, WORKLOAD, OutageSubject, RunOutages
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.outages import API, WORKLOAD, OutageSubject, RunSubjects
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, failure_horizon_s
 from gxsim.analysis.remediation.candidates import STOPPING_EFFECTS
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout
 from gxsim.analysis.remediation.fixes import Fix, FixKind, Objection, ObjectionCode, ambiguous_workloads, format_options
+from gxsim.analysis.remediation.goals import Goals
+from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Advice, Plan
 from gxsim.analysis.remediation.planner import Planner
 from gxsim.analysis.remediation.recovery_actions import (
@@ -28,13 +32,15 @@ from gxsim.analysis.remediation.recovery_actions import (
     is_stranded,
     recovery_actions_table,
 )
-from gxsim.analysis.remediation.resilience import Resilience, count_affordable_nodes
 from gxsim.analysis.remediation.scopes import ASKED, AllFailures, OneRun
 from gxsim.analysis.remediation.trial import Trial
+from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.suite import Suite
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
+from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.health import Health
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
@@ -86,8 +92,10 @@ class AdviceTables(Mapping[str, Table]):
         True has no limit, and also checks them against every node and zone failure and drain.
     start
         The initial state of the run, if it is at hand.
+    suite, is_asked
+        The targets to aim at. Unless the user asked about this run, only those that name its kind of failure count.
     shortens
-        Whether fixes that only shorten an outage are advised.
+        Whether fixes that only shorten an outage are advised even if it has no target.
     is_drain, is_upgrade
         The run drains some nodes, or all nodes in turn. Neither reports a workload without a Service that recovers.
     """
@@ -100,6 +108,8 @@ class AdviceTables(Mapping[str, Table]):
     advise: bool | None
     budget: WorkBudget = field(default_factory=WorkBudget)
     start: SimulationStart | None = None
+    suite: Suite = field(default_factory=Suite)
+    is_asked: bool = True
     shortens: bool = True
     namespace: str = ""
     left_out: Collection[str] = ()
@@ -128,8 +138,8 @@ class AdviceTables(Mapping[str, Table]):
         return 2
 
     @cached_property
-    def _outages(self) -> RunOutages:
-        return RunOutages(self.health, self.from_s)
+    def _outages(self) -> RunSubjects:
+        return RunSubjects(ObservedRun(self._base.start, self.health, self.from_s))
 
     @cached_property
     def _subjects(self) -> list[OutageSubject]:
@@ -168,9 +178,9 @@ class AdviceTables(Mapping[str, Table]):
     @cached_property
     def plan(self) -> Plan | None:
         """The plan against the outages that the faults cause; None if there are none, or no advice is wanted."""
-        outages = self._outages
-        if self.advise is False or not (self.is_upgrade or outages.timeline.fault_events):
+        if self.advise is False or not (self.is_upgrade or self.health.timeline.fault_events):
             return None
+        outages = self._outages
         subjects = list(filter(outages.was_up_before, self._subjects))
         if outages.api_downtime_s and not self.is_upgrade:
             failed = {outages.state.nodes[node].name for node in outages.faulted_nodes(*STOPPING_EFFECTS)}
@@ -181,13 +191,29 @@ class AdviceTables(Mapping[str, Table]):
         def rerun(start: SimulationStart) -> Health:
             return Health(self.replay(start).timeline, start.case.model) if self.replay else _rerun(self.loss, start)
 
+        goals = self._find_goals(outages, self._classifier)
         scope = OneRun(
-            self._base, outages, subjects, rerun, self._classifier, is_zonal=self.is_zonal, is_upgrade=self.is_upgrade
+            self._base,
+            outages,
+            subjects,
+            rerun,
+            self._classifier,
+            goals,
+            is_zonal=self.is_zonal,
+            is_upgrade=self.is_upgrade,
         )
         return self._plan(self._base, scope)
 
+    def _find_goals(self, run: RunSubjects, classifier: ImpactClassifier) -> Goals:
+        kind = Disruption.ZONE if self.is_zonal else Disruption.NODE
+        if self.is_drain or self.is_upgrade:
+            kind = Disruption.DRAIN
+        impacts = find_impacts(run.impacts, classifier)
+        judgements = Judge(self.suite, classifier).judge(impacts, kind, is_asked=self.is_asked)
+        return Goals(judgement for judgement in judgements if self.is_asked or judgement.target)
+
     def _plan(self, base: Trial, scope: OneRun) -> Plan:
-        guard = AllFailures(Resilience(base.start, count_affordable_nodes(base.start))) if self.advise else None
+        guard = AllFailures(Outcomes(base.start, self.suite)) if self.advise else None
         return Planner(base, scope, self._new_budget(), guard=guard, shortens=self.shortens).plan()
 
     @property
@@ -208,6 +234,8 @@ class AdviceTables(Mapping[str, Table]):
     @cached_property
     def _ongoing(self) -> _OngoingAdvice:
         """Advise on outages that the snapshot already shows, by repairing their nodes and failing them again."""
+        if not self._subjects:
+            return _OngoingAdvice()
         outages = self._outages
         down = (subject for subject in self._subjects if not outages.was_up_before(subject))
         failed = {subject: rows for subject in down if (rows := find_failed_hosts(outages, subject))}
@@ -225,13 +253,14 @@ class AdviceTables(Mapping[str, Table]):
             )
 
         try:
-            before = RunOutages.simulate(base.start, spec, BEGIN_S)
+            before = RunSubjects.simulate(base.start, spec, BEGIN_S)
         except ScenarioError as error:  # a Placement or another fix may name the pods as they are now
             obstacle = Objection(ObjectionCode.INVALID, str(error))
             return _OngoingAdvice(repairs, [unexplained(subject, obstacle) for subject in failed])
         reproduced = [subject for subject in before.downtime_s if subject in failed and before.was_up_before(subject)]
         classifier = ImpactClassifier(self.case, before.state)
-        plan = self._plan(base, OneRun(base, before, reproduced, partial(_rerun, spec), classifier))
+        goals = self._find_goals(before, classifier)
+        plan = self._plan(base, OneRun(base, before, reproduced, partial(_rerun, spec), classifier, goals))
         results = {advice.subject: advice for advice in plan.advice}
         for subject in failed.keys() - results.keys():
             code = ObjectionCode.NOT_REPRODUCED if before.was_up_before(subject) else ObjectionCode.DOWN_BEFORE
@@ -243,6 +272,8 @@ class AdviceTables(Mapping[str, Table]):
 
         Ongoing outages are simulated without further faults, and regardless of the budget.
         """
+        if not self._subjects:
+            return RECOVERY_ACTIONS.table(())
         outages = self._outages
         ongoing = [
             subject
@@ -260,7 +291,7 @@ class AdviceTables(Mapping[str, Table]):
         tables = [recovery_actions_table(outages, upcoming, lambda: self._base.start, self.loss)]
         if ongoing:
             baseline = RunSpec(faults=(), horizon_s=PERMANENT_FAILURE_HORIZON_S)
-            waiting = RunOutages.simulate(self._base.start, baseline, 0.0)
+            waiting = RunSubjects.simulate(self._base.start, baseline, 0.0)
             tables.insert(0, recovery_actions_table(waiting, ongoing, lambda: self._base.start, baseline))
         return Table.stacked(tables)
 
@@ -302,7 +333,7 @@ def advised_patches(advice: Mapping[str, Table]) -> list[Patch]:
     return advice.patches if isinstance(advice, AdviceTables) else []
 
 
-def _reported_by_drain(outages: RunOutages, subjects: Sequence[OutageSubject]) -> list[OutageSubject]:
+def _reported_by_drain(outages: RunSubjects, subjects: Sequence[OutageSubject]) -> list[OutageSubject]:
     """Drop the workloads without a Service from *subjects*, unless they stay down or take down a Service or quorum."""
     causes = {cause for subject, cause in outages.find_root_causes(subjects).items() if subject.kind != WORKLOAD}
     return [

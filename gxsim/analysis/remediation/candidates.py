@@ -9,7 +9,7 @@ import numpy as np
 
 from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.analysis.core.runner import SimulationStart
-from gxsim.analysis.outage.outages import QUORUM, OutageSubject, RunOutages
+from gxsim.analysis.outage.outages import QUORUM, OutageSubject, RunSubjects
 from gxsim.analysis.remediation.causes import NodeOutOfMemory, Preempted, find_displacement
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, plan_control_plane
 from gxsim.analysis.remediation.fixes import (
@@ -48,7 +48,7 @@ class FixCandidates:
 
     def __init__(
         self,
-        run: RunOutages,
+        run: RunSubjects,
         start: Callable[[], SimulationStart],
         workloads: Mapping[ObjectTarget, Workload],
         *,

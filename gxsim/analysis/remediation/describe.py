@@ -6,8 +6,8 @@ from dataclasses import replace
 from functools import cached_property
 from math import inf
 
-from gxsim.analysis.outage.impact import ImpactClass
-from gxsim.analysis.outage.outages import DOWNTIME_NOISE_S, QUORUM, RunOutages
+from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
+from gxsim.analysis.outage.outages import QUORUM, RunSubjects
 from gxsim.analysis.remediation.apply import ROLLOUT_FIELDS
 from gxsim.analysis.remediation.changes import Change, list_changes
 from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, plan_control_plane
@@ -66,7 +66,7 @@ CAVEATS = {
     FixKind.TOLERATE_TAINT: "check that its pods may use the tainted nodes",
     FixKind.UNCORDON: "check that the reason for the cordon is gone",
     FixKind.MOVE_VOLUME: "copy its data there first",
-    FixKind.FAST_EVICTION: "short node outages will also evict its pods",
+    FixKind.FAST_EVICTION: "short node outages will also evict the pods",
 }
 
 
@@ -140,7 +140,8 @@ class FixDescriber:
     ) -> Plan:
         """Return the plan that *trial* consists of, without its decisions."""
         for problem in problems:
-            problem.advice.change = replace(problem.advice.change, shared_names=self.shared_names)
+            advice = problem.advice
+            advice.change = replace(advice.change, shared_names=self.shared_names, is_needed=not advice.is_left_alone)
         fixes = trial.fixes[len(self.base.fixes) :]
         helped: dict[ObjectTarget | None, list[Advice]] = {}
         for advice in (problem.advice for problem in problems if problem.advice.fixes):
@@ -180,8 +181,8 @@ class FixDescriber:
         for problem in problems:
             advice = problem.advice
             is_dependent = advice.obstacle is not None and advice.obstacle.code is ObjectionCode.DEPENDENT
-            is_ended = advice in helped or (advice.after_s == 0 and set(advice.fixes) <= set(plan.fixes))
-            if not (is_dependent or is_ended or advice.is_proposed or advice.impact_class is ImpactClass.BACKGROUND):
+            is_ended = advice in helped or (advice.is_met_by(advice.after_s) and set(advice.fixes) <= set(plan.fixes))
+            if not (is_dependent or is_ended or advice.is_proposed or advice.is_left_alone):
                 groups.setdefault(advice.target.key if advice.target else advice.subject.name, []).append(problem)
         decisions = []
         for name, group in groups.items():
@@ -203,6 +204,7 @@ class FixDescriber:
         if not objections and advice.rejected:
             fixes, objection = next(iter(advice.rejected.items()))
             return Grounds((objection,), tried=self.phrase(fixes))
+        objections += filter(None, [problem.check_eviction()])
         workload = self.workloads.get(advice.target) if advice.target else None
         if workload is None and (owners := problem.candidates.run.workloads(advice.subject)):
             workload = next((other for other in self.cluster.workloads if other.full_key == owners[0]), None)
@@ -222,7 +224,7 @@ class FixDescriber:
             return "a standby"
         return LABELS[fix.kind].format(name=fix.target.name, argument=fix.argument, size=fix.size)
 
-    def _workload_caveats(self, problem: Problem, target: ObjectTarget, after: RunOutages | None) -> Iterator[str]:
+    def _workload_caveats(self, problem: Problem, target: ObjectTarget, after: RunSubjects | None) -> Iterator[str]:
         """Yield the preconditions and side effects of the fix for *target*. *after* is its run, if it has just one."""
         advice, candidates, workload = problem.advice, problem.candidates, self.workloads[target]
         state, subject, kinds = candidates.run.state, advice.subject, {fix.kind for fix in advice.fixes}
@@ -250,7 +252,7 @@ class FixDescriber:
             names = [f"{state.pod_names[pod]} on {state.nodes[node].name}" for pod, node in broken.items()]
             yield f"first repair {listed(names, 2)} (not Ready before the failure)"
 
-    def _control_plane_caveats(self, problem: Problem, trial: Trial, after: RunOutages | None) -> Iterator[str]:
+    def _control_plane_caveats(self, problem: Problem, trial: Trial, after: RunSubjects | None) -> Iterator[str]:
         """Yield the preconditions and side effects of a larger control plane, or why none helps."""
         advice, before, old = problem.advice, problem.candidates.run, ControlPlaneLayout.from_start(self.base.start)
         if not advice.fixes:
@@ -272,7 +274,7 @@ class FixDescriber:
         yield "the CPU and memory of the new control-plane components are not counted"
 
 
-def _control_plane_effects(before: RunOutages, after: RunOutages, trial: Trial) -> Iterator[str]:
+def _control_plane_effects(before: RunSubjects, after: RunSubjects, trial: Trial) -> Iterator[str]:
     """Yield what else changes in the run *after* the control plane has grown, apart from the workloads with fixes."""
     fixed = {(target.kind, target.namespace, target.name) for target in group_by_workload(trial.fixes)}
     shorter = (

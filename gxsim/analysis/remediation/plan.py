@@ -10,7 +10,8 @@ from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import OutageSubject
 from gxsim.analysis.remediation.changes import Change
 from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import Fixes, Objection
+from gxsim.analysis.remediation.fixes import Fixes, Objection, ObjectionCode
+from gxsim.analysis.targets.suite import Target
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.table import TypedCell
@@ -30,6 +31,7 @@ class FixCell(TypedCell):
     shared_names: frozenset[str] = field(default=frozenset(), compare=False)  # those that several namespaces use
     changes: tuple[Change, ...] = ()
     grounds: Grounds | None = None
+    is_needed: bool = True  # False if the outage is left alone
 
     def short_name(self, key: str) -> str:
         """Return the *key* of a workload or Service without its namespace, unless that is needed to identify it."""
@@ -53,6 +55,8 @@ class Advice:
         it is permanent, and None if the failure was only screened.
     target
         The workload to change. None for the control plane, or if there is none.
+    goal
+        The recovery target to meet. Without one, a fix aims at no downtime.
     is_tried
         Whether candidates were simulated. If not, any *fixes* are only proposed, and are no step of the Plan.
     fixes, rejected, obstacle
@@ -69,6 +73,7 @@ class Advice:
     impact_class: ImpactClass
     after_s: float | None = None
     target: ObjectTarget | None = None
+    goal: Target | None = None
     is_tried: bool = False
     fixes: Fixes = ()
     rejected: dict[Fixes, Objection] = field(default_factory=dict)
@@ -77,6 +82,15 @@ class Advice:
     options: str = ""
     tried: str = ""  # ``rejected`` in words
     caveats: tuple[str, ...] = ()
+
+    @property
+    def is_left_alone(self) -> bool:
+        """True if the outage is met, accepted or a pause of background software."""
+        return self.obstacle is not None and self.obstacle.code in (ObjectionCode.SETTLED, ObjectionCode.BACKGROUND)
+
+    def is_met_by(self, downtime_s: float | None) -> bool:
+        """Return True if *downtime_s* leaves nothing to fix."""
+        return downtime_s == 0 or bool(self.goal and downtime_s and self.goal.allows(downtime_s))
 
     @property
     def is_proposed(self) -> bool:
@@ -125,6 +139,10 @@ class Standing(NamedTuple):
     zones: int
     simulated_nodes: int  # the others were screened on the dependency graph
     paused_services: tuple[str, ...] = ()  # those of background software, which a node failure takes down too
+    failing_applications: tuple[str, ...] = ()  # those that miss a target, or have none and go down with a node
+    undecided_applications: tuple[str, ...] = ()  # others that may miss one
+    applications: int = 0
+    has_targets: bool = False
 
 
 class Verification(NamedTuple):

@@ -10,7 +10,7 @@ If the trials exceed the work budget, as after a zone failure in a large cluster
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 from itertools import chain, dropwhile, takewhile
@@ -18,7 +18,8 @@ from math import inf
 from typing import NamedTuple
 
 from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
-from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, QUORUM
+from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
+from gxsim.analysis.outage.outages import API, QUORUM
 from gxsim.analysis.remediation.describe import FixDescriber
 from gxsim.analysis.remediation.fixes import (
     IN_PLACE_FIXES,
@@ -48,10 +49,11 @@ LACK_OF_CAPACITY = frozenset({ObjectionCode.PREEMPTS, ObjectionCode.USES_HEADROO
 
 
 class Candidate(NamedTuple):
-    """*fixes* that are meant to end *problem*."""
+    """*fixes* that are meant to end *problem*. One that *has_substitute* gives way to that rather than get a node."""
 
     fixes: Fixes
     problem: Problem
+    has_substitute: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -103,7 +105,8 @@ class _Task:
     def threshold_s(self, advice: Advice) -> float:
         """Return the downtime of *advice* below which a candidate counts as a gain."""
         down_s = inf if advice.downtime_s is None else advice.downtime_s
-        return self.to_beat_s.get(advice, max(down_s - DOWNTIME_NOISE_S, down_s / 2))
+        limit_s = min(down_s, advice.goal.limit_s) if advice.goal else 0.0
+        return max(limit_s, self.to_beat_s.get(advice, max(down_s - DOWNTIME_NOISE_S, down_s / 2)))
 
 
 class _Setback(NamedTuple):
@@ -132,11 +135,13 @@ class Planner:
     guard
         Further simulations that the patches must not make worse.
     shortens
-        Accept fixes that only shorten an outage, such as faster eviction.
+        Accept fixes that only shorten an outage, such as faster eviction, even if it has no target.
     simulates_decisions
         Also measure the fixes that have no patch, such as a standby, on top of the plan.
     most
         Change at most this many workloads.
+    unscalable
+        The workloads whose source takes no second replica or spread. They try faster eviction first.
     """
 
     def __init__(
@@ -149,10 +154,11 @@ class Planner:
         shortens: bool = True,
         simulates_decisions: bool = True,
         most: int | None = None,
+        unscalable: Collection[ObjectTarget] = (),
     ):
         self.base, self.scope, self.budget, self.guard = base, scope, budget, guard
         self.shortens, self.simulates_decisions, self.most = shortens, simulates_decisions, most
-        self.describer = FixDescriber(base)
+        self.describer, self.unscalable = FixDescriber(base), unscalable
         self._trial: Callable[[Fixes], Trial] = lru_cache(maxsize=3)(self._roll_out)
         self._settled: list[_Task] = []  # the tasks that every further trial includes
 
@@ -201,7 +207,8 @@ class Planner:
             if is_harmful or not TOO_WEAK.issuperset(rejected.values()):
                 continue
             for problem in task.problems:
-                advice, proposals = problem.advice, filter(self.describer.has_patches, problem.routine_fixes())
+                advice = problem.advice
+                proposals = [*filter(self.describer.has_patches, problem.routine_fixes()), *problem.faster_eviction()]
                 advice.fixes = next((fixes for fixes in proposals if fixes not in rejected), ())
                 if advice.fixes:
                     advice.is_tried, advice.obstacle, advice.after_s = False, None, None
@@ -217,28 +224,33 @@ class Planner:
 
     def _start(self, task: _Task, candidates: Iterable[Candidate]) -> None:
         """Queue the *candidates* that *task* has not tried for the same kind of failure."""
-        seen = set[tuple[Fixes, str]]()
+        seen = set[tuple[Fixes, str, bool]]()
 
         def is_new(candidate: Candidate) -> bool:
-            key = candidate.fixes, candidate.problem.advice.failure.kind
+            key = candidate.fixes, candidate.problem.advice.failure.kind, candidate.has_substitute
             was_seen = key in seen or (candidate.fixes in rejected)
             seen.add(key)
-            return not was_seen and (self.shortens or candidate.fixes[-1].kind != FixKind.FAST_EVICTION)
+            may_shorten = self.shortens or candidate.problem.advice.goal is not None
+            return not was_seen and (may_shorten or candidate.fixes[-1].kind != FixKind.FAST_EVICTION)
 
         rejected = set(task.rejected)
         task.queue = filter(is_new, candidates)
         task.advance()
 
     def _patch_candidates(self, task: _Task) -> Iterator[Candidate]:
-        """Yield the candidates of *task* that consist of patches and nodes."""
+        """Yield the candidates of *task* that consist of patches and nodes.
+
+        Under a target, redundancy on the present nodes comes first, then faster eviction, and only then a new node.
+        """
         for problem in task.problems:
-            if isinstance(self.scope, AllFailures):
-                proposals = filter(self.describer.has_patches, problem.routine_fixes())
-                yield from (Candidate(fixes, problem) for fixes in proposals)
-            else:
-                yield from (
-                    Candidate(fixes, problem) for fixes in takewhile(self.describer.has_patches, problem.all_fixes())
-                )
+            routine = list(filter(self.describer.has_patches, problem.routine_fixes()))
+            if substitutes := problem.faster_eviction():
+                first = [] if task.target in self.unscalable else routine[:1]
+                yield from (Candidate(fixes, problem, has_substitute=True) for fixes in first)
+                yield from (Candidate(fixes, problem) for fixes in substitutes)
+            is_sweep = isinstance(self.scope, AllFailures)
+            for fixes in routine if is_sweep else takewhile(self.describer.has_patches, problem.all_fixes()):
+                yield Candidate(fixes, problem)
 
     def _other_candidates(self, task: _Task) -> Iterator[Candidate]:
         """Yield the remaining candidates of *task*, which a person has to decide on."""
@@ -284,6 +296,10 @@ class Planner:
             if setback is None:
                 if not self._seek_better(trial, active):
                     return self._drop_spare_nodes(trial, active, checks)
+            elif yielding := _find_yielding(setback, active):
+                for task in yielding:
+                    task.rejected[task.fixes] = setback.harm or setback.objections[task]
+                    task.advance()
             elif not self._add_node(setback, active, checks[stage]):
                 for task, objection in (setback.objections or self._blame(setback, active, checks[stage])).items():
                     task.rejected[task.fixes] = objection
@@ -303,7 +319,8 @@ class Planner:
             if task.fallback:
                 task.rejected[(*task.fallback[1], *task.fallback[0].fixes)] = Objection(ObjectionCode.LESS_GAIN)
             # More members never shorten the leader election that remains.
-            if task.target and any(remaining_s.values()) and self._can_retry:
+            is_met = all(advice.is_met_by(down_s) for advice, down_s in remaining_s.items())
+            if task.target and not is_met and self._can_retry:
                 task.fallback, before = (task.current, task.nodes), task.fixes
                 task.to_beat_s = {advice: down_s - DOWNTIME_NOISE_S for advice, down_s in remaining_s.items()}
                 task.advance()
@@ -430,6 +447,9 @@ class Planner:
         downtimes_s = {advice: self._direct_downtime_s(trial, advice) for advice in task.goals}
         if all(down_s >= task.threshold_s(advice) for advice, down_s in downtimes_s.items()):
             return Objection(ObjectionCode.NO_GAIN)
+        is_missed = all(advice.goal and not advice.is_met_by(down_s) for advice, down_s in downtimes_s.items())
+        if is_missed and task.fixes[-1].kind == FixKind.FAST_EVICTION:  # then it is not worth its side effect
+            return Objection(ObjectionCode.STILL_TOO_LONG)
         return None if downtimes_s.get(task.current.problem.advice) else _check_moved_risk(trial, task.current)
 
     def _check_harm(self, scope: Scope, trial: Trial, tasks: Sequence[_Task]) -> _Setback | None:
@@ -508,6 +528,12 @@ def _first_setback(checks: Sequence[Check], trial: Trial, tasks: Sequence[_Task]
         if setback := check(trial, tasks):
             return stage, setback
     return len(checks), None
+
+
+def _find_yielding(setback: _Setback, tasks: Sequence[_Task]) -> list[_Task]:
+    """Return the tasks that answer *setback* with their substitute. For joint harm, that is the less critical half."""
+    able = [task for task in setback.objections or tasks if task.current and task.current.has_substitute]
+    return able if setback.objections else able[len(able) // 2 :]
 
 
 def _check_confinement(trial: Trial, problem: Problem) -> Objection | None:

@@ -3,11 +3,10 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from gxsim.analysis.outage.impact import ImpactClass
-from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject, RunOutages
+from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject, RunSubjects
 from gxsim.analysis.remediation.candidates import FixCandidates
 from gxsim.analysis.remediation.causes import Preempted
-from gxsim.analysis.remediation.fixes import Fix, Fixes, FixKind, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import TOLERATION_S, Fix, Fixes, FixKind, Objection, ObjectionCode
 from gxsim.analysis.remediation.plan import Advice
 from gxsim.analysis.remediation.propose import list_maximums
 from gxsim.analysis.remediation.safety import check_fixes, list_single_pod_objections
@@ -41,6 +40,24 @@ class Problem:
             yield from self._filter(_raise_maximum(self.overload, target))
         elif target:
             yield from self._filter(self.candidates.routine(self.advice.subject, target))
+
+    def faster_eviction(self) -> list[Fixes]:
+        """List the shorter toleration if it is safe, and if the outage has a target that it could meet."""
+        advice = self.advice
+        if self.overload or not (advice.target and advice.goal and advice.goal.limit_s > TOLERATION_S):
+            return []
+        return list(self._filter(self.candidates.faster_eviction(advice.subject, advice.target)))
+
+    def check_eviction(self) -> Objection | None:
+        """Return why faster eviction does not meet the target of the outage, if it has one."""
+        advice, run = self.advice, self.candidates.run
+        if self.overload or not (advice.target and advice.goal):
+            return None
+        for fixes in self.candidates.faster_eviction(advice.subject, advice.target):
+            if fixes in advice.rejected:
+                return Objection(ObjectionCode.EVICTION_FAILS, str(advice.rejected[fixes]))
+            return check_fixes(run.state, run.health.model, fixes, self.pod)
+        return None
 
     def all_fixes(self) -> Iterator[Fixes]:
         """Yield all safe fixes, best first, including those that need judgement or only shorten the outage."""
@@ -102,8 +119,6 @@ def diagnose(advice: Advice, candidates: FixCandidates, dependency: str = "") ->
         workload = candidates.workloads[advice.target]
         if denial := pod_security_denial(run.state.cluster, workload.template, workload.full_key):
             advice.obstacle = Objection(ObjectionCode.POD_SECURITY, denial.rule_name)
-        elif advice.impact_class is ImpactClass.BACKGROUND:
-            advice.obstacle = Objection(ObjectionCode.BACKGROUND)
     else:
         advice.obstacle = _explain_missing_workload(run, subject)
     return problem
@@ -127,7 +142,7 @@ def _pods_by_workload(candidates: FixCandidates, subject: OutageSubject) -> dict
     return {target: pod for target, pod in pods.items() if target in candidates.workloads}
 
 
-def _explain_missing_workload(run: RunOutages, subject: OutageSubject) -> Objection:
+def _explain_missing_workload(run: RunSubjects, subject: OutageSubject) -> Objection:
     """Explain why *subject* has no replicated workload that a fix could change."""
     state, pods = run.state, [*run.nodes_before(subject), *run.pods[subject]]
     if not pods:

@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.analysis.core.runner import RunSpec, SimulationStart
-from gxsim.analysis.outage.outages import DOWNTIME_NOISE_S, OutageSubject, RunOutages
+from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
+from gxsim.analysis.outage.outages import OutageSubject, RunSubjects
 from gxsim.analysis.placement.unschedulable import why_no_node_fits
 from gxsim.analysis.remediation.safety import check_recovery, find_backup
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
@@ -96,7 +97,7 @@ class Risks(Joined):
 
 
 def recovery_actions_table(
-    before: RunOutages, subjects: Sequence[OutageSubject], start_of: Callable[[], SimulationStart], spec: RunSpec
+    before: RunSubjects, subjects: Sequence[OutageSubject], start_of: Callable[[], SimulationStart], spec: RunSpec
 ) -> Table:
     """Simulate and tabulate the recovery actions for the *subjects* with pods on NotReady nodes.
 
@@ -131,7 +132,7 @@ def recovery_actions_table(
 
     def simulate(action: str, targets: Mapping[OutageSubject, StrandedPods]) -> dict[OutageSubject, dict[str, Any]]:
         """Apply *action* to all *targets* in one run, and return the table row of each."""
-        after = RunOutages.simulate(
+        after = RunSubjects.simulate(
             start, spec, before.from_s, _action_faults(action, before, _merge_pods(targets), at_s)
         )
         worse = [f"it is worse for {listed(names, 2)}"] if (names := after.worse_than(before)) else []
@@ -186,7 +187,7 @@ def recovery_actions_table(
 
 
 def _find_misfit(
-    start: SimulationStart, after: RunOutages, subject: OutageSubject, stranded: StrandedPods
+    start: SimulationStart, after: RunSubjects, subject: OutageSubject, stranded: StrandedPods
 ) -> Reason | None:
     """Return why no node fits a pod of *subject* that is still Pending at the end of the run *after* an action.
 
@@ -203,7 +204,7 @@ def taint_command(node: str) -> list[str]:
     return ["kubectl", "taint", "node", node, f"{OUT_OF_SERVICE_KEY}={TAINT_VALUE}:NoExecute"]
 
 
-def find_failed_hosts(outages: RunOutages, subject: OutageSubject) -> set[int]:
+def find_failed_hosts(outages: RunSubjects, subject: OutageSubject) -> set[int]:
     """Return the rows of the nodes that are NotReady in the input and that host, or pin, a pod of *subject*."""
     state, timeline, rows = outages.state, outages.timeline, set[int]()
     not_ready = {row for row, node in enumerate(state.nodes) if not node.ready}
@@ -217,14 +218,14 @@ def find_failed_hosts(outages: RunOutages, subject: OutageSubject) -> set[int]:
     return rows
 
 
-def is_stranded(outages: RunOutages, subject: OutageSubject) -> bool:
+def is_stranded(outages: RunSubjects, subject: OutageSubject) -> bool:
     """Return True if a pod of *subject* is on a NotReady node at time 0."""
     timeline, pods = outages.timeline, outages.pods[subject]
     exists, nodes = (timeline.at(name, 0.0)[pods] for name in ("pod_exists", "pod_node"))
     return bool((timeline.at("node_ready", 0.0)[nodes[(exists > 0) & (nodes != PENDING)]] != READY).any())
 
 
-def _find_stranded(outages: RunOutages, subject: OutageSubject) -> StrandedPods | None:
+def _find_stranded(outages: RunSubjects, subject: OutageSubject) -> StrandedPods | None:
     """Find the pods of *subject* whose nodes are NotReady during its outage. Return None if there are none."""
     if subject not in outages.series:
         return None
@@ -271,7 +272,7 @@ def _best_action(rows: Sequence[dict[str, Any]]) -> dict[str, Any] | None:
     return best
 
 
-def _slowest_backup(outages: RunOutages, stranded: StrandedPods) -> Backup | None:
+def _slowest_backup(outages: RunSubjects, stranded: StrandedPods) -> Backup | None:
     """Return the backup of these pods that takes longest to restore."""
     workloads = (outages.state.owners[pod_top_owner(outages.state, pod)].workload for pod in stranded.pods)
     backups = (find_backup(outages.health.model, workload) for workload in workloads)
@@ -316,7 +317,7 @@ def _volumes(state: ClusterState, pod: int) -> list[Volume | None]:
     return [input_volumes.get(claim.volume) if claim else None for claim in claims]
 
 
-def _taint_fault(before: RunOutages, node: int, at_s: float) -> Fault:
+def _taint_fault(before: RunSubjects, node: int, at_s: float) -> Fault:
     """Build the fault that keeps the out-of-service taint on *node* from *at_s* until it is Ready again."""
     times_s, conditions = before.timeline.changes("node_ready").for_row(node)
     ready_s, name = times_s[(times_s > at_s) & (conditions == READY)], before.state.nodes[node].name
@@ -331,7 +332,7 @@ def _taint_fault(before: RunOutages, node: int, at_s: float) -> Fault:
     )
 
 
-def _action_faults(action: str, before: RunOutages, pods: Mapping[int, int], at_s: float) -> list[Fault]:
+def _action_faults(action: str, before: RunSubjects, pods: Mapping[int, int], at_s: float) -> list[Fault]:
     """Build the faults that simulate *action* on *pods* (pod row to node row) at *at_s*."""
     if action == TAINT:
         return [_taint_fault(before, node, at_s) for node in sorted(set(pods.values()))]

@@ -15,8 +15,9 @@ from gxsim.analysis.core.reschedule import is_reschedulable, pending_reason, pod
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
+from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, OutageSubject, RunOutages
+from gxsim.analysis.outage.outages import API, OutageSubject, RunSubjects
 from gxsim.analysis.outage.overloads import overload_impacts
 from gxsim.analysis.placement.starved_pods import describe_new_attach_errors, find_cpu_shortages
 from gxsim.kube.scheduler import Framework
@@ -61,26 +62,26 @@ class Resilience:
         self.nodes = [state.nodes[row] for row in np.flatnonzero(state.node_exists & (state.node_ready == READY))]
         zones = sorted({node_location(node, "Zone") for node in self.nodes} - {""})
         self.zones = zones if zones[1:] or had_zones else []
-        self._outages: dict[FailureKey, RunOutages] = {}
+        self._outages: dict[FailureKey, RunSubjects] = {}
         self._caused: dict[FailureKey, dict[OutageSubject, float]] = {}
 
     def after_change(self, start: SimulationStart, also: Collection[str] = ()) -> Resilience:
         """Return the Resilience of the changed cluster at *start*, for the same failures plus the nodes in *also*."""
         return Resilience(start, self.most, [*self.simulated_nodes, *also], had_zones=bool(self.zones))
 
-    def outages(self, failure: FailureKey) -> RunOutages:
+    def outages(self, failure: FailureKey) -> RunSubjects:
         """Return the outages in *failure*, simulating it on first use."""
         if failure not in self._outages:
             health = self.sweep.baseline if failure == BASELINE else self.sweep.simulate(self._failures_by_key[failure])
-            self._outages[failure] = RunOutages(health, BEGIN_S, self.sweep.baseline)
+            self._outages[failure] = RunSubjects(health, BEGIN_S, self.sweep.baseline)
         return self._outages[failure]
 
-    def drain(self, node: str) -> RunOutages:
+    def drain(self, node: str) -> RunSubjects:
         """Simulate a drain of *node* that is not uncordoned. The result is not cached."""
         fault = Fault(
             name="drain", kind="NodeChaos", action="node-drain", selector=FaultSelector(nodes=(node,)), at_s=BEGIN_S
         )
-        return RunOutages(self.sweep.run([fault], DRAIN_HORIZON_S), BEGIN_S, self.sweep.baseline)
+        return RunSubjects(self.sweep.run([fault], DRAIN_HORIZON_S), BEGIN_S, self.sweep.baseline)
 
     @cached_property
     def screened(self) -> dict[FailureKey, list[OutageSubject]]:

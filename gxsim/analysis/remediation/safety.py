@@ -28,6 +28,7 @@ from gxsim.kube.kubelet.node_local_data import (
     NON_PERSISTENT_SOURCES,
     data_directories,
     empty_dirs,
+    has_persistent_data,
     host_paths,
 )
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
@@ -43,7 +44,7 @@ from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.nested_fields import text_at
 
 if TYPE_CHECKING:  # commands that only propose fixes do not load the simulator
-    from gxsim.analysis.outage.outages import RunOutages
+    from gxsim.analysis.outage.outages import RunSubjects
 
 NEEDS_REPLICATION = (
     ObjectionCode.LOCAL_DATA,
@@ -140,7 +141,10 @@ def _check_early_replacement(state: ClusterState, workload: Workload, pod: int) 
     for name in shared_volumes(workload) if workload.replicas < 2 else ():
         if _allows_many_nodes(state, workload, name) or not _is_attached(state, workload, name):
             return Objection(ObjectionCode.TWO_WRITERS, name)
-    return _check_ephemeral_data(state, pod)
+    for objection in () if has_persistent_data(state, pod) else list_software_objections(state.cluster, workload):
+        if objection.code is ObjectionCode.MAY_BE_STORE:
+            return objection
+    return None if is_declared_redundant(state.cluster, workload) else _check_ephemeral_data(state, pod)
 
 
 def check_growth(state: ClusterState, pod: int) -> Objection | None:
@@ -158,7 +162,7 @@ def check_growth(state: ClusterState, pod: int) -> Objection | None:
     return None
 
 
-def check_recovery(run: "RunOutages", pods: Mapping[int, int], at_s: float, *, deletes_data: bool) -> Objection | None:
+def check_recovery(run: "RunSubjects", pods: Mapping[int, int], at_s: float, *, deletes_data: bool) -> Objection | None:
     """Reject forcing *pods* off their nodes at *at_s* if that risks two writers, or data that no backup holds."""
     state, timeline = run.state, run.timeline
     for node in sorted(run.faulted_nodes(FaultEffect.CUTS_OFF, FaultEffect.STOPS_COMPONENTS) & set(pods.values())):

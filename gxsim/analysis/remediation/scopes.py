@@ -4,36 +4,41 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cache, cached_property, lru_cache
-from math import inf
 from typing import Protocol
 
 import numpy as np
 
-from gxsim.analysis.core.failures import FailureKey
+from gxsim.analysis.core.failures import BEGIN_S, Failure, FailureKey
 from gxsim.analysis.core.reschedule import belongs_to_node
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.work_budget import count_work
 from gxsim.analysis.outage.damage import add_failing_callers
-from gxsim.analysis.outage.impact import ImpactClass
+from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.outage.outages import API, QUORUM, WORKLOAD, OutageSubject, RunOutages
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.outages import API, QUORUM, WORKLOAD, OutageSubject, RunSubjects
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S
 from gxsim.analysis.remediation.candidates import FixCandidates
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, replicated_workloads
+from gxsim.analysis.remediation.goals import Goals, summarise_standing
+from gxsim.analysis.remediation.outcomes import NODE, ZONE, Outcomes, list_harm
 from gxsim.analysis.remediation.plan import Advice, Standing
 from gxsim.analysis.remediation.problems import OVERLOAD, Problem, diagnose
-from gxsim.analysis.remediation.resilience import BASELINE, NODE, ZONE, Resilience
 from gxsim.analysis.remediation.trial import Trial
 from gxsim.kube.state import pod_workload_key
 from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.simulation.dependencies.graph import SERVICE, Vertex
+from gxsim.model.spec.fault import Fault, FaultSelector
+from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.util.units import listed
 
 STALLED_S = 900.0  # a drain that takes this much longer is assumed to have waited for a timeout
 LONG_OUTAGE_S = 300.0  # assumed: more than a pod takes to restart elsewhere
+DRAIN_HORIZON_S = 900.0  # assumed: what is still down or not evicted by then waits for a person
 ASKED = FailureKey("", "")  # the failure of a OneRun
 
 
@@ -68,19 +73,20 @@ class OneRun:
     def __init__(
         self,
         base: Trial,
-        before: RunOutages,
+        before: RunSubjects,
         subjects: Sequence[OutageSubject],
         rerun: Callable[[SimulationStart], Health],
         classifier: ImpactClassifier,
+        goals: Goals,
         *,
         is_zonal: bool = False,
         is_upgrade: bool = False,
     ):
-        self.before, self.subjects, self.classifier = before, subjects, classifier
+        self.before, self.subjects, self.classifier, self.goals = before, subjects, classifier, goals
         self.work, workloads = count_work(before.timeline), replicated_workloads(before.state.cluster)
         self.candidates = FixCandidates(before, lambda: base.start, workloads, is_zonal=is_zonal, is_upgrade=is_upgrade)
-        self.simulate: Callable[[Trial], RunOutages] = lru_cache(maxsize=2)(
-            lambda trial: RunOutages(rerun(trial.start), before.from_s)
+        self.simulate: Callable[[Trial], RunSubjects] = lru_cache(maxsize=2)(
+            lambda trial: RunSubjects(ObservedRun(trial.start, rerun(trial.start), before.from_s))
         )
 
     def check_input(self, trial: Trial) -> None:
@@ -104,6 +110,7 @@ class OneRun:
                 subject=subject, failure=ASKED, downtime_s=_downtime_s(before, subject), impact_class=impact_class
             )
             problems.append(diagnose(advice, self.candidates, _name_dependency(before, subject, causes.get(subject))))
+            self.goals.assign(advice, before.vertex(subject))
         return sorted(problems, key=lambda problem: -problem.advice.impact_class)
 
     def downtime_s(self, trial: Trial, advice: Advice, *, is_direct: bool) -> float:
@@ -131,24 +138,21 @@ class OneRun:
 class AllFailures:
     """The outages in *namespace* that single node and zone failures cause in *before*. Drains must not get worse."""
 
-    def __init__(self, before: Resilience, namespace: str = ""):
+    def __init__(self, before: Outcomes, namespace: str = ""):
         self.before, self.namespace, self.classifier = before, namespace, before.sweep.classifier
-        self.simulate: Callable[[Trial], Resilience] = lru_cache(maxsize=2)(self._sweep)
+        self.simulate: Callable[[Trial], Outcomes] = lru_cache(maxsize=2)(self._sweep)
         self._stranded_before: dict[str, set[str]] = {}
 
     @cached_property
     def work(self) -> int:
-        return sum(count_work(self.before.outages(failure).timeline) for failure in self.before.failures)
+        damages = (*self.before.damages(NODE), *self.before.damages(ZONE))
+        return sum(self.before.sweep.estimate_work(damage.failure) for damage in damages if damage.is_simulated)
 
     def check_input(self, trial: Trial) -> None:
         self.simulate(trial)  # only rolls it out; the runs follow on first use
 
-    def _sweep(self, trial: Trial) -> Resilience:
-        if trial.start is self.before.start:
-            return self.before
-        known = self.before.start.state.node_index
-        added = [node.name for node in trial.start.state.nodes if node.name not in known]
-        return self.before.after_change(trial.start, added[:1] if self.before.screened else added)
+    def _sweep(self, trial: Trial) -> Outcomes:
+        return self.before if trial.start is self.before.start else self.before.after_change(trial.start)
 
     def list_problems(self) -> list[Problem]:
         """Return one problem per subject and kind of failure.
@@ -156,7 +160,7 @@ class AllFailures:
         The impact class decides the order. Then root causes come first, node failures before zone failures, and then
         the subjects with more hosts, more minutes of downtime and more dependent Services.
         """
-        baseline = self.before.outages(BASELINE)
+        baseline = self.before.baseline
 
         def severity(problem: Problem) -> tuple[float, ...]:
             advice = problem.advice
@@ -167,7 +171,7 @@ class AllFailures:
             is_api = advice.subject == API
             return advice.impact_class, is_direct, advice.failure.kind == NODE, hosts, minutes, is_api, callers
 
-        problems = sorted([*self._list_outages(), *self._list_overloads()], key=lambda problem: problem.advice.subject)
+        problems = sorted(self._diagnose_all(), key=lambda problem: problem.advice.subject)
         return sorted(problems, key=severity, reverse=True)
 
     def count_callers(self, subjects: Collection[OutageSubject]) -> int:
@@ -179,81 +183,99 @@ class AllFailures:
         """Return True if *subject* is in the namespace. Without one, even the API server is."""
         return not self.namespace or (subject != API and is_in_namespace(subject.name, self.namespace))
 
-    def _list_outages(self) -> Iterator[Problem]:
-        before, baseline = self.before, self.before.outages(BASELINE)
-        worst = _find_worst(before)
-        causes = lru_cache(maxsize=None)(lambda run: run.find_root_causes(list(run.by_subject)))
-        for (subject, _), (failure, is_direct) in worst.items():
-            is_screened = failure in before.screened
-            run = baseline if is_screened else before.outages(failure)
-            if not self.is_in_scope(subject) or (subject != API and run.is_implied(subject)):
-                continue
-            advice = Advice(
-                subject=subject,
-                failure=failure,
-                downtime_s=None if is_screened else _downtime_s(run, subject),
-                impact_class=run.impact_class(subject, self.classifier),
-            )
-            cause = None if is_direct else causes(run).get(subject)
-            dependency = "" if is_direct else (cause.name if cause else "a dependency")
-            yield diagnose(advice, self._candidates(failure), dependency)
+    def _diagnose_all(self) -> Iterator[Problem]:
+        """Yield the problems with their goals. Once a team has targets, zones count only where one names them."""
+        assessment = self.before.assess()
+        judgements = [judgement for failure in assessment.failures for judgement in failure.judgements]
+        for_nodes = Goals(item for item in judgements if item.failure is Disruption.NODE)
+        zonal = [item for item in judgements if item.failure is Disruption.ZONE]
+        if self.before.suite.relaxes:
+            zonal = list(filter(assessment.counts, zonal))
+        else:  # a fix that was declined must not return for the sake of a zone
+            declined = {ObjectRef(*vertex) for vertex in for_nodes.accepted}
+            zonal = [item for item in zonal if declined.isdisjoint((item.impact.object, item.impact.dependency))]
+        for kind, goals in ((NODE, for_nodes), (ZONE, Goals(zonal))):
+            for vertex, impacts in self.before.impacts(kind).items():
+                for problem in filter(None, (self._diagnose_outage(vertex, impacts), self._diagnose_overload(impacts))):
+                    goals.assign(problem.advice, vertex)
+                    yield problem
 
-    def _list_overloads(self) -> Iterator[Problem]:
-        for (name, _), (overload, failure) in self.before.overloads.items():
-            workload = overload.workload
-            full_key = workload.kind, workload.namespace, workload.name
-            target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
-            subject, candidates = OutageSubject(OVERLOAD, name), self._candidates(failure)
-            if target in candidates.workloads and self.is_in_scope(subject):
-                state = candidates.run.state
-                owners = pods_by_top_owner(state).items()
-                pod = next(pods[0] for row, pods in owners if state.owners[row].full_key == full_key)
-                advice = Advice(
-                    subject=subject,
-                    failure=failure,
-                    downtime_s=overload.duration_s,
-                    impact_class=self.classifier.classify(Vertex(*full_key)),
-                    target=target,
-                )
-                yield Problem(advice, candidates, pod, overload)
+    def _diagnose_outage(self, vertex: Vertex, impacts: Sequence[tuple[Impact, Failure]]) -> Problem | None:
+        """Diagnose the worst outage of *vertex*.
+
+        One that hits its own pods comes first, because a longer one of a dependency or after a preemption would hide it.
+        """
+        before, outages = self.before, [entry for entry in impacts if entry[0].is_down]
+        subject = API if vertex == CONTROL_PLANE else before.baseline.by_vertex.get(vertex)
+        if not (outages and subject and self.is_in_scope(subject)):
+            return None
+
+        def rank(entry: tuple[Impact, Failure]) -> tuple[bool, bool, float]:
+            is_direct = _is_direct(before, subject, *entry)
+            return is_direct, _takes_its_pods(before, subject, entry[1]), _duration_s(entry[0]) or 0.0
+
+        impact, failure = max(outages, key=rank)
+        run = before.run_of(failure)
+        if subject != API and (subject not in run.pods or run.is_implied(subject)):
+            return None
+        advice = Advice(
+            subject=subject, failure=failure.key, downtime_s=_duration_s(impact), impact_class=impact.impact_class
+        )
+        dependency = "" if _is_direct(before, subject, impact, failure) else str(impact.dependency or "a dependency")
+        return diagnose(advice, self._candidates(failure), dependency)
+
+    def _diagnose_overload(self, impacts: Sequence[tuple[Impact, Failure]]) -> Problem | None:
+        overloads = [entry for entry in impacts if entry[0].is_overload]
+        if not overloads:
+            return None
+        impact, failure = max(overloads, key=lambda entry: entry[0].downtime_s or 0.0)
+        target = ObjectTarget(kind=impact.object.kind, name=impact.object.name, namespace=impact.object.namespace)
+        subject, candidates = OutageSubject(OVERLOAD, impact.name), self._candidates(failure)
+        if target not in candidates.workloads or not self.is_in_scope(subject):
+            return None
+        state = candidates.run.state
+        pod = next(
+            pods[0] for row, pods in pods_by_top_owner(state).items() if state.owners[row].full_key == impact.vertex
+        )
+        advice = Advice(
+            subject=subject,
+            failure=failure.key,
+            downtime_s=impact.downtime_s,
+            impact_class=impact.impact_class,
+            target=target,
+        )
+        return Problem(advice, candidates, pod, impact.details["overload"])
 
     @cached_property
-    def _candidates(self) -> Callable[[FailureKey], FixCandidates]:
+    def _candidates(self) -> Callable[[Failure], FixCandidates]:
         before, workloads = self.before, replicated_workloads(self.before.start.state.cluster)
 
         @cache
-        def for_failure(failure: FailureKey) -> FixCandidates:
-            run = before.outages(BASELINE if failure in before.screened else failure)
-            is_zonal = failure.kind == ZONE
-            return FixCandidates(run, lambda: before.start, workloads, is_zonal=is_zonal, failed=before.rows(failure))
+        def for_failure(failure: Failure) -> FixCandidates:
+            run, is_zonal = before.run_of(failure), failure.kind == ZONE
+            return FixCandidates(run, lambda: before.start, workloads, is_zonal=is_zonal, failed=failure.nodes)
 
         return for_failure
 
     def downtime_s(self, trial: Trial, advice: Advice, *, is_direct: bool) -> float | None:
-        after, subject, kind = self.simulate(trial), advice.subject, advice.failure.kind
-        if subject.kind == OVERLOAD:
-            worst = after.overloads.get((subject.name, kind))
-            return worst[0].duration_s if worst else 0.0
-        if kind == NODE and subject in after.screened_subjects:
-            failures = after.screened_subjects[subject]
-            if not is_direct or any(_takes_its_pods(after, subject, failure) for failure in failures):
-                return None
-        simulated = (failure for failure in after.failures if failure.kind == kind)
-        runs = (after.outages(failure) for failure in simulated if subject in after.caused(failure))
-        return max((_downtime_s(run, subject, is_direct=is_direct) for run in runs), default=0.0)
+        after, subject = self.simulate(trial), advice.subject
+        impacts = after.impacts(advice.failure.kind)
+        if subject.kind == OVERLOAD and (target := advice.target):
+            own = impacts.get(Vertex(target.kind, target.namespace, target.name), ())
+            return max((impact.downtime_s or 0.0 for impact, _ in own if impact.is_overload), default=0.0)
+        downtimes_s = [
+            _duration_s(impact)
+            for impact, failure in impacts.get(self.before.baseline.vertex(subject), ())
+            if impact.is_down and (not is_direct or _is_direct(after, subject, impact, failure))
+        ]
+        return None if None in downtimes_s else max(filter(None, downtimes_s), default=0.0)
 
     def list_harm(self, trial: Trial, fixed: Collection[str]) -> list[Objection]:
         after = self.simulate(trial)
-        harm = list(self.before.list_regressions(after, fixed, self._guarded_kinds)) or list(self._list_drains(after))
+        harm = list(list_harm(self.before, after, fixed)) or list(self._list_drains(after))
         return [Objection(ObjectionCode.HARMFUL, text) for text in harm]
 
-    @cached_property
-    def _guarded_kinds(self) -> tuple[str, ...]:
-        """The kinds of failure that must not get worse. If a zone's pods do not all fit, the losers are random."""
-        zones = (failure for failure in self.before.failures if failure.kind == ZONE)
-        return (NODE, ZONE) if all(map(self.before.has_capacity_without, zones)) else (NODE,)
-
-    def _list_drains(self, after: Resilience) -> Iterator[str]:
+    def _list_drains(self, after: Outcomes) -> Iterator[str]:
         """Describe each drain that now stalls, or leaves something down until the uncordon."""
         for node in after.simulated_nodes:
             if stranded := _find_stranded(after, node):
@@ -273,72 +295,42 @@ class AllFailures:
 
     def find_standing(self, trial: Trial) -> Standing:
         """Summarise what single failures do to the cluster of *trial*."""
-        cluster = self.simulate(trial)
-        felt: dict[FailureKey, list[OutageSubject]] = {}
-        services = set[str]()
-        for failure in (*cluster.failures, *cluster.screened):
-            is_screened = failure in cluster.screened
-            run = cluster.outages(BASELINE if is_screened else failure)
-            down = cluster.screened[failure] if is_screened else cluster.caused(failure)
-            if failure.kind == NODE:
-                services.update(subject.name for subject in filter(self.is_in_scope, down) if subject.kind == SERVICE)
-            felt[failure] = [
-                subject
-                for subject in filter(self.is_in_scope, down)
-                if run.impact_class(subject, cluster.sweep.classifier) > ImpactClass.BACKGROUND
-            ]
-        unsafe = sorted(failure for failure in felt if felt[failure])
-        by_nodes = (subject for failure in unsafe if failure.kind == NODE for subject in felt[failure])
-        down_services = {subject.name for subject in by_nodes if subject.kind == SERVICE}
-        return Standing(
-            unsafe_nodes=tuple(failure.name for failure in unsafe if failure.kind == NODE),
-            unsafe_zones=tuple(failure.name for failure in unsafe if failure.kind == ZONE),
-            down_services=tuple(sorted(down_services)),
-            paused_services=tuple(sorted(services - down_services)),
-            nodes=len(cluster.nodes),
-            zones=len(cluster.zones),
-            simulated_nodes=len(cluster.simulated_nodes),
-        )
+        outcomes = self.simulate(trial)
+        return summarise_standing(outcomes.assess(self.namespace), [*outcomes.damages(NODE), *outcomes.damages(ZONE)])
 
 
-def _find_worst(cluster: Resilience) -> dict[tuple[OutageSubject, str], tuple[FailureKey, bool]]:
-    """Find the worst failure for each (subject, kind of failure), and whether it hits the subject's own pods.
-
-    Those that do come first, because a longer outage of a dependency, or after a preemption, would hide them.
-    """
-    ranked: dict[tuple[OutageSubject, str], tuple[tuple[bool, bool, float], FailureKey]] = {}
-
-    def consider(subject: OutageSubject, failure: FailureKey, is_direct: bool, down_s: float) -> None:
-        rank = is_direct, _takes_its_pods(cluster, subject, failure), down_s
-        if (subject, failure.kind) not in ranked or rank > ranked[subject, failure.kind][0]:
-            ranked[subject, failure.kind] = rank, failure
-
-    for failure in cluster.failures:
-        for subject, down_s in cluster.caused(failure).items():
-            is_direct = subject == API or cluster.outages(failure).by_subject[subject].is_direct
-            consider(subject, failure, is_direct, down_s)
-    for failure, subjects in cluster.screened.items():
-        for subject in subjects:
-            consider(subject, failure, _takes_its_pods(cluster, subject, failure), 0.0)
-    return {risk: (failure, rank[0]) for risk, (rank, failure) in ranked.items()}
+def _duration_s(impact: Impact) -> float | None:
+    """Return the simulated downtime of *impact*; None if its failure was only screened."""
+    return impact.outage.downtime_s if impact.outage else None
 
 
-def _takes_its_pods(cluster: Resilience, subject: OutageSubject, failure: FailureKey) -> bool:
+def _is_direct(cluster: Outcomes, subject: OutageSubject, impact: Impact, failure: Failure) -> bool:
+    """Return False if *subject* is down in *failure* only for lack of a dependency, even if through its probes."""
+    if impact.outage and not (impact.outage.is_direct and impact.dependency):
+        return subject == API or impact.outage.is_direct
+    return _takes_its_pods(cluster, subject, failure)
+
+
+def _takes_its_pods(cluster: Outcomes, subject: OutageSubject, failure: Failure) -> bool:
     """Return True if *failure* takes the pods of *subject*, or else its quorum, and not just a dependency."""
-    nodes = set(cluster.outages(BASELINE).nodes_before(subject).values())
-    return subject.kind == QUORUM or nodes.issubset(cluster.rows(failure))
+    return subject.kind == QUORUM or set(cluster.baseline.nodes_before(subject).values()).issubset(failure.nodes)
 
 
-def _find_stranded(cluster: Resilience, node: str) -> set[str]:
+def _find_stranded(cluster: Outcomes, node: str) -> set[str]:
     """Return the names of what a drain of *node* leaves down, and of the workloads that it cannot evict."""
-    run = cluster.drain(node)
-    down = {subject.name for subject, down_s in run.downtime_s.items() if down_s == inf and run.was_up_before(subject)}
+    fault = Fault(
+        name="drain", kind="NodeChaos", action="node-drain", selector=FaultSelector(nodes=(node,)), at_s=BEGIN_S
+    )
+    health = cluster.sweep.run([fault], DRAIN_HORIZON_S)
+    run = ObservedRun(cluster.start, health, BEGIN_S, lambda: cluster.sweep.observed_baseline)
+    caused = (outage for outage in run.outages if outage.is_certain and not outage.is_preexisting)
+    down = {outage.name for outage in caused if outage.is_permanent and outage.is_direct}
     state, row = run.state, run.state.node_index[node]
     remaining = np.flatnonzero(state.pod_active & (state.pod_node == row)).tolist()
     return down | {pod_workload_key(state, pod) for pod in remaining if not belongs_to_node(state, pod)}
 
 
-def _downtime_s(run: RunOutages, subject: OutageSubject, *, is_direct: bool = False) -> float:
+def _downtime_s(run: RunSubjects, subject: OutageSubject, *, is_direct: bool = False) -> float:
     """Return the downtime of *subject* in *run*; inf if it never recovers. See ``Scope.downtime_s``."""
     if subject == API:
         return run.api_downtime_s
@@ -346,14 +338,14 @@ def _downtime_s(run: RunOutages, subject: OutageSubject, *, is_direct: bool = Fa
     return 0.0 if outage is None or (is_direct and not outage.is_direct) else outage.downtime_s
 
 
-def _name_dependency(run: RunOutages, subject: OutageSubject, root_cause: OutageSubject | None) -> str:
+def _name_dependency(run: RunSubjects, subject: OutageSubject, root_cause: OutageSubject | None) -> str:
     """Name what *subject* is down for the lack of; empty if its own pods are down."""
     if root_cause:
         return root_cause.name
     return "" if subject == API or run.by_subject[subject].is_direct else "a dependency"
 
 
-def _count_not_evicted(run: RunOutages, drained: set[int]) -> int:
+def _count_not_evicted(run: RunSubjects, drained: set[int]) -> int:
     """Count the initial pods that are still on the *drained* nodes at the end of *run*."""
     remains = (run.timeline.at("pod_exists", 0.0) > 0) & run.state.pod_active
     return int((remains & np.isin(run.state.pod_node, list(drained))).sum())

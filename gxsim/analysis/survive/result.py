@@ -28,9 +28,9 @@ from gxsim.analysis.placement.restart_tables import (
     NOT_RESTARTABLE,
 )
 from gxsim.analysis.remediation.advice_tables import AdviceTables
-from gxsim.analysis.remediation.cluster_plan import LazyPlan
 from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.survive.drift import SourceDrift
+from gxsim.analysis.survive.planning import LazyPlan
 from gxsim.analysis.survive.score import Score
 from gxsim.analysis.survive.score_fixes import ScoreFixes, ScoreTables
 from gxsim.analysis.targets.assessment import Assessment, JudgedFailure

@@ -12,9 +12,9 @@ from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
 from gxsim.analysis.outage.service_impact import ServiceImpact
 from gxsim.analysis.remediation.advice_tables import advice_row
-from gxsim.analysis.remediation.cluster_plan import LazyPlan
 from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.remediation.trial import Trial
+from gxsim.analysis.survive.planning import LazyPlan
 from gxsim.analysis.survive.score import GIVEN_BY, SCORE, SERVICE_SCORES, Score, compute_score
 from gxsim.errors import ScenarioError
 from gxsim.model.base.table import Column, Table, TableSchema

@@ -37,11 +37,11 @@ from gxsim.analysis.placement.restart_tables import (
     find_irreplaceable_workloads,
 )
 from gxsim.analysis.remediation.apply import apply_fixes
-from gxsim.analysis.remediation.cluster_plan import LazyPlan
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.survive.damage_search import DamageSearch
 from gxsim.analysis.survive.drift import find_source_drift
 from gxsim.analysis.survive.measures import measure_failure
+from gxsim.analysis.survive.planning import LazyPlan
 from gxsim.analysis.survive.result import (
     EMPTY_ROW,
     FAILING_BEFORE,
@@ -220,7 +220,7 @@ def survive(
         start=start,
         duration_s=failure_s,
         has_advice=False not in (score, advise),
-        planning=None if advise is False else LazyPlan(start, namespace),
+        planning=None if advise is False else LazyPlan(start, namespace, suite),
         drains=_judge_drains(start, judge, namespace),
         drift=find_source_drift(start, namespace),
     )

@@ -104,7 +104,7 @@ def advice_caveats(tables: Mapping[str, Table]) -> list[str]:
     rows = list(tables[ADVICE.name].typed_rows()) if ADVICE.name in tables else []
     if proposed := sum(map(_is_proposed, rows)):
         return [f"Fixes for {counted(proposed, 'outage')} were not simulated and may need more nodes; use --advise."]
-    felt = (advice for advice in rows if advice["impact_class"] is not ImpactClass.BACKGROUND)
+    felt = (advice for advice in rows if _needs_fix(advice))
     untried = sum(not advice["is_tried"] and not advice["caveat"] for advice in felt)
     return [f"No fix was tried for {counted(untried, 'outage')}; use --advise."] if untried else []
 
@@ -116,7 +116,7 @@ def no_fix_facts(tables: Mapping[str, Table]) -> list[str]:
     if any(not fix.is_contingency for fix in advice_fixes(tables)):
         return []
     rows = tables[ADVICE.name].typed_rows()
-    unfixed = [advice for advice in rows if advice["impact_class"] is not ImpactClass.BACKGROUND]
+    unfixed = [advice for advice in rows if _needs_fix(advice)]
     if not unfixed:
         return []
     forced = [action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["action"] == FORCE]
@@ -130,7 +130,7 @@ def long_outage_facts(tables: Mapping[str, Table]) -> list[str]:
     """Name the workloads with a long outage and no fix, so that the other fixes do not seem to cover them."""
     rows = tables[ADVICE.name].typed_rows() if ADVICE.name in tables else ()
     long = (advice for advice in rows if _seconds(advice["none_s"]) > LONG_OUTAGE_S)
-    felt = (advice for advice in long if advice["impact_class"] is not ImpactClass.BACKGROUND)
+    felt = (advice for advice in long if _needs_fix(advice))
     unfixed = [advice for advice in felt if advice["workload"] and not _has_fix(advice)]
     if tried := [advice for advice in unfixed if advice["is_tried"] or advice["caveat"]]:
         return [_fit(lambda names: f"No fix found for {names} (-v).", _shortest_names(tried))]
@@ -215,12 +215,15 @@ def _has_fix(advice: Row) -> bool:
     return bool(advice["change"] or advice["change"].grounds or (advice["is_tried"] and advice["caveat"]))
 
 
+def _needs_fix(advice: Row) -> bool:
+    return advice["change"].is_needed and advice["impact_class"] is not ImpactClass.BACKGROUND
+
+
 def _stays_long(advice: Row) -> bool:
     """Return True if no change keeps the outage short, so that only a recovery action does."""
     is_changed = advice["change"] and not advice["change"].grounds
-    return (
-        not _is_proposed(advice) and _seconds(advice["none_with_change_s" if is_changed else "none_s"]) > LONG_OUTAGE_S
-    )
+    downtime_s = _seconds(advice["none_with_change_s" if is_changed else "none_s"])
+    return _needs_fix(advice) and not _is_proposed(advice) and downtime_s > LONG_OUTAGE_S
 
 
 def _is_proposed(advice: Row) -> bool:

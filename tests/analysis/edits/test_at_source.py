@@ -156,8 +156,15 @@ class TestHelm:
         template = Path("chart/templates/apps.yaml")
         template.write_text(template.read_text().replace("$app.replicaCount", "$.Values.web.replicaCount"))
         change = write_at_source(gxsim.load(["nodes.yaml", "chart"], release="shop"), [SCALE, PDB])
-        assert change.edits[0].omissions == (Omission(Obstacle.NO_VALUE, "replicas"),)
+        assert change.edits[0].omissions == (Omission(Obstacle.SHARED_VALUE, "replicas"),)
         assert source_files(change) == {}
+
+    def test_one_value_fixes_all_workloads_that_need_it(self):
+        template = Path("chart/templates/apps.yaml")
+        template.write_text(template.read_text().replace("$app.replicaCount", "$.Values.web.replicaCount"))
+        patches = [Patch("Deployment", "shop", name, {"replicas": 2}) for name in ("web", "api")]
+        change = write_at_source(gxsim.load(["nodes.yaml", "chart"], release="shop"), patches)
+        assert (len(change.written), [*change.chart_values.values()]) == (2, [{"web": {"replicaCount": 2}}])
 
     def test_an_edit_that_does_not_render_the_change_is_taken_back(self):
         template = Path("chart/templates/apps.yaml")

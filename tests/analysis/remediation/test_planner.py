@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.work_budget import WorkBudget
-from gxsim.analysis.outage.outages import RunOutages
+from gxsim.analysis.outage.outages import RunSubjects
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
@@ -545,13 +545,13 @@ def test_pods_without_replicas_say_why_nothing_is_tried(lose, kind, said):
 @pytest.mark.slow
 def test_the_taint_is_played_on_the_nodes_that_its_commands_name(lose, monkeypatch):
     local = store([2], volumes="local").replace("db", "kv").replace("pv-0", "pv-kv").replace("disk", "local")
-    played, tainted = RunOutages.simulate, []
+    played, tainted = RunSubjects.simulate, []
 
     def watched(start, loss, from_s, actions=()):
         tainted.extend([[node for one in actions for node in one.selector.nodes]] if actions else [])
         return played(start, loss, from_s, actions)
 
-    monkeypatch.setattr(RunOutages, "simulate", watched)
+    monkeypatch.setattr(RunSubjects, "simulate", watched)
     found = rows(lose(NODES + store([1]) + local, "node-1", "node-2", "-o", "rows"), "recovery_actions")
     assert [row["nodes"] for row in found if row["is_best"] and "taint" in row["action"]] == ["node-1"]
     assert tainted[:2] == [["node-1", "node-2"], ["node-1"]]

@@ -4,7 +4,7 @@ import pytest
 
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.remediation.advice_tables import ADVICE
-from gxsim.analysis.remediation.fixes import Fix, FixKind
+from gxsim.analysis.remediation.fixes import CONTROL_PLANE_FIXES, NODE_FIXES, Fix, FixKind
 from gxsim.analysis.remediation.plan import FixCell
 from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, RESTORE, TAINT, RecoveryScript
 from gxsim.loader.scenario.targets import ObjectTarget
@@ -92,8 +92,8 @@ def test_outages_without_a_fix_are_grouped_by_reason():
     assert (advice_fixes(shown), len(advice_caveats(shown))) == ([], 1)
 
 
-@pytest.mark.parametrize("kind", FixKind)
-def test_every_kind_of_fix_has_an_instruction(kind):
+@pytest.mark.parametrize("kind", [*NODE_FIXES, *CONTROL_PLANE_FIXES, FixKind.MOVE_VOLUME])
+def test_every_fix_without_a_patch_has_an_instruction(kind):
     for text in (instruction(change("db", kind), "db"), short_instruction(change("db", kind))):
         assert text[0].islower()
         assert "{" not in text

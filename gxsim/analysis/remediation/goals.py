@@ -1,0 +1,80 @@
+"""Decide from the judged impacts which outages a plan has to fix, how short is short enough, and what remains."""
+
+from collections.abc import Iterable, Sequence
+
+from gxsim.analysis.core.failures import FailureKind
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.damage import Damage
+from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
+from gxsim.analysis.remediation.plan import Advice, Standing
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.judge import Judgement, Status, is_downtime
+from gxsim.analysis.targets.suite import Target
+from gxsim.simulation.dependencies.graph import Vertex
+
+
+class Goals:
+    """The objects whose downtime must shrink, given the *judgements* on one kind of failure.
+
+    An object that meets its own target still needs a fix if its clients miss theirs, unless it is accepted.
+    """
+
+    def __init__(self, judgements: Iterable[Judgement]):
+        downtimes = [judgement for judgement in judgements if is_downtime(judgement.impact)]
+        open_ones = list(filter(needs_fix, downtimes))
+        self._targets: dict[Vertex, list[Target]] = {judgement.impact.vertex: [] for judgement in open_ones}
+        self._background = {item.impact.vertex for item in downtimes if item.impact.is_background}
+        self.accepted = {item.impact.vertex for item in downtimes if item.status is Status.ACCEPTED}
+        exempt = (self.accepted | self._background) - self._targets.keys()
+        for judgement in open_ones:
+            for ref in filter(None, (judgement.impact.object, judgement.impact.dependency)):
+                if (vertex := Vertex(ref.kind, ref.namespace, ref.name)) not in exempt:
+                    self._targets.setdefault(vertex, []).extend(filter(None, [judgement.target]))
+
+    def assign(self, advice: Advice, vertex: Vertex) -> None:
+        """Give the *advice* on *vertex* its tightest target, or else the reason to leave it alone."""
+        if vertex in self._targets:
+            advice.goal = min(self._targets[vertex], key=lambda target: target.limit_s, default=None)
+        else:
+            advice.obstacle = Objection(
+                ObjectionCode.BACKGROUND if vertex in self._background else ObjectionCode.SETTLED
+            )
+
+
+def needs_fix(judgement: Judgement) -> bool:
+    """Return True if an impact misses its target, or has none and is an outage or overload that somebody notices."""
+    impact = judgement.impact
+    if judgement.status is not Status.UNTARGETED:
+        return judgement.fails
+    return impact.is_felt or (impact.is_overload and impact.verdict is Verdict.DEGRADED)
+
+
+def summarise_standing(assessment: Assessment, damages: Sequence[Damage]) -> Standing:
+    """Summarise the node and zone failures among *damages*, and their *assessment*, for its namespace."""
+
+    def is_in_scope(impact: Impact) -> bool:
+        return assessment.namespace in ("", impact.object.namespace)
+
+    def list_unsafe(failures: Iterable[Damage]) -> tuple[str, ...]:
+        return tuple(sorted(damage.failure.name for damage in failures if any(map(is_in_scope, damage.felt))))
+
+    nodes = [damage for damage in damages if damage.failure.kind == FailureKind.NODE]
+    zones = [damage for damage in damages if damage.failure.kind == FailureKind.ZONE]
+    services = [impact for damage in nodes for impact in damage.services if is_in_scope(impact)]
+    down = {impact.name for impact in services if impact.is_felt}
+    open_ones, label = list(filter(needs_fix, assessment.judgements)), assessment.judge.applications.label
+    failing = {label(item.application) for item in open_ones if item.status is not Status.UNDECIDED}
+    return Standing(
+        unsafe_nodes=list_unsafe(nodes),
+        unsafe_zones=list_unsafe(zones),
+        down_services=tuple(sorted(down)),
+        paused_services=tuple(sorted({impact.name for impact in services} - down)),
+        nodes=len(nodes),
+        zones=len(zones),
+        simulated_nodes=sum(damage.is_simulated for damage in nodes),
+        failing_applications=tuple(sorted(failing)),
+        undecided_applications=tuple(sorted({label(item.application) for item in open_ones} - failing)),
+        applications=len(assessment.applications),
+        has_targets=assessment.has_targets,
+    )

@@ -1,0 +1,199 @@
+"""Ask the evaluator about the node and zone failures that test a plan, and compare its answers."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from functools import cached_property
+from math import inf
+
+from gxsim.analysis.core.failures import Failure, FailureKey, FailureKind, failures_by_key
+from gxsim.analysis.core.input_summary import rejected_pods_table
+from gxsim.analysis.core.reschedule import pending_reason
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
+from gxsim.analysis.outage.comparison import Regression, find_regressions
+from gxsim.analysis.outage.damage import Damage
+from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.find_impacts import filter_impacts
+from gxsim.analysis.outage.impact import Effect, Impact, is_route
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.out_of_memory import detect_out_of_memory
+from gxsim.analysis.outage.outages import RunSubjects
+from gxsim.analysis.outage.simulated_failure import SimulatedFailure
+from gxsim.analysis.placement.starved_pods import describe_new_attach_errors, find_cpu_shortages
+from gxsim.analysis.targets.assessment import Assessment, judge_damages
+from gxsim.analysis.targets.judge import Judge, disruption_of
+from gxsim.analysis.targets.suite import Suite
+from gxsim.kube.scheduler import Framework
+from gxsim.kube.state import READY, pod_workload_key
+from gxsim.loader.scenario.targets import node_location
+from gxsim.simulation.dependencies.graph import Vertex
+from gxsim.simulation.reasons import brief_text
+from gxsim.simulation.reasons.causes import Cause
+from gxsim.util.units import human_duration, listed
+
+NODE, ZONE = FailureKind.NODE, FailureKind.ZONE
+MIN_NODES = 2  # simulated whatever they cost
+RUN = "run"  # the key of a kept run in ``Damage.metrics``
+HARMFUL_EFFECTS = (Effect.DOWN, Effect.DATA_LOST, Effect.OUT_OF_MEMORY, Effect.OVERLOADED)
+
+
+def count_affordable_nodes(start: SimulationStart) -> int:
+    """Return how many node failures to simulate in each sweep. A plan takes several sweeps."""
+    return max(MIN_NODES, WorkBudget().count_runs(estimate_work(start.state), len(start.state.nodes)))
+
+
+class Outcomes:
+    """The outcome of each node and zone failure at *start*, judged by *suite* and evaluated on first use.
+
+    The zones and the *most* riskiest nodes are simulated, and so is any failure whose duration decides a target. After
+    a change, *before* gives the nodes to simulate again.
+    """
+
+    def __init__(
+        self, start: SimulationStart, suite: Suite | None = None, most: int = 0, before: Outcomes | None = None
+    ):
+        self.start, self.suite, self._before = start, suite or Suite(), before
+        self.most, state = most or count_affordable_nodes(start), start.state
+        self.sweep, self._failures = FailureSweep(start, measure=self._keep_run), failures_by_key(state)
+        self.judge = Judge(self.suite, self.sweep.classifier)
+        is_ready = state.node_exists & (state.node_ready == READY)
+        self.nodes = [node for node, ready in zip(state.nodes, is_ready, strict=True) if ready]
+        zones = sorted({node_location(node, "Zone") for node in self.nodes} - {""})
+        self.zones: list[str] = zones if zones[1:] or (before and before.zones) else []
+        self._damages: dict[str, list[Damage]] = {}
+        self._impacts: dict[str, dict[Vertex, list[tuple[Impact, Failure]]]] = {}
+
+    def after_change(self, start: SimulationStart) -> Outcomes:
+        """Return the outcomes of the same failures in the changed cluster at *start*."""
+        return Outcomes(start, self.suite, self.most, self)
+
+    def _keep_run(self, run: SimulatedFailure) -> dict[str, RunSubjects]:
+        """Keep the runs from which causes are read. Each holds a whole cluster state."""
+        target = run.targets[0]
+        is_sampled = target.name in self.simulated_nodes or target.name in self.zones
+        return {RUN: RunSubjects(run)} if is_sampled and self._before is None else {}
+
+    @cached_property
+    def baseline(self) -> RunSubjects:
+        return RunSubjects(self.sweep.observed_baseline)
+
+    @cached_property
+    def simulated_nodes(self) -> list[str]:
+        """The names of the nodes whose failure is simulated regardless of targets."""
+        ready, before = [node.name for node in self.nodes], self._before
+        if before is None:
+            failures = [self._failures[FailureKey(NODE, name)] for name in sorted(ready)]
+            return [failure.name for failure in self.sweep.rank(self.sweep.select(failures, self.most))]
+        added = [name for name in ready if name not in before.start.state.node_index]
+        is_sampled = len(before.simulated_nodes) < len(before.nodes)
+        return [*(name for name in before.simulated_nodes if name in ready), *(added[:1] if is_sampled else added)]
+
+    def damages(self, kind: str) -> list[Damage]:
+        """Return the outcome of each failure of one *kind*."""
+        if kind not in self._damages:
+            names = self.simulated_nodes if kind == NODE else self.zones
+            others = [node.name for node in self.nodes if node.name not in names] if kind == NODE else []
+            self._damages[kind] = [self.sweep.evaluate(self._failures[FailureKey(kind, name)]) for name in names]
+            self._damages[kind] += (self._predict(self._failures[FailureKey(kind, name)]) for name in others)
+        return self._damages[kind]
+
+    def _predict(self, failure: Failure) -> Damage:
+        damage = self.sweep.predict(failure)
+        judgements = self.judge.judge(damage.impacts, disruption_of(failure.kind)) if self.suite else ()
+        return self.sweep.evaluate(failure) if any(judgement.fails for judgement in judgements) else damage
+
+    def impacts(self, kind: str) -> dict[Vertex, list[tuple[Impact, Failure]]]:
+        """Return the outages and overloads of each object in failures of one *kind*."""
+        if kind not in self._impacts:
+            self._impacts[kind] = {}
+            for damage in self.damages(kind):
+                for impact in (*damage.down, *damage.overloads):
+                    self._impacts[kind].setdefault(impact.vertex, []).append((impact, damage.failure))
+        return self._impacts[kind]
+
+    def run_of(self, failure: Failure) -> RunSubjects:
+        """Return the run of *failure* if it was kept, or else the baseline."""
+        run: RunSubjects = self.sweep.predict(failure).metrics.get(RUN, self.baseline)
+        return run
+
+    def assess(self, namespace: str = "") -> Assessment:
+        """Judge the impacts on *namespace*, or on the whole cluster."""
+        damages = (
+            replace(damage, impacts=filter_impacts(damage.impacts, namespace, self.start.case.model))
+            for damage in (*self.damages(NODE), *self.damages(ZONE))
+        )
+        return Assessment(self.judge, judge_damages(self.judge, damages), namespace)
+
+    def count_pending(self, kind: str, excluded: Collection[str] = ()) -> tuple[Counter[str], str]:
+        """Count by workload the pods that find no node in the worst failure of one *kind*, and name that failure."""
+        counts = [(Counter[str](), "")]
+        for damage in self.damages(kind):
+            counts.append((Counter(), damage.failure.key.label))
+            for impact in damage.impacts:
+                is_pending = impact.effect is Effect.PODS_MISSING and impact.details["cause"] == Cause.UNSCHEDULABLE
+                if is_pending and impact.verdict is not Verdict.OK and impact.name not in excluded:
+                    counts[-1][0][impact.name] += impact.details["pods"]
+        return max(counts, key=lambda entry: entry[0].total())
+
+
+def list_harm(before: Outcomes, after: Outcomes, fixed: Collection[str] = ()) -> Iterator[str]:
+    """Describe what a change makes worse. The pods that it adds to the *fixed* workloads may stay Pending."""
+    yield from _compare_baselines(before, after)
+    is_zone_short = bool(before.count_pending(ZONE)[0])  # which pods then lose is random
+    for kind in (NODE,) if is_zone_short else (NODE, ZONE):
+        old = [impact for damage in before.damages(kind) for impact in damage.impacts]
+        unmeasured = {impact.object for impact in old if impact.is_down and impact.outage is None}
+        was_down = {impact.object for impact in old if impact.is_down}
+        simulated = (damage for damage in after.damages(kind) if damage.is_simulated)
+        new = {impact: damage.failure for damage in simulated for impact in damage.impacts}
+        for regression in find_regressions(old, new):
+            impact = regression.after
+            was_hidden = impact.effect is Effect.OVERLOADED and (impact.name in fixed or impact.object in was_down)
+            if impact.effect in HARMFUL_EFFECTS and not (was_hidden or is_route(impact) or impact.object in unmeasured):
+                yield _describe(regression, new[impact])
+        pending_before, (pending, label) = before.count_pending(kind, fixed)[0], after.count_pending(kind, fixed)
+        if pending.total() > pending_before.total():  # which pods stay Pending is random, but not how many
+            yield f"pods of {listed(sorted(pending - pending_before), 2)} stay Pending if {label} fails"
+
+
+def _compare_baselines(before: Outcomes, after: Outcomes) -> Iterator[str]:
+    """Describe what a change breaks without any failure."""
+    old, new = before.baseline, after.baseline
+    pending = {pod: pod_workload_key(new.state, pod) for pod in new.state.pending_pods()}
+    pending_before = Counter(pod_workload_key(old.state, pod) for pod in old.state.pending_pods())
+    if names := sorted(Counter(pending.values()) - pending_before):
+        pod = next(pod for pod in pending if pending[pod] == names[0])
+        why = brief_text(pending_reason(Framework(new.state, after.start.case.profile).decide(pod)))
+        yield f"pods of {listed(names, 2)} are Pending ({why})"
+    rejected_before, rejected = (sum(rejected_pods_table(run.state).columns["missing"]) for run in (old, new))
+    if rejected > rejected_before:
+        yield "admission rejects more pods"
+    if why := describe_new_attach_errors(before.start, after.start):
+        yield why
+    yield from find_cpu_shortages(before.start.state, after.start.state, before.start.case.model)
+    killed_before, killed = (detect_out_of_memory(ObservedRun(run.run.start, run.health, 0.0)) for run in (old, new))
+    for regression in find_regressions(killed_before, killed):
+        yield f"pods of {regression.after.name} run out of memory"
+    if names := [
+        subject.name for subject in new.downtime_s if subject not in old.downtime_s and new.is_desired(subject)
+    ]:
+        yield f"it takes down {listed(names, 2)}"
+
+
+def _describe(regression: Regression, failure: Failure) -> str:
+    before, after = regression
+    effect = after.effect.replace("_", " ")
+    if after.is_down:
+        effect = f"{format_downtime(before.downtime_s if before else 0.0)} → {format_downtime(after.downtime_s)}"
+    return f"worse for {after.name} if {failure.key.label} fails: {effect}"
+
+
+def format_downtime(down_s: float | None) -> str:
+    """Format a downtime in seconds. None and inf mean that it lasts until repair."""
+    if down_s in (None, inf):
+        return "until repair"
+    return human_duration(down_s) if down_s else "0"

@@ -1,0 +1,143 @@
+"""The plan aims at the targets, reports what it writes, and proposes exceptions for the rest."""
+
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+from gxsim.analysis.survive.written_plan import write_plan
+
+import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.remediation.fixes import FixKind, ObjectionCode
+from tests.support import builders as k8s
+from tests.support.cases.remediation import printed, prose
+
+pytestmark = pytest.mark.slow
+
+NODES = [k8s.node(name) for name in "abc"]
+REDUNDANCY = [FixKind.REPLICA, FixKind.SPREAD]
+
+
+@pytest.fixture(autouse=True)
+def in_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def served(name, **options):
+    return [k8s.deployment(f"shop/{name}", **options), k8s.service(f"shop/{name}")]
+
+
+def database(**options):
+    return served("db", containers=[k8s.container(image="postgres:16")], **options)
+
+
+def document(kind, **spec):
+    return {"apiVersion": "gxsim/v1alpha1", "kind": kind, "metadata": {"name": "shop"}, "spec": spec}
+
+
+def needs(client, service):
+    need = {"namespace": "shop", "workload": client, "service": service, "source": "test"}
+    return document("Model", needs=[need])
+
+
+def survive(*objects, nodes=NODES, **options):
+    return gxsim.survive(k8s.write_yaml("all.yaml", [*nodes, *objects]), sizes=1, score=False, **options)
+
+
+def kinds(plan):
+    return {step.target.name: [fix.kind for fix in step.fixes] for step in plan.steps}
+
+
+@pytest.mark.parametrize(
+    ("target", "expected"),
+    [("10m", {}), ("2m", {"web": REDUNDANCY, "mailer": [FixKind.FAST_EVICTION]}), ("45s", {"web": REDUNDANCY})],
+)
+def test_the_target_decides_what_is_changed(target, expected):
+    assert kinds(survive(*served("web"), k8s.deployment("shop/mailer"), max_downtime=target).plan) == expected
+
+
+def test_faster_eviction_comes_before_a_new_node():
+    plan = survive(*served("web", cpu="3"), *served("api", cpu="3"), max_downtime="2m").plan
+    assert (plan.new_nodes, plan.after.failing_applications) == ((), ())
+
+
+def test_a_dependency_within_its_target_is_fixed_for_its_client():
+    suite = document("Suite", expect=["unavailable(shop/api) < 10m", "unavailable(shop/web) < 1m"])
+    assert kinds(survive(*served("web"), *served("api"), needs("web", "api"), suite).plan).keys() == {"api", "web"}
+
+
+def test_a_declined_fix_does_not_return_even_for_a_zone():
+    declined = {"object": "shop/web", "rule": "node-loss", "reason": "keeps sessions", "lastDay": "2999-01-01"}
+    zoned = [k8s.node(name, zone=name) for name in "abc"]
+    plan = survive(*served("web"), document("Suite", exceptions=[declined]), nodes=zoned).plan
+    assert (plan.steps, plan.decisions) == ((), ())
+
+
+def test_background_software_is_left_alone():
+    assert not survive(*served("web", metadata={"annotations": {"gxsim/impact-class": "background"}})).plan.steps
+
+
+def test_a_drain_target_gets_its_fix():
+    written = write_plan(
+        survive(
+            *served("web"),
+            document("Suite", expect=["unavailable(shop/web, drain) <= 0s", "unavailable(shop/web) < 10m"]),
+        )
+    )
+    assert FixKind.REPLICA in kinds(written.plan)["web"]
+    assert (written.exceptions, written.verdict) == ((), Verdict.OK)
+
+
+def test_a_decision_has_all_objections():
+    (decision,) = survive(*database(strategy={"type": "Recreate"}), max_downtime="2m").plan.decisions
+    codes = {objection.code for objection in decision.grounds.objections}
+    assert codes == {ObjectionCode.EMPTY_DIR, ObjectionCode.SEPARATE_STATE, ObjectionCode.SINGLETON}
+
+
+@pytest.mark.skipif(not shutil.which("git"), reason="git is not on PATH")
+def test_the_diff_and_the_exceptions_reach_ok_until_the_next_regression():
+    def rerun(seed=None):
+        case = gxsim.load(".").with_seed(seed)
+        return gxsim.survive(case, sizes=1, score=False, advise=False, max_downtime="2m")
+
+    subprocess.run(["git", "init", "-q"], check=True)
+    k8s.write_yaml("shop.yaml", [*NODES, *served("web"), *served("api"), needs("api", "db")])
+    k8s.write_yaml("db.yaml", database())
+    screen = prose(printed("survive", "-f", ".", "--max-downtime", "2m", "--out", "plan", "--no-score").stdout)
+    plan = json.loads(Path("plan/result.json").read_text())["plan"]
+    assert plan["after"]["failing_applications"] == ["api", "db"]
+    assert "3 → 2 of 3" in screen
+    assert "3 → 2 of 3" in Path("plan/pull-request.md").read_text()
+
+    subprocess.run(["git", "apply", "plan/source.diff"], check=True)
+    assert rerun().tables["applications"].columns["status"].count("violated") == 2
+    adopted = Path("plan/exceptions.yaml.proposed").rename("exceptions.yaml")
+    assert {entry["object"] for entry in yaml.safe_load(adopted.read_text())["spec"]["exceptions"]} == {
+        "shop/api",
+        "shop/db",
+    }
+    assert {rerun(seed).verdict for seed in (None, 7, 8)} == {Verdict.OK}
+
+    k8s.write_yaml("db.yaml", database(pod_spec={"nodeSelector": {k8s.HOSTNAME: "a"}}))
+    assert rerun().verdict is Verdict.AT_RISK
+
+
+@pytest.mark.usefixtures("helm")
+@pytest.mark.parametrize("takes_tolerations", [True, False])
+def test_what_a_chart_does_not_take_is_not_promised(takes_tolerations):
+    objects = [*served("web", replicas=7, pod_spec={"tolerations": "TOLERATIONS"}), *served("cron", replicas=7)]
+    template = yaml.safe_dump_all(objects).replace("replicas: 7", "replicas: {{ .Values.replicas }}")
+    template = template.replace("TOLERATIONS", "{{ toJson .Values.tolerations }}" if takes_tolerations else "[]")
+    files = {
+        "Chart.yaml": "apiVersion: v2\nname: shop\nversion: 1.0.0\n",
+        "values.yaml": "replicas: 1\ntolerations: []\n",
+    }
+    k8s.write_files({f"chart/{name}": text for name, text in (files | {"templates/all.yaml": template}).items()})
+    result = gxsim.survive([k8s.write_yaml("nodes.yaml", NODES), "chart"], sizes=1, score=False, max_downtime="2m")
+    written = write_plan(result)
+    assert kinds(written.plan) == ({"web": [FixKind.FAST_EVICTION]} if takes_tolerations else {})
+    assert ("shop/web" in [exception.object for exception in written.exceptions]) != takes_tolerations
+    assert {decision.reason.code for decision in written.plan.decisions} == {ObjectionCode.NOT_WRITTEN}
