@@ -24,6 +24,7 @@ from gxsim.analysis.core.work_budget import SWEEP_WORK, WorkBudget
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.headroom.request_advice import RAISE, request_advice
 from gxsim.analysis.remediation.cluster_plan import plan_failures
+from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.remediation.resilience import BASELINE, Resilience, count_affordable_nodes
 from gxsim.analysis.remediation.scopes import AllFailures
@@ -176,7 +177,7 @@ def advise(
         for done, failure in enumerate(before.failures):
             progress.advance(done, len(before.failures))
             before.outages(failure)
-    scope = AllFailures(before, namespace)
+    scope = AllFailures(Outcomes(original.start, most=most), namespace)
     plan = plan_failures(scope, simulates_decisions=True, most=tries or None)
     tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, scope.work), MAX_TRIES))
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))

@@ -147,7 +147,9 @@ def drain(
         _simulate_plan, apply_fixes(case, fixes), nodes=nodes, timeout_s=max_drain_s, with_range=with_range
     )
     with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
-        build_advice = partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, is_drain=True)
+        build_advice = partial(
+            AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, suite=suite, is_drain=True
+        )
         plan = simulate_run(None, build_advice=build_advice, namespace=namespace, is_only_run=runs == 1 and not suite)
         by_seed = {plan.seed: _collect_metrics(plan)}
         for other_seed, other in others:

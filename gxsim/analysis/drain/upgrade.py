@@ -155,7 +155,9 @@ def upgrade(
     policies = _find_drain_policies(case.cluster.nodes, None if timeout_s is DEFAULT_TIMEOUT_S else max_drain_s)
     suite = resolve_suite(case, suite, max_downtime)
     fixes = parse_fixes(changes, case.cluster, namespace)
-    build_advice = partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, is_upgrade=True)
+    build_advice = partial(
+        AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, suite=suite, is_upgrade=True
+    )
     simulate_run = partial(
         _simulate_plan,
         apply_fixes(case, fixes),

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from gxsim.analysis.core.edit import Edit, Patch
+from gxsim.analysis.edits.rebuild import build_edited_cluster
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.remediation.plan import Plan, Verification
 from gxsim.errors import ScenarioError
@@ -37,12 +38,25 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import OwningRelease
 from gxsim.util.nested_fields import field_at, text_at
 
+OBSTACLES = {
+    Obstacle.NO_SOURCE: "the source is not in the input",
+    Obstacle.NO_VALUE: "no chart value was confirmed to set {}",
+    Obstacle.SHARED_VALUE: "the chart value for {} would also change other workloads",
+    Obstacle.NOT_EDITABLE: "{} cannot be edited without guessing",
+    Obstacle.NOT_RENDERED: "the edited source does not render the change",
+    Obstacle.HARMFUL: "in a simulation of the edited source, {}",
+}
+
 
 class Omission(NamedTuple):
     """Something that is not written at the source, and why. See ``CannotWrite``."""
 
     obstacle: Obstacle
     detail: str = ""
+
+    def __str__(self) -> str:
+        reason = OBSTACLES[self.obstacle].format(self.detail)
+        return f"{reason} ({self.detail})" if self.obstacle is Obstacle.NOT_RENDERED and self.detail else reason
 
 
 class WorkloadEdit(NamedTuple):
@@ -55,6 +69,11 @@ class WorkloadEdit(NamedTuple):
     release: OwningRelease | None
     places: tuple[Place, ...] = ()
     omissions: tuple[Omission, ...] = ()
+
+    @property
+    def lacks_source(self) -> bool:
+        """True if the input has only the live object."""
+        return not self.places and any(omission.obstacle is Obstacle.NO_SOURCE for omission in self.omissions)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -90,6 +109,31 @@ class SourceChange:
     def roll_out(self, case: Case) -> Case:
         """Return *case* after deploying the edited source. Patches of other workloads are not applied."""
         return Revision.first(case).apply_edits([Edit(name="the edited source", apply=self.rendered.apply)]).case
+
+    def merge(self, case: Case) -> Case:
+        """Return *case* as the next command would load it. Manifests without a cluster are then placed anew."""
+        if not self.written:
+            return case
+        if is_deployed(case):
+            return self.roll_out(case)
+        old, before = case.cluster, Revision.first(case).documents
+        new = build_edited_cluster(old, before, self.rendered.apply(before), model=case.model, strict=False)
+        positions = {workload.full_key: position for position, workload in enumerate(old.workloads)}
+        workloads = sorted(new.workloads, key=lambda workload: positions.get(workload.full_key, len(positions)))
+        known = {service.key for service in old.services}
+        cluster = replace(
+            old,
+            workloads=tuple(workloads),
+            services=(*old.services, *(service for service in new.services if service.key not in known)),
+            autoscalers=new.autoscalers,
+            disruption_budgets=new.disruption_budgets,
+        )
+        return replace(case, cluster=cluster, objects=tuple(self.rendered.apply(case.objects)))
+
+
+def is_deployed(case: Case) -> bool:
+    """Return True if a snapshot, a rollout or a Placement says where the pods of *case* run."""
+    return case.placement is not None or any(pod.owner and pod.node_name for pod in case.cluster.pods)
 
 
 class _Part(NamedTuple):

@@ -35,7 +35,7 @@ from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
 from gxsim.analysis.targets.judge import Judge
-from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
+from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
@@ -159,7 +159,7 @@ def lose(
         races = failure.find_races(budget, decides_verdict=runs > 1 or not assess(result).verdict.is_error)
         result = replace(result, beginning=result.beginning.with_notes(budget.notes))
         result = replace(result, races=races, contending=tuple(sorted(race_objects(races, *POD_OUTCOMES))))
-        result = replace(result, at=at, advice=_prepare_advice(result, failure, case, fixes, advise, fix_budget))
+        result = replace(result, at=at, advice=_prepare_advice(result, failure, case, fixes, advise, fix_budget, suite))
         by_seed = {case.scenario.seed: (extract_failure_metrics(result), result.is_outage)} if runs > 1 else {}
         for run_seed, measured in extra_runs:
             by_seed[run_seed] = measured
@@ -176,7 +176,13 @@ def lose(
 
 
 def _prepare_advice(
-    result: LossAnswer, failure: SimulatedFailure, case: Case, fixes: list[Fix], advise: bool | None, budget: WorkBudget
+    result: LossAnswer,
+    failure: SimulatedFailure,
+    case: Case,
+    fixes: list[Fix],
+    advise: bool | None,
+    budget: WorkBudget,
+    suite: Suite,
 ) -> AdviceTables:
     """Set up the lazy search for fixes. It is disabled if pods are the target, since no fix prevents that.
 
@@ -185,6 +191,7 @@ def _prepare_advice(
     return AdviceTables(
         case=case,
         made=fixes,
+        suite=suite,
         budget=budget,
         start=failure.start,
         loss=failure.run.spec,

@@ -55,6 +55,7 @@ class ObjectionCode(Enum):
     LESS_GAIN = "less benefit"
     FIXED_BY_CHART = "chart {} fixes it at one replica"
     EVICTION_FAILS = "faster eviction was tried ({})"
+    NOT_WRITTEN = "changing {}"
     OVER_BUDGET = "the search ended first"
     # No fix applies to the outage.
     DEPENDENT = "the root cause is {}"

@@ -17,13 +17,13 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.outages import API, OutageSubject, RunSubjects
 from gxsim.analysis.outage.overloads import overload_impacts
 from gxsim.analysis.placement.starved_pods import describe_new_attach_errors, find_cpu_shortages
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import READY, pod_workload_key
 from gxsim.loader.scenario.targets import node_location
-from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.events import memory_events
@@ -73,15 +73,10 @@ class Resilience:
         """Return the outages in *failure*, simulating it on first use."""
         if failure not in self._outages:
             health = self.sweep.baseline if failure == BASELINE else self.sweep.simulate(self._failures_by_key[failure])
-            self._outages[failure] = RunSubjects(health, BEGIN_S, self.sweep.baseline)
+            self._outages[failure] = RunSubjects(
+                ObservedRun(self.start, health, BEGIN_S, lambda: self.sweep.observed_baseline)
+            )
         return self._outages[failure]
-
-    def drain(self, node: str) -> RunSubjects:
-        """Simulate a drain of *node* that is not uncordoned. The result is not cached."""
-        fault = Fault(
-            name="drain", kind="NodeChaos", action="node-drain", selector=FaultSelector(nodes=(node,)), at_s=BEGIN_S
-        )
-        return RunSubjects(self.sweep.run([fault], DRAIN_HORIZON_S), BEGIN_S, self.sweep.baseline)
 
     @cached_property
     def screened(self) -> dict[FailureKey, list[OutageSubject]]:

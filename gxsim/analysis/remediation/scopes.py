@@ -203,7 +203,7 @@ class AllFailures:
     def _diagnose_outage(self, vertex: Vertex, impacts: Sequence[tuple[Impact, Failure]]) -> Problem | None:
         """Diagnose the worst outage of *vertex*.
 
-        One that hits its own pods comes first, because a longer one of a dependency or after a preemption would hide it.
+        One that hits its own pods comes first, because a longer one through a dependency would hide it.
         """
         before, outages = self.before, [entry for entry in impacts if entry[0].is_down]
         subject = API if vertex == CONTROL_PLANE else before.baseline.by_vertex.get(vertex)

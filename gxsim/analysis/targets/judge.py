@@ -206,14 +206,14 @@ class Judge:
 
     def accept(self, judgement: Judgement, reason: str, last_day: str) -> Accepted:
         """Return the narrowest exception that accepts *judgement*. Its maxDowntime leaves no margin."""
-        downtime_s = judgement.downtime_s
+        downtime_s = None if _list_rules(judgement)[0] == DATA_LOSS else judgement.downtime_s
         return Accepted(
             object=glob.escape(self.applications.names(judgement.impact.object)[0]),
             rule=_list_rules(judgement)[0],
             reason=reason,
             last_day=last_day,
             failure=str(judgement.failure or ""),
-            max_downtime_s=math.ceil(downtime_s) if downtime_s and downtime_s < math.inf else None,
+            max_downtime_s=math.ceil(downtime_s) if downtime_s is not None and downtime_s < math.inf else None,
         )
 
     def _compare(self, impact: Impact, failure: Disruption | None, *, is_main: bool) -> Judgement:
@@ -294,7 +294,9 @@ class Judge:
             names += self.applications.names(backend)
         matches = self.exceptions.match(names, _list_rules(judgement), judgement.failure)
         has_duration = is_downtime(impact) or (impact.effect in LOST_REDUNDANCY and not judgement.loses_data)
-        if exception := self.exceptions.use(matches, judgement.downtime_s if has_duration else None):
+        if not has_duration:  # a limit of 0 accepts it without accepting any outage
+            matches = [match for match in matches if not match.max_downtime_s]
+        if exception := self.exceptions.use(matches, judgement.downtime_s):
             return replace(judgement, status=Status.ACCEPTED, exception=exception)
         if matches and judgement.downtime_s is None:
             return replace(judgement, status=Status.UNDECIDED)

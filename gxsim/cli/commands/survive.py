@@ -31,8 +31,8 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
 
 if TYPE_CHECKING:
-    from gxsim.analysis.edits.at_source import SourceChange
     from gxsim.analysis.survive.result import Survival
+    from gxsim.analysis.survive.written_plan import WrittenPlan
     from gxsim.loader.case import Case
 
 CLUSTERS_HELP = "One file or folder per cluster, to compare several. Files given with -f are added to each."
@@ -163,12 +163,16 @@ def survive(
         from gxsim.report.failures.score import badge_svg
 
         write_file(badge, [badge_svg(result.score).encode()])
-    change = _write_at_source(result) if out else None
+    written = None
+    if out and result.planning:
+        from gxsim.analysis.survive.written_plan import write_plan
+
+        written = write_plan(result, horizon_s=horizon, most=max_losses, jobs=jobs)
     _show_cluster(
-        result, case, view, options=options, command=command, out=out, with_plan=bool(advise or out), change=change
+        result, case, view, options=options, command=command, out=out, with_plan=bool(advise or out), written=written
     )
-    if out and change:
-        _write_report(result, change, out, case)
+    if out:
+        _write_report(result, written, out, case)
     raise typer.Exit(_exit_code(result, fail_on))
 
 
@@ -201,7 +205,7 @@ def _show_cluster(
     command: Sequence[str],
     out: Path | None,
     with_plan: bool,
-    change: "SourceChange | None",
+    written: "WrittenPlan | None",
 ) -> None:
     """Print the report on one cluster. With quiet or machine-readable output, warnings go to standard error."""
     from gxsim.cli.common.answers import show_answer
@@ -216,34 +220,36 @@ def _show_cluster(
     plan = result.plan if with_plan and with_fixes else None
     answer = survive_answer(result, options=options, command=command, with_fixes=with_fixes and not plan)
     drift = [*drift_caveats(result.drift)]
-    if plan:
-        answer = with_plan_summary(answer, plan, options, out)
-        answer = replace(answer, caveats=[*dict.fromkeys((*drift, *answer.caveats))])
-    if change and result.plan:
-        from gxsim.report.failures.source import with_source_document
+    if written and out:
+        from gxsim.report.failures.written_plan import with_written_plan
 
-        answer = with_source_document(answer, result.plan, change)
+        answer = with_written_plan(answer, written, options, out)
+    elif plan:
+        answer = with_plan_summary(answer, plan, options)
+    if plan:
+        answer = replace(answer, caveats=[*dict.fromkeys((*drift, *answer.caveats))])
     show_answer(answer, view)
     if view.is_data or view.quiet:  # otherwise the report has them
         for warning in (*drift, *result.warnings):
             echo(f"warning: {warning}", err=True)
 
 
-def _write_at_source(result: "Survival") -> "SourceChange":
-    from gxsim.analysis.edits.at_source import SourceChange, write_at_source
-
-    return write_at_source(result.plan.case, result.plan.patches, result.plan) if result.plan else SourceChange()
-
-
-def _write_report(result: "Survival", change: "SourceChange", folder: Path, case: "Case") -> None:
-    from gxsim.report.failures.source import fix_files
+def _write_report(result: "Survival", written: "WrittenPlan | None", folder: Path, case: "Case") -> None:
+    from gxsim.report.commands.survive import survive_answer
+    from gxsim.report.failures.written_plan import exception_instructions, plan_files, with_written_plan
     from gxsim.report.page import files
     from gxsim.report.page.cluster_map import cluster_map_files
 
-    fixes = fix_files(result.plan.patches, change, result.plan) if result.plan else {}
-    written = files.write_texts(cluster_map_files(result) | fixes, folder, case)
-    echo(f"Written: {files.summary(written, folder)}", err=True)
-    echo_source_instructions(change, folder)
+    if written:
+        answer = with_written_plan(survive_answer(result, with_fixes=False), written, (), folder)
+        texts = cluster_map_files(result, replace(answer, next_command=())) | plan_files(written)
+    else:
+        texts = cluster_map_files(result)
+    echo(f"Written: {files.summary(files.write_texts(texts, folder, case), folder)}", err=True)
+    if written:
+        echo_source_instructions(written.change, folder)
+        for sentence in exception_instructions(written, folder):
+            echo(sentence, err=True)
 
 
 def _show_fleet(

@@ -1,6 +1,7 @@
 """The options that search for fixes, apply them and write them as patches."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -65,6 +66,8 @@ def write_patches(patches: "Sequence[Patch]", folder: Path, case: "Case", plan: 
     from gxsim.util.units import counted
 
     change = write_at_source(plan.case if plan else case, patches, plan)
+    if plan and change.verification:
+        plan = replace(plan, after=change.verification.standing)
     if written := write_texts(fix_files(patches, change, plan), folder, case, replaces_run=False):
         count = sum(path.parent == folder / PATCHES for path in written)
         echo(f"Written: {folder / PATCHES}/ ({counted(count, 'file')})", err=True)

@@ -17,6 +17,8 @@ from gxsim.loader.write_back.yaml_text import dump_yaml
 
 PATCHES, VALUES, SUMMARY = "patches", "values", "pull-request.md"
 SUMMARY_HEADER = "<!-- Suggested by gxsim. -->"
+EXCEPTIONS = "exceptions.yaml.proposed"
+EXCEPTIONS_HEADER = "# Exceptions proposed by gxsim."  # unlike a patch, the file has to load once it is renamed
 MAX_STEM_LENGTH = 200  # file names are limited to 255 bytes, object names only to 253
 
 
@@ -70,10 +72,10 @@ def repository_of(file: Path) -> Path:
 
 def find_generated_patches(folder: Path) -> set[Path]:
     """Return the fixes that gxsim wrote to the output *folder*. Other files there are the user's."""
-    patterns = (f"{PATCHES}/*.yaml", f"{VALUES}/*.yaml", "source*.diff", SUMMARY)
+    patterns = (f"{PATCHES}/*.yaml", f"{VALUES}/*.yaml", "source*.diff", SUMMARY, EXCEPTIONS)
     paths = (path for pattern in patterns for path in folder.glob(pattern))
     readable = (path for path in paths if path.is_file() and os.access(path, os.R_OK))
-    headers = SUGGESTED_PATCH.encode(), SUMMARY_HEADER.encode()
+    headers = SUGGESTED_PATCH.encode(), SUMMARY_HEADER.encode(), EXCEPTIONS_HEADER.encode()
     return {path for path in readable if path.read_bytes().startswith(headers)}
 
 

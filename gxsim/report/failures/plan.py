@@ -9,7 +9,7 @@ from gxsim.analysis.core.failures import FailureKind
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.fixes import FixKind
-from gxsim.analysis.remediation.plan import Decision, Plan, Standing, Step
+from gxsim.analysis.remediation.plan import Decision, Plan, Step
 from gxsim.analysis.remediation.second_replica import STATELESS_CONDITION
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.node_pool import find_pool
@@ -72,23 +72,27 @@ def describe_step(step: Step) -> str:
 
 def plan_facts(plan: Plan) -> Iterator[str]:
     """Yield sentences on the cluster before and after *plan*, on its cost, and on what remains."""
-    if plan.before and plan.after:
-        yield from compare_standings(plan.before, plan.after)
+    yield from compare_standings(plan)
     if plan.new_nodes:
         yield describe_nodes(plan)
     yield _describe_rest(plan)
 
 
-def compare_standings(before: Standing, after: Standing) -> Iterator[str]:
-    """Yield sentences on the single points of failure and the Services that they take down."""
-    parts = [f"{len(before.unsafe_nodes)} → {len(after.unsafe_nodes)} nodes"]
-    if before.zones:
-        parts.append(f"{len(before.unsafe_zones)} → {len(after.unsafe_zones)} zones")
-    yield f"Single points of failure, before → after: {', '.join(parts)}."
-    if before.down_services or after.down_services:
-        counts = f"{len(before.down_services)} → {len(after.down_services)}"
-        paused = f", besides {len(after.paused_services)} of background software" if after.paused_services else ""
-        yield f"Services that a node failure takes down: {counts}{paused}."
+def compare_standings(plan: Plan) -> Iterator[str]:
+    """Yield sentences on the applications before and after *plan*, and without targets on the nodes and zones too."""
+    before, after = plan.before, plan.after
+    if not (before and after):
+        return
+    subject = "miss their target" if before.has_targets else "a node failure disrupts"
+    counts = f"{len(before.failing_applications)} → {len(after.failing_applications)} of {before.applications}"
+    if before.undecided_applications or after.undecided_applications:
+        counts += f" (undecided: {len(before.undecided_applications)} → {len(after.undecided_applications)})"
+    if plan.new_nodes:
+        counts += f", with {counted(len(plan.new_nodes), 'new node')}"
+    yield f"Applications that {subject}: {counts}."
+    if not before.has_targets:
+        zones = f", {len(before.unsafe_zones)} → {len(after.unsafe_zones)} zones" if before.zones else ""
+        yield f"Single points of failure: {len(before.unsafe_nodes)} → {len(after.unsafe_nodes)} nodes{zones}."
 
 
 def plan_caveats(plan: Plan) -> Iterator[str]:
@@ -122,6 +126,8 @@ def _is_zonal(decision: Decision) -> bool:
 def _describe_rest(plan: Plan) -> str:
     """Say whether the plan is all that there is to do."""
     count = len(plan.decisions)
+    if not count and plan.after and (names := [*plan.after.failing_applications, *plan.after.undecided_applications]):
+        return f"No safe change is enough for {listed(names, 3)}."
     if not count:
         return "Nothing else needs a fix." if plan.fixes else "Nothing needs a fix."
     subject = f"{counted(count, 'workload')} {plural(count, 'needs', 'need')} your decision"

@@ -3,17 +3,12 @@
 import os
 import shlex
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from gxsim.analysis.core.edit import Patch
-from gxsim.analysis.edits.at_source import Omission, SourceChange, WorkloadEdit
+from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
 from gxsim.analysis.remediation.plan import Plan
-from gxsim.loader.write_back.changes import Obstacle
 from gxsim.loader.write_back.editor import BareChart, Place
-from gxsim.report.common.answer import Answer
-from gxsim.report.common.document import to_json_types
 from gxsim.report.common.patch_files import (
     PATCHES,
     SUMMARY,
@@ -28,20 +23,6 @@ from gxsim.report.failures.plan import compare_standings, decision_fixes, descri
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.markdown import escape_markdown, table_markdown
 from gxsim.util.units import counted, listed, plural
-
-OBSTACLES = {
-    Obstacle.NO_SOURCE: "the source is not in the input",
-    Obstacle.NO_VALUE: "no chart value was confirmed to set {}",
-    Obstacle.SHARED_VALUE: "the chart value for {} would also change other workloads",
-    Obstacle.NOT_EDITABLE: "{} cannot be edited without guessing",
-    Obstacle.NOT_RENDERED: "the edited source does not render the change",
-    Obstacle.HARMFUL: "in a simulation of the edited source, {}",
-}
-
-
-def describe_omission(omission: Omission) -> str:
-    reason = OBSTACLES[omission.obstacle].format(omission.detail)
-    return f"{reason} ({omission.detail})" if omission.obstacle is Obstacle.NOT_RENDERED and omission.detail else reason
 
 
 def describe_place(place: Place) -> str:
@@ -67,15 +48,15 @@ def source_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
         releases = f"{plural(len(charts), 'release', 'releases')} {listed([chart.release for chart in charts], 3)}"
         yield f"Add {values} to the values of Helm {releases}."
     yield from source_caveats(change)
-    yield from _describe_previews([edit for edit in change.edits if _lacks_source(edit) and edit.release])
+    yield from _describe_previews([edit for edit in change.edits if edit.lacks_source and edit.release])
 
 
 def source_caveats(change: SourceChange) -> Iterator[str]:
     """Yield sentences on the fixes that the source of their workload does not take, or that do not work there."""
     groups = dict[tuple[bool, str], list[str]]()
-    for edit in (edit for edit in change.edits if not _lacks_source(edit)):
+    for edit in (edit for edit in change.edits if not edit.lacks_source):
         for omission in edit.omissions:
-            groups.setdefault((bool(edit.places), describe_omission(omission)), []).append(str(edit.workload))
+            groups.setdefault((bool(edit.places), str(omission)), []).append(str(edit.workload))
     for (is_partial, reason), names in sorted(groups.items()):
         yield f"{'Partly' if is_partial else 'Not'} written at the source for {listed(names, 3)}: {reason}."
     if files := [describe_place(Place(file)) for file in change.referenced_files]:
@@ -83,10 +64,6 @@ def source_caveats(change: SourceChange) -> Iterator[str]:
     if change.verification and (unfixed := change.verification.unfixed):
         names = [*dict.fromkeys(advice.subject.name for advice in unfixed)]
         yield f"With the edited source alone, {listed(names, 3)} can still go down."
-
-
-def _lacks_source(edit: WorkloadEdit) -> bool:
-    return any(omission.obstacle is Obstacle.NO_SOURCE for omission in edit.omissions) and not edit.places
 
 
 def _describe_previews(edits: Sequence[WorkloadEdit]) -> Iterator[str]:
@@ -104,7 +81,7 @@ def fix_files(patches: Sequence[Patch], change: SourceChange, plan: Plan | None)
 
 
 def pull_request_markdown(change: SourceChange, plan: Plan | None) -> str:
-    """Summarise *change* for a pull request. It claims only what the simulation of the edited source showed."""
+    """Summarise *change* for a pull request. The standings of *plan* must be those of the edited source."""
     steps = {(step.target.kind, step.target.key): step for step in plan.steps} if plan else {}
     rows = []
     for edit in (edit for edit in change.edits if edit.places):
@@ -117,13 +94,12 @@ def pull_request_markdown(change: SourceChange, plan: Plan | None) -> str:
         rows.append(row(str(edit.workload), text, f"{files}: {values}" if values else files))
     columns = tuple(Heading(title) for title in ("Workload", "Change", "Where"))
     blocks = [f"{SUMMARY_HEADER}\n## Fixes for {counted(len(rows), 'workload')}"]
-    after = change.verification.standing if change.verification else None
-    if plan and plan.before and after:
-        sentences = ("gxsim rendered this change and simulated it.", *compare_standings(plan.before, after))
+    if plan and plan.before and plan.after:
+        sentences = ("gxsim rendered this change and simulated it.", *compare_standings(plan))
         blocks.append(escape_markdown(" ".join(sentences)))
     blocks.append(table_markdown(Grid(name="source", title="", columns=columns, rows=tuple(rows))))
     checks = [*source_caveats(change)]
-    if previews := [str(edit.workload) for edit in change.edits if _lacks_source(edit)]:
+    if previews := [str(edit.workload) for edit in change.edits if edit.lacks_source]:
         checks.append(f"Not included, because their source was not in the input: {listed(previews, 3)}.")
     if plan and plan.new_nodes:
         checks.insert(0, f"Add {counted(len(plan.new_nodes), 'node')} first. {describe_nodes(plan)}")
@@ -133,19 +109,3 @@ def pull_request_markdown(change: SourceChange, plan: Plan | None) -> str:
         if items:
             blocks += [f"### {title}", "\n".join(f"- {escape_markdown(item)}" for item in items)]
     return "\n\n".join(blocks) + "\n"
-
-
-def with_source_document(answer: Answer, plan: Plan, change: SourceChange) -> Answer:
-    """Add the key ``plan`` to the JSON document of *answer*: how the cluster copes before, and with each output."""
-
-    def document() -> dict[str, Any]:
-        merged = change.verification.standing if change.verification else None
-        standings = {"before": plan.before, "with_patches": plan.after, "with_source": merged}
-        summary: dict[str, Any] = {
-            name: standing._asdict() if standing else None for name, standing in standings.items()
-        }
-        content = answer.document()
-        tables = content.pop("tables")
-        return content | {"plan": to_json_types(summary | {"new_nodes": len(plan.new_nodes)}), "tables": tables}
-
-    return replace(answer, document=document)

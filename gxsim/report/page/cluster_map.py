@@ -14,6 +14,8 @@ from gxsim.analysis.survive.result import Survival
 from gxsim.loader.scenario.targets import LABELS
 from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.common import document
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.failures.impacts import entry_point_name, route_cause
 from gxsim.report.failures.lose import ImpactRow
@@ -81,9 +83,9 @@ class Zone:
     failure: MapItem | None
 
 
-def cluster_map_files(survival: Survival) -> dict[str, str]:
+def cluster_map_files(survival: Survival, answer: Answer | None = None) -> dict[str, str]:
     """Return the contents of report.html, result.json and tables/*.csv by file name."""
-    answer = render(survival)
+    answer = explain_gaps(answer) if answer else render(survival)
     zones = map_zones(survival)
     nodes = [node for zone in zones for node in zone.nodes]
     failures = [*nodes, *(zone.failure for zone in zones if zone.failure)]

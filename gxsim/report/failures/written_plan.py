@@ -1,0 +1,84 @@
+"""The output of ``survive --out``. The screen, the pull request and result.json all show the same WrittenPlan."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from gxsim.analysis.remediation.plan import Standing
+from gxsim.analysis.survive.written_plan import WrittenPlan
+from gxsim.loader.write_back.yaml_text import dump_yaml
+from gxsim.model.spec.suite import SUITE, Accepted
+from gxsim.report.common.answer import STATUS_WORDS, Answer
+from gxsim.report.common.document import API_VERSION, to_json_types
+from gxsim.report.common.patch_files import EXCEPTIONS, EXCEPTIONS_HEADER
+from gxsim.report.failures.plan import with_plan_summary
+from gxsim.report.failures.source import fix_files
+from gxsim.util.units import counted
+
+EXCEPTIONS_USAGE = """\
+# Each entry accepts a risk until its lastDay. Delete what you would rather fix, and put your own reasons.
+# A node-loss entry without maxDowntime accepts an outage until repair.
+# gxsim ignores this file while its name ends in .proposed. It is not for the cluster.
+"""
+
+
+def with_written_plan(answer: Answer, written: WrittenPlan, options: Sequence[str], folder: Path) -> Answer:
+    """Return *answer* with the plan in place of its fixes, and with the key ``plan`` in its JSON document."""
+
+    def document() -> dict[str, Any]:
+        content = answer.document()
+        tables = content.pop("tables")
+        return content | {"plan": to_json_types(_plan_document(written)), "tables": tables}
+
+    summary = with_plan_summary(answer, written.plan, options, folder)
+    return replace(summary, document=document, next_command=() if written.change.written else summary.next_command)
+
+
+def plan_files(written: WrittenPlan) -> dict[str, str]:
+    """Return the text of the patches, source edits and proposed exceptions by their paths in the output folder."""
+    files = fix_files(written.full.patches, written.change, written.plan)
+    if written.exceptions:
+        spec = {"exceptions": [_exception_fields(exception) for exception in written.exceptions]}
+        suite = {"apiVersion": API_VERSION, "kind": SUITE, "metadata": {"name": "accepted-risks"}, "spec": spec}
+        files[EXCEPTIONS] = f"{EXCEPTIONS_HEADER}\n{EXCEPTIONS_USAGE}{dump_yaml(suite)}"
+    return files
+
+
+def exception_instructions(written: WrittenPlan, folder: Path) -> Iterator[str]:
+    """Yield a sentence on how to adopt the proposed exceptions, if there are any."""
+    if written.exceptions:
+        yield (
+            f"To accept what remains, review {folder / EXCEPTIONS} ({counted(len(written.exceptions), 'exception')}), "
+            f"remove .proposed from its name and add it with -f. The verdict is then {STATUS_WORDS[written.verdict]}."
+        )
+
+
+def _exception_fields(exception: Accepted) -> dict[str, str]:
+    fields = {"object": exception.object, "rule": exception.rule}
+    if exception.failure:
+        fields["failure"] = exception.failure
+    if exception.max_downtime_s is not None:
+        fields["maxDowntime"] = f"{exception.max_downtime_s / 60:g}m"
+    return fields | {"reason": exception.reason, "lastDay": exception.last_day}
+
+
+def _plan_document(written: WrittenPlan) -> dict[str, Any]:
+    plan = written.plan
+    standings: dict[str, Standing | None] = {
+        "before": plan.before,
+        "after": plan.after,
+        "with_patches": plan.after if plan.steps == written.full.steps else written.full.after,
+        "with_source": plan.after if written.change.written else None,
+    }
+    changes = (change for step in plan.steps for change in step.changes)
+    return {
+        **{name: standing._asdict() if standing else None for name, standing in standings.items()},
+        "new_nodes": len(plan.new_nodes),
+        "changes": [{"kind": item.object.kind, **item._asdict(), "object": str(item.object)} for item in changes],
+        "decisions": [
+            {"object": item.name, "cause": item.grounds.cause, "remedy": item.action} for item in plan.decisions
+        ],
+        "exceptions": [_exception_fields(exception) for exception in written.exceptions],
+        "verdict_with_exceptions": str(written.verdict),
+    }
