@@ -113,13 +113,14 @@ class FixCandidates:
             yield moves
 
     def routine(self, subject: OutageSubject, target: ObjectTarget) -> list[Fixes]:
-        """List the fixes that avoid the outage of *subject* and need no judgement."""
+        """List the fixes that avoid the outage of *subject* and need no judgement, the most thorough first."""
         workload = self.workloads[target]
         if self.find_displacement(subject, target):
             return [self.new_node(workload.template)] if self.spread == FixKind.SPREAD else []
         if self.is_pinned(workload.template):
             return []
-        return self._redundancy(subject, target, can_spread=not self.has_pinned_volumes(subject))
+        redundancy = self._redundancy(subject, target, can_spread=not self.has_pinned_volumes(subject))
+        return sorted(redundancy, key=len, reverse=True)
 
     def faster_eviction(self, subject: OutageSubject, target: ObjectTarget) -> list[Fixes]:
         """List the fix that replaces the pods of a failed node sooner. A StatefulSet waits for its old pod anyway."""

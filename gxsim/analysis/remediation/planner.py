@@ -463,7 +463,7 @@ class Planner:
 
     def _fixed_workloads(self, tasks: Sequence[_Task]) -> set[str]:
         """Return the keys of the workloads to which *tasks* may add pods."""
-        targets = (task.target for task in (*self._settled, *tasks) if task.target)
+        targets = (task.target for task in (*self._settled, *tasks) if task.target and _takes_capacity(task))
         return {key for target in targets for key in (target.key, f"{target.key}-standby")}
 
     def _direct_downtime_s(self, trial: Trial, advice: Advice) -> float:

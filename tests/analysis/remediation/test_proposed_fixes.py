@@ -23,26 +23,26 @@ def without_budget(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("simulate", "second_fix"),
+    ("simulate", "kinds"),
     [
         (lambda path, **options: gxsim.lose(path, "node/a", **options), "spread"),
         (lambda path, **options: gxsim.lose(path, "zone/a", **options), "zone-spread"),
-        (lambda path, **options: gxsim.drain(path, "a", **options), "budget"),
-        (gxsim.upgrade, "budget"),
+        (lambda path, **options: gxsim.drain(path, "a", **options), "spread budget"),
+        (gxsim.upgrade, "spread budget"),
     ],
 )
 @pytest.mark.usefixtures("without_budget")
-def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, second_fix, tmp_path, monkeypatch):
+def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, kinds, tmp_path, monkeypatch):
     path = write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB))
     monkeypatch.setattr(OneRun, "check_input", lambda *_: pytest.fail("a fix was rolled out"))
     result = simulate(path)
     [row] = result.advice["advice"].typed_rows()
-    assert row["options"] == f"--with replica=shop/web --with {second_fix}=shop/web"
+    assert row["options"] == " ".join(f"--with {kind}=shop/web" for kind in ("replica", *kinds.split()))
     assert (row["is_tried"], row["none_with_change_s"], row["caveat"].items[0]) == (False, None, NOT_SIMULATED)
     assert advised_patches(result.advice) == []
     [fix] = advice_fixes(result.advice)
     assert NOT_SIMULATED in fix.text
-    assert "→" not in fix.text
+    assert "downtime" not in fix.text
     assert len(advice_caveats(result.advice)) == 1
     assert result.verdict.is_error
     assert not simulate(path, changes=row["options"].split()[1::2], advise=False).verdict.is_error
