@@ -26,7 +26,6 @@ from gxsim.analysis.headroom.request_advice import RAISE, request_advice
 from gxsim.analysis.remediation.cluster_plan import plan_failures
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Plan
-from gxsim.analysis.remediation.resilience import BASELINE, Resilience, count_affordable_nodes
 from gxsim.analysis.remediation.scopes import AllFailures
 from gxsim.analysis.size.pools import build_pools
 from gxsim.analysis.size.verification import SavingsVerifier
@@ -170,14 +169,12 @@ def advise(
     check_namespace(case, namespace)
     original = Revision.first(case)
     state = original.start.state
-    before = Resilience(original.start, most or count_affordable_nodes(original.start))
+    before = Outcomes(original.start, most=most)
     offered = as_list(shapes) or find_similar_machine_types(state, worker_nodes(original))
     pools, notes = build_pools(offered, case.cluster, needs_zones=False) if offered else ([], [])
-    with step(SIMULATE, "node and zone failures") as progress:
-        for done, failure in enumerate(before.failures):
-            progress.advance(done, len(before.failures))
-            before.outages(failure)
-    scope = AllFailures(Outcomes(original.start, most=most), namespace)
+    with step(SIMULATE, "node and zone failures"):
+        before.assess()
+    scope = AllFailures(before, namespace)
     plan = plan_failures(scope, simulates_decisions=True, most=tries or None)
     tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, scope.work), MAX_TRIES))
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
@@ -187,7 +184,7 @@ def advise(
         *(try_lower_requests(verifier, original, requests, tries=tries) if usage else ()),
         *try_cost_changes(verifier, original, offered, tries=tries),
     ]
-    summary = original.placed.beginning.with_notes(notes).with_dependencies(before.outages(BASELINE).health.graph)
+    summary = original.placed.beginning.with_notes(notes).with_dependencies(before.baseline.health.graph)
     summary = summary.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
     prices = map(checked_price, (*state.nodes, *(pool.node for pool in pools)))
     return Improvements(
@@ -197,7 +194,7 @@ def advise(
         nodes=len(before.nodes),
         played_nodes=len(before.simulated_nodes),
         zones=len(before.zones),
-        played_zones=len(before.failures) - len(before.simulated_nodes),
+        played_zones=len(before.zones),
         tries=tries,
         usage=usage_coverage(state, case.model.usage),
         is_by_usage=usage,

@@ -7,6 +7,7 @@ from functools import cached_property
 
 import numpy as np
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.outage.outages import QUORUM, OutageSubject, RunSubjects
@@ -211,8 +212,10 @@ class FixCandidates:
     def node_models(self, template: PodTemplate) -> list[str]:
         """Name, for each zone, a node whose copy would take pods of *template*.
 
-        Nodes that the failure does not affect come first, then those with the most CPU.
+        Nodes that the failure does not affect come first, then those with the most CPU. Assumed nodes have no copy.
         """
+        if has_assumed_nodes(self.run.state.cluster):
+            return []
         present = self.start().state.nodes  # without those that pools added during the run
         copies = [replace(node, name="", labels={**node.labels, HOSTNAME: ""}) for node in present]
         rows = [

@@ -266,10 +266,10 @@ class Planner:
         self.budget.charge(self._rollout_work)
         return Trial(self.base.case, (*self.base.fixes, *fixes))
 
-    def _try(self, tasks: Iterable[_Task], extra: Fixes = (), without: Fix | None = None) -> Trial:
+    def _try(self, tasks: Iterable[_Task], extra: Fixes = (), without: Collection[Fix] = ()) -> Trial:
         """Return the trial of the current candidates of *tasks*. Equal new nodes count once."""
         fixes = dict.fromkeys(chain(*(task.fixes for task in (*self._settled, *tasks)), extra))
-        in_order = sorted((fix for fix in fixes if fix != without), key=lambda fix: fix.kind != FixKind.ADD_NODE)
+        in_order = sorted((fix for fix in fixes if fix not in without), key=lambda fix: fix.kind != FixKind.ADD_NODE)
         return self._trial(tuple(in_order)) if in_order else self.base
 
     def _checks(self, *, with_guard: bool) -> list[Check]:
@@ -332,10 +332,8 @@ class Planner:
     def _add_node(self, setback: _Setback, tasks: Sequence[_Task], check: Check) -> bool:
         """Give the tasks behind *setback* a new node if *check*, which found it, then finds less."""
         needy = list(setback.objections) or [task for task in tasks if _takes_capacity(task)] or tasks
-        if len(needy) == 1 and {FixKind.ADD_NODE, FixKind.REPLICA, FixKind.SPREAD} <= {
-            fix.kind for fix in needy[0].fixes
-        }:
-            return False  # only the rollout of the spread constraint needs a second node, so try the replica alone
+        if setback.node_models and self._fits_without_spread(needy, tasks, check):
+            return False
         for model in setback.node_models if self._can_retry else ():
             node = another_node(model, self._try(tasks).fixes)
             rest = check(self._try(tasks, (node,)), tasks)
@@ -345,6 +343,12 @@ class Planner:
                     task.nodes += (node,)
                 return True
         return False
+
+    def _fits_without_spread(self, needy: Sequence[_Task], tasks: Sequence[_Task], check: Check) -> bool:
+        """Return True if the *needy* tasks have their node, and only the rollout of a spread would need another."""
+        scaled = (task for task in needy if task.nodes and any(fix.kind == FixKind.REPLICA for fix in task.fixes))
+        spreads = [fix for task in scaled for fix in task.fixes if fix.kind == FixKind.SPREAD]
+        return bool(spreads) and check(self._try(tasks, without=spreads), tasks) is None
 
     def _blame(self, setback: _Setback, tasks: Sequence[_Task], check: Check) -> dict[_Task, Objection]:
         """Find the first of *tasks* with which *check* finds harm. Without a budget, give up the less critical half."""
@@ -369,7 +373,10 @@ class Planner:
         if len(nodes) == 1 and len(tasks) == 1:
             return trial
         for node in reversed(nodes):
-            if self._can_retry and _first_setback(checks, smaller := self._try(tasks, without=node), tasks)[1] is None:
+            if (
+                self._can_retry
+                and _first_setback(checks, smaller := self._try(tasks, without=[node]), tasks)[1] is None
+            ):
                 trial = smaller
                 for task in tasks:
                     task.nodes = tuple(other for other in task.nodes if other != node)

@@ -4,7 +4,7 @@ This is the source of every fix in ``check``, ``diff``, ``whatif``, ``headroom``
 spreads, moves or resizes a workload, or adds a node.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from math import ceil, isfinite
 
@@ -47,7 +47,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS, NODE_AFFINITY_CONSTRAINTS, Constraint
 from gxsim.model.k8s.node import Node, zone_of
-from gxsim.model.k8s.node_pool import NODE_COUNT, RefusalCause
+from gxsim.model.k8s.node_pool import NODE_COUNT, SPOT_LABELS, RefusalCause, is_spot
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
@@ -115,6 +115,18 @@ def propose_control_plane(*, is_zonal: bool = False) -> Proposal:
     if is_zonal:
         return Proposal(Remedy.ZONAL_CONTROL_PLANE, fixes=(Fix(FixKind.ZONAL_CONTROL_PLANE, size=3),))
     return Proposal(Remedy.CONTROL_PLANE, fixes=(Fix(FixKind.CONTROL_PLANE, size=3),))
+
+
+def propose_on_demand_node(state: ClusterState, workloads: Iterable[Workload]) -> Proposal | None:
+    """Return a node for the first of *workloads* that only Spot nodes take, but not by its own choice."""
+    for workload in workloads:
+        nodes = [state.nodes[row] for row in _eligible_nodes(state, workload.template)]
+        on_demand = [
+            replace(node, labels={k: v for k, v in node.labels.items() if k not in SPOT_LABELS}) for node in nodes
+        ]
+        if all(map(is_spot, nodes)) and allowed_nodes(workload.template, on_demand):
+            return Proposal(Remedy.ON_DEMAND_NODE, workload.key)
+    return None
 
 
 def propose_for_overload(cause: ShortOfCpu, saturation: float | None = None) -> Proposal:

@@ -87,7 +87,7 @@ def _accept(judgement: Judgement, judge: Judge, reason: str, last_day: str) -> A
 def _explain(judgement: Judgement, causes: Mapping[str, str]) -> str:
     impact = judgement.impact
     cause = causes.get(impact.name) or brief_text(impact.reason)
-    if impact.effect in LOST_FILES:
+    if judgement.loses_data or impact.effect in LOST_FILES:
         return "it loses its data with its node"
     if impact.is_preexisting:
         return f"it is down without any failure: {cause}".removesuffix(": ")

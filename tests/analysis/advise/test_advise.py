@@ -8,8 +8,9 @@ import pytest
 
 import gxsim
 from gxsim.analysis.advise.cost_changes import find_similar_machine_types
+from gxsim.analysis.remediation.outcomes import list_harm
 from gxsim.errors import ScenarioError
-from tests.support.cases.remediation import ZONE, deployment, printed, prose, resilience, served, write
+from tests.support.cases.remediation import ZONE, deployment, outcomes, printed, prose, served, write
 
 pytestmark = pytest.mark.usefixtures("terminal")
 
@@ -97,7 +98,7 @@ def test_a_cheaper_shape_on_which_a_service_goes_down_is_no_advice():
     [("1", ""), ("3", "pods of shop/web stay Pending if node-0 fails"), ("5", "pods of shop/web are Pending")],
 )
 def test_pods_without_a_node_are_harm_now_and_after_a_loss(cpu, harm):
-    found = resilience(served("web", 2), TWO).find_regression(resilience(served("web", 2, cpu=cpu), TWO))
+    found = next(list_harm(outcomes(served("web", 2), TWO), outcomes(served("web", 2, cpu=cpu), TWO)), "")
     assert found.partition(" (")[0] == harm
 
 

@@ -8,6 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.advise import cost_changes
 from gxsim.analysis.advise.cost_changes import FEWER_NODES
+from gxsim.analysis.remediation.outcomes import list_harm
 from gxsim.analysis.size.worker_pool import describe_worker_pool
 from tests.support import builders
 from tests.support.cases.remediation import (
@@ -15,10 +16,10 @@ from tests.support.cases.remediation import (
     ZONE,
     deployment,
     manifest,
+    outcomes,
     owned,
     printed,
     prose,
-    resilience,
     served,
     write,
 )
@@ -299,9 +300,9 @@ def in_zones(zones):
 
 
 def test_the_only_zone_that_a_change_leaves_is_lost_too():
-    before = resilience([*in_zones("ac"), *served("web", 2)], ())
-    after = before.after_change(resilience([*in_zones("cc"), *served("web", 2)], ()).start)
-    assert before.find_regression(after) == "worse for shop/web if zone c fails: 0 → until repair"
+    before = outcomes([*in_zones("ac"), *served("web", 2)], ())
+    after = before.after_change(outcomes([*in_zones("cc"), *served("web", 2)], ()).start)
+    assert next(list_harm(before, after)) == "worse for shop/web if zone c fails: 0 → until repair"
 
 
 @pytest.mark.slow

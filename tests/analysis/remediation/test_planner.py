@@ -118,7 +118,7 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
     cluster += deployment("cart", [1], spec=", tolerations: [{operator: Exists}]")
     cart = next(row for row in rows(lose(cluster, "node-1", "-o", "rows")) if row["object"] == "shop/cart")
     assert "a second replica and spread over nodes (not all its pods get ready)" in cart["tried"]
-    assert cart["change"] == "one more node like node-0 and a second replica"
+    assert cart["options"] == "--with node=node-0 --with replica=shop/cart"
 
 
 @pytest.mark.slow
@@ -302,11 +302,10 @@ def test_spread_whose_rollout_gets_stuck_is_no_advice(lose):
 
 @pytest.mark.slow
 def test_a_replica_that_takes_the_room_for_the_loss_of_another_node_comes_with_a_node(lose):
-    cluster = (
-        "".join(node(number, "a", cpu="150m") for number in range(3)) + deployment("a", [0]) + deployment("b", [1])
-    )
+    nodes = node(0, "a", cpu="100m") + node(1, "a", cpu="300m") + node(2, "a", cpu="300m")
+    cluster = nodes + deployment("a", [0]) + deployment("b", [1]).replace("100m", "300m")
     (row,) = rows(lose(cluster, "node-0", "-o", "rows"))
-    assert row["options"] == "--with node=node-1 --with replica=shop/a --with spread=shop/a"
+    assert row["options"] == "--with node=node-1 --with replica=shop/a"
     assert "a second replica and spread over nodes (it uses the capacity needed if node-1 fails)" in row["tried"]
 
 

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 import yaml
-from gxsim.analysis.survive.written_plan import write_plan
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.remediation.fixes import FixKind, ObjectionCode
+from gxsim.analysis.survive.written_plan import write_plan
 from tests.support import builders as k8s
 from tests.support.cases.remediation import printed, prose
 
@@ -39,7 +39,7 @@ def document(kind, **spec):
 
 
 def needs(client, service):
-    need = {"namespace": "shop", "workload": client, "service": service, "source": "test"}
+    need = {"from": f"shop/Deployment/{client}", "to": service, "source": "test"}
     return document("Model", needs=[need])
 
 

@@ -7,7 +7,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.runner import SimulationStart
-from gxsim.analysis.remediation.resilience import Resilience
+from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.cli import app
 from tests.support import builders
 from tests.support.builders import Object
@@ -80,8 +80,8 @@ def prose(text):
     return " ".join(text.split())
 
 
-def resilience(items, shapes, most=9):
-    return Resilience(SimulationStart(gxsim.load(write("case.json", items), shapes)), most)
+def outcomes(items, shapes, most=9):
+    return Outcomes(SimulationStart(gxsim.load(write("case.json", items), shapes)), most=most)
 
 
 def node(name: str, **labels: str) -> Object:
