@@ -1,7 +1,8 @@
 """Propose fixes for outages, reject unsafe ones, and simulate the rest together.
 
 Start with ``plan`` and ``planner``. ``problems`` filters the proposals of ``candidates`` through ``safety``.
-A ``trial`` rolls them out with ``apply``, and ``scopes`` holds the failures that judge it. ``drain_remedies`` handles
+``goals`` says what needs a fix. A ``trial`` rolls the fixes out with ``apply``, and ``scopes`` asks the evaluator for
+its ``outcomes``. A fix is worded by ``changes``, and everything else by ``decisions``. ``drain_remedies`` handles
 PDBs that block a drain, and ``recovery_actions`` ends an ongoing outage. Commands that do not simulate fixes pass
 one of the ``causes`` to ``propose``, which applies the same checks.
 """

@@ -17,6 +17,7 @@ NEEDS_SETUP = frozenset(
         ObjectionCode.LOCAL_DATA,
         ObjectionCode.EMPTY_DIR,
         ObjectionCode.SEPARATE_STATE,
+        ObjectionCode.UNKNOWN_STATE,
         ObjectionCode.MAY_BE_STORE,
         ObjectionCode.SHARDED,
         ObjectionCode.SINGLE_OPERATOR,

@@ -24,6 +24,7 @@ class ObjectionCode(Enum):
     EMPTY_DIR = "its data exists only in {}"
     SINGLE_OPERATOR = "{} must run as a single replica"
     SEPARATE_STATE = "a second replica of {} would be a separate store"
+    UNKNOWN_STATE = "replicas of {} are not known to share their state"
     MAY_BE_STORE = "it may be a datastore ({}), whose replicas would not share data"
     SERVES_NO_REQUESTS = "it seems to serve no requests ({}), so a second replica may do its work twice"
     CAPPED = "its autoscaler allows only one replica"

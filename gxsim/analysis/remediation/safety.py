@@ -51,6 +51,7 @@ NEEDS_REPLICATION = (
     ObjectionCode.EMPTY_DIR,
     ObjectionCode.MAY_BE_STORE,
     ObjectionCode.SEPARATE_STATE,
+    ObjectionCode.UNKNOWN_STATE,
     ObjectionCode.HAS_IDENTITY,
 )
 OPENS_NODES = (FixKind.TOLERATE_TAINT, FixKind.ANY_NODE, FixKind.MOVE_VOLUME, FixKind.UNCORDON)

@@ -13,7 +13,7 @@ from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.kube.datastores.catalog import command_line
 from gxsim.loader.objects.rbac import bootstrap_policy, parse_roles_and_bindings
 from gxsim.model.catalogue.lookup import find_declared_software, find_software, guess_datastore, list_software
-from gxsim.model.catalogue.software import Category, SecondReplica, Software
+from gxsim.model.catalogue.software import Category, Datastore, SecondReplica, Software
 from gxsim.model.k8s.cluster import Cluster, ServicePort, Workload
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import ACCOUNT, ANY, BINDING_KINDS, Binding, RbacRule, Role
@@ -25,7 +25,7 @@ OBJECTIONS = {
     SecondReplica.SHARD: ObjectionCode.SHARDED,
     SecondReplica.UNSUPPORTED: ObjectionCode.SINGLE_OPERATOR,
 }
-STORES = (Category.DATASTORE, Category.MONITORING, Category.REGISTRY, Category.APPLICATION)
+MAY_HAVE_STATE = (Category.MONITORING, Category.REGISTRY, Category.APPLICATION)
 DATASTORE_NAME = re.compile(
     r"(?<![^\s-])(db|database|cache|redis|postgres(ql)?|pgsql|mysql|mariadb|mongo(db)?|memcached|mqtt|broker)(?!\S)"
 )
@@ -58,8 +58,10 @@ def list_software_objections(cluster: Cluster, workload: Workload) -> Iterator[O
         return
     elif software is None or software.category in (Category.SIDECAR, Category.UNKNOWN):
         yield from _list_signs(cluster, workload)
-    elif software.category in STORES:
+    elif isinstance(software, Datastore) or software.category is Category.DATASTORE:
         yield Objection(ObjectionCode.SEPARATE_STATE, software.name)
+    elif software.category in MAY_HAVE_STATE:
+        yield Objection(ObjectionCode.UNKNOWN_STATE, software.name)
     else:
         code = ObjectionCode.RUNS_ONCE if software.category is Category.EXPORTER else ObjectionCode.NO_ELECTION
         yield Objection(code, software.name)
