@@ -52,7 +52,9 @@ def find_grounds(cluster: Cluster, workload: Workload | None, objections: Iterab
         return Grounds(objections)
     codes, software = {objection.code for objection in objections}, identify_software(workload, cluster.software)
     if ObjectionCode.OPERATOR_OWNED in codes:
-        return Grounds(objections, _owner_remedy(cluster, workload, software, codes))
+        remedy = _owner_remedy(cluster, workload, software, codes)
+        owners = tuple(objection for objection in objections if objection.code is ObjectionCode.OPERATOR_OWNED)
+        return Grounds(owners if remedy else objections, remedy)  # the operator's own setting removes the others
     if software and codes & NEEDS_SETUP:
         return Grounds(objections, _product_remedy(cluster, workload, software))
     return Grounds(objections)

@@ -198,6 +198,9 @@ class FixDescriber:
         objections = [advice.obstacle] if advice.obstacle else []
         if advice.target or not objections:
             objections += problem.list_obstacles()
+        if objections == [Objection(ObjectionCode.FEW_SERVERS)]:
+            is_small = len(ControlPlaneLayout.from_start(self.base.start).names) < 3
+            return Grounds(tuple(objections), "run 3 control-plane nodes" if is_small else "")
         has_peers = advice.subject.kind == QUORUM and len(problem.candidates.run.nodes_before(advice.subject)) > 1
         if has_peers and any(objection.code is ObjectionCode.LOCAL_DATA for objection in objections):
             objections = [Objection(ObjectionCode.VOLUMES_TOGETHER)]  # its members replicate already

@@ -146,7 +146,8 @@ def _explain_missing_workload(run: RunSubjects, subject: OutageSubject) -> Objec
     """Explain why *subject* has no replicated workload that a fix could change."""
     state, pods = run.state, [*run.nodes_before(subject), *run.pods[subject]]
     if not pods:
-        return Objection(ObjectionCode.NO_PODS)
+        is_etcd = any(group.control_plane and group.name == subject.name for group in run.health.model.consensus_groups)
+        return Objection(ObjectionCode.FEW_SERVERS if is_etcd else ObjectionCode.NO_PODS)
     if state.pod_static[pods[0]]:
         return Objection(ObjectionCode.STATIC_POD)
     if (row := pod_top_owner(state, pods[0])) == NO_OWNER:

@@ -130,7 +130,9 @@ def list_single_pod_objections(state: ClusterState, model: Model, pod: int, *, i
 
 def _check_ephemeral_data(state: ClusterState, pod: int) -> Objection | None:
     for directory in data_directories(state, pod, empty_dirs(state, pod)):
-        return Objection(ObjectionCode.EMPTY_DIR, "the container" if directory == IN_CONTAINER else directory)
+        return Objection(
+            ObjectionCode.EMPTY_DIR, "the container" if directory == IN_CONTAINER else f"emptyDir {directory}"
+        )
     return None
 
 

@@ -1,16 +1,20 @@
 """The plan of ``survive``: against node and zone failures, and against drains if a target asks for them."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.cluster_plan import plan_failures
 from gxsim.analysis.remediation.fixes import ambiguous_workloads, format_fix
 from gxsim.analysis.remediation.outcomes import Outcomes
 from gxsim.analysis.remediation.plan import Plan, Step
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.propose import propose_on_demand_node
 from gxsim.analysis.remediation.scopes import AllFailures
+from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.suite import Suite
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.spec.suite import Disruption
@@ -60,3 +64,11 @@ class LazyPlan:
             fixes=plan.fixes + drains.fixes,
             decisions=(*plan.decisions, *(decision for decision in drains.decisions if decision.name not in decided)),
         )
+
+
+def propose_for_spot(reclaims: Iterable[Damage], judge: Judge) -> Proposal | None:
+    """Return the fix for what goes down when Spot nodes are reclaimed, if no replica or spread could avoid that."""
+    applications = judge.applications
+    down = (impact for damage in reclaims for impact in damage.felt if not impact.dependency)
+    vertices = (vertex for impact in down for vertex in applications.workloads(impact.object))
+    return propose_on_demand_node(judge.classifier.state, filter(None, map(applications.find_workload, vertices)))

@@ -8,9 +8,10 @@ from typing import Any
 from gxsim.analysis.core.service_status import ServiceStatus
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.result import LossAnswer
-from gxsim.analysis.outage.damage import AREAS, ONE_NODE, REGIONS, TWO_NODES, ZONES, EvaluationMethod
+from gxsim.analysis.outage.damage import AREAS, ONE_NODE, REGIONS, SPOT_POOLS, TWO_NODES, ZONES, EvaluationMethod
 from gxsim.analysis.outage.impact import Effect, Impact, is_election
 from gxsim.analysis.remediation.advice_tables import advised_patches
+from gxsim.analysis.survive.planning import propose_for_spot
 from gxsim.analysis.survive.result import IGNORES_REPAIR, Survival
 from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome
 from gxsim.analysis.targets.exceptions import EXCEPTIONS
@@ -22,6 +23,7 @@ from gxsim.report.commands.lose import loss_fixes
 from gxsim.report.common.advice import advice_caveats, as_sentence, no_fix_facts
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
+from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.common.unknown import groups_note
 from gxsim.report.failures.applications import (
     suite_caveats,
@@ -76,6 +78,8 @@ def survive_answer(
     worst = next(iter(result.single_points()), None) if with_fixes and result.has_advice else None
     loss = result.explain(worst) if worst else None
     fixes = _fixes(loss, command) if loss else overload_fixes(_overloads(result) if with_fixes else ())
+    if result.verdict is not Verdict.OK and (spot := propose_for_spot(result.single_points(SPOT_POOLS), result.judge)):
+        fixes.insert(1, proposal_fix(spot))
     if loss:
         position = 2 if result.judge.suite.files else 1  # after the summary and the names of the suites
         facts[position:position] = _worst_facts(loss)
