@@ -7,8 +7,10 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.remediation.proposal import Remedy
 from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.snapshot.exported_files import read_exported_objects
+from gxsim.analysis.survive.planning import propose_for_spot
 from gxsim.cli import app as command_line
 from gxsim.report.failures.drain_outages import describe_effect
 from tests.support.builders import deployment, document, resource, service, snapshot, write_list, write_yaml
@@ -60,6 +62,7 @@ def test_survive_reclaims_all_spot_nodes_of_a_pool(write):
     result = gxsim.survive(write(*nodes, node_pool(), *app("api", "ab")), sizes=1, score=False)
     assert result.unsafe() == []
     assert [(damage.failure.name, damage.nodes) for damage in result.unsafe("spot")] == [("general", ("a", "b"))]
+    assert propose_for_spot(result.single_points("spot"), result.judge).remedy is Remedy.ON_DEMAND_NODE
 
 
 def test_an_unknown_limit_gives_an_unknown_verdict(write):
