@@ -110,12 +110,15 @@ class DamageSearch:
             wanted = self.sweep.select_affordable(self.sweep.rank(wanted), work) if are_printed else []
         self.simulate(wanted, "failures of several nodes")
 
-    def compare_orders(self, nodes: Sequence[Failure]) -> tuple[dict[str, tuple[str, ...]], tuple[str, ...]]:
+    def compare_orders(
+        self, nodes: Sequence[Failure], is_allowed: Callable[[str], bool] = lambda service: False
+    ) -> tuple[dict[str, tuple[str, ...]], tuple[str, ...]]:
         """Search for a node whose failure takes down Services in another scheduling order.
 
         Return these Services by the name of the first such node. If there is none, also return the nodes that may
         preempt pods and were left out for lack of budget. Those that leave the least capacity are tried first.
-        These repeats fill no row, so they are charged to a copy of the budget.
+        These repeats fill no row, so they are charged to a copy of the budget. The search goes on past a Service
+        whose outage *is_allowed*.
         """
         sweep, start = self.sweep, self.sweep.start
         if len({template.priority for template in start.state.templates}) < 2:
@@ -132,7 +135,8 @@ class DamageSearch:
                 progress.advance(done, len(damages))
                 if not budget.remaining_for_verdict:
                     return {}, tuple(damage.label for damage in damages[done:])
-                if services := self._find_raced_services(damage.failure, budget):
+                services = self._find_raced_services(damage.failure, budget)
+                if not all(map(is_allowed, services)):
                     return {damage.label: tuple(services)}, ()
         return {}, ()
 

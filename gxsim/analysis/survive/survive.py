@@ -56,7 +56,7 @@ from gxsim.analysis.survive.result import (
     Survival,
 )
 from gxsim.analysis.survive.score_fixes import ScoreTables
-from gxsim.analysis.survive.targets import with_assessment
+from gxsim.analysis.survive.targets import judge_race, with_assessment
 from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, needs_run
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
@@ -331,7 +331,7 @@ class _Stages:
             singles = self._result(nodes)
         if singles.verdict.is_error:
             return singles
-        at_risk, uncompared = search.compare_orders(nodes)
+        at_risk, uncompared = search.compare_orders(nodes, lambda name: judge_race(singles.judge, name).is_settled)
         self._survival = replace(self._survival, at_risk=at_risk, uncompared=uncompared)
         return self._result(nodes) if at_risk or uncompared else singles
 

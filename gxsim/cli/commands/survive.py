@@ -151,7 +151,7 @@ def survive(
     options = command_words(
         [],
         {
-            "--for": [duration],
+            "--for": [] if result.duration_s is None else [duration],
             "-n": [namespace],
             "--with": changes,
             "--suite": suite,

@@ -93,6 +93,7 @@ def test_survive_is_not_safe_where_lose_is_at_risk(replicated, tmp_path):
     assert result.at_risk == {"d": ("shop/search",)}
     assert result.resilient_services == ["shop/api", "shop/batch"]
     assert result.verdict is Verdict.AT_RISK
+    assert gxsim.survive([replicated, scenario], sizes=1, score=False, max_downtime="1h").verdict is Verdict.UNKNOWN
 
 
 @pytest.mark.slow

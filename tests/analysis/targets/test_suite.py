@@ -5,7 +5,7 @@ from datetime import UTC, date, datetime
 import pytest
 
 import gxsim
-from gxsim.analysis.review.findings import RULES
+from gxsim.analysis.review.findings import LOOSER_SUITE, RULES
 from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.errors import ScenarioError
 from gxsim.model.spec.suite import EXPLICIT_RULES, RULE_IDS
@@ -64,8 +64,8 @@ def test_exceptions_expire_by_the_commit_unless_the_cluster_is_live(monkeypatch)
         assert resolve_suite(None, document).day >= today
 
 
-def test_exceptions_can_name_every_rule():
-    assert {*RULES, *EXPLICIT_RULES} == RULE_IDS
+def test_exceptions_can_name_every_rule_but_the_one_that_reports_them():
+    assert {*RULES, *EXPLICIT_RULES} - {LOOSER_SUITE} == RULE_IDS
 
 
 def test_init_writes_a_suite_that_applies_once_uncommented_and_never_overwrites_it(tmp_path):
