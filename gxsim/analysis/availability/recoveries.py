@@ -15,6 +15,7 @@ from gxsim.analysis.availability.steady_state import SteadyState
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.simulated_failure import RECOVERY_S
 from gxsim.kube.state import PENDING
+from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.dependencies.graph import Graph, Vertex
 from gxsim.simulation.dependencies.health import Health
@@ -68,7 +69,9 @@ class RecoverySimulator:
 
     def run_faults(self, faults: Sequence[Fault], duration_s: float) -> Health:
         """Simulate *faults* that last *duration_s*, plus time to recover, and return the health of the run."""
-        return self.sweep.run(faults, self.at_s + duration_s + RECOVERY_S)
+        health = self.sweep.run(faults, self.at_s + duration_s + RECOVERY_S)
+        health.timeline.state.records.get_or_create(LostDisks).empty_pods.clear()  # the solver adds each restore itself
+        return health
 
     def simulate(self, failures: Sequence[PartFailure]) -> ObservedRecovery:
         """Simulate *failures* together and return the resulting downtime. They must all have the same duration."""

@@ -22,6 +22,7 @@ from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.trial_state import build_scheduler_indexes
 from gxsim.kube.state import ClusterState, pod_top_owners
+from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.kube.state.selection import service_member_periods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
@@ -253,6 +254,10 @@ def simulate_failures(
         timeline = run.run(spec.horizon_s, progress)
         run.close()
         _simulate_elections(start, timeline)
+        if state.records.read(LostDisks).has_losses:
+            from gxsim.simulation.storage.data_losses import record_empty_pods  # most runs lose no data
+
+            record_empty_pods(timeline, start.case.model)
         tables = RunTables(start.case, timeline)
         yield CompletedRun(
             spec=spec,

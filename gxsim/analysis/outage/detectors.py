@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from operator import itemgetter
 
+from gxsim.analysis.outage.channel_stalls import with_channel_stalls
+from gxsim.analysis.outage.data_recovery import detect_lost_data
 from gxsim.analysis.outage.failed_jobs import (
     detect_failed_jobs,
 )
@@ -40,7 +42,8 @@ from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 def detect_outages(failure: SimulatedFailure) -> Iterator[Impact]:
     """Yield what the failure takes down or puts at risk, in all namespaces, and why it stays down."""
     losses, uncertain = failure.derive(find_endpoint_losses), find_uncertain_recoveries(failure)
-    for impact in outage_impacts(failure.new_outages, failure.health):
+    down = outage_impacts(failure.new_outages, failure.health)
+    for impact in with_channel_stalls(down, failure.health, failure.from_s, failure.start.seed):
         if impact.is_down and impact.vertex in losses and not impact.dependency:
             impact = replace(impact, reason=losses[impact.vertex].why)
         yield replace(impact, downtime_s=None) if impact.is_down and impact.vertex in uncertain else impact
@@ -119,6 +122,7 @@ RUN_DETECTORS: tuple[Callable[[ObservedRun], Iterator[Impact]], ...] = (
     detect_out_of_memory,
     detect_failed_jobs,
     detect_lost_files,
+    detect_lost_data,
     detect_quorum_damage,
     detect_failovers,
     detect_lost_dependencies,

@@ -20,6 +20,7 @@ from gxsim.analysis.core.reschedule import choose_node_sets
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.core.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, count_work
 from gxsim.analysis.outage import simulated_failure
+from gxsim.analysis.outage.channel_stalls import predict_channel_stalls
 from gxsim.analysis.outage.damage import Damage, EvaluationMethod
 from gxsim.analysis.outage.detectors import detect_impacts
 from gxsim.analysis.outage.failovers import predict_failovers
@@ -186,6 +187,9 @@ class FailureSweep:
         down, at_risk = self.screen.added_outages(failure)
         observed = [Impact(ObjectRef(*vertex), Effect.DOWN) for vertex in sorted(down)]
         observed += [Impact(ObjectRef(*vertex), Effect.AT_RISK) for vertex in sorted(at_risk)]
+        observed += (
+            stall for stall in predict_channel_stalls(self.baseline, failure.nodes) if stall.vertex not in down
+        )
         impacts = list(find_impacts(observed, self.classifier, self.namespace)) if observed else []
         for node in failure.nodes if failure.kind == FailureKind.NODES else ():
             alone = self.predict(fail_nodes(self.start.state, (node,)))

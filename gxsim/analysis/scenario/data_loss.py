@@ -37,8 +37,8 @@ def check_restores(faults: Sequence[Fault], state: ClusterState, model: Model, p
         for row in select_owners(state, fault.selector) if fault.action == "restore" else ():
             owner, name = state.owners[row], fault.parameters.get("backup")
             names = [backup.name for backup in model.backups if backup.matches_workload(owner.namespace, owner.name)]
-            if not names:
-                problem = f"no backup of {owner.key} is declared; add one under backups in the Model"
+            if not names and "takes" not in fault.parameters:
+                problem = f"no backup of {owner.key} is declared; add one to the Model, or set parameters.takes"
                 raise ScenarioError(f"{path}[{position}].selector", problem)
             if name and name not in names:
                 problem = f"no backup of {owner.key} is named {name!r}; {suggest_name(str(name), names)}"

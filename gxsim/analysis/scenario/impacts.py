@@ -9,7 +9,6 @@ from typing import Any
 from gxsim.analysis.core.result import tables_by_name
 from gxsim.analysis.core.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.data_recovery import detect_lost_data
 from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE, find_impacts, judge_preexisting, outage_impacts
 from gxsim.analysis.outage.impact import Effect, Impact, impacts_table
@@ -37,7 +36,7 @@ def with_impacts(result: Result) -> Result:
     run = ObservedRun(result.start, Health(result.timeline, result.case.model, result.services), 0.0)
     outages, detected = _OutageImpacts(result, run), list(_judge_without_baseline(result, detect_run(run)))
     observed = list(judge_preexisting(outages.find(), outages.statuses, result.case.cluster, SOONEST_S))
-    observed += [*detect_lost_data(run), *detected, *find_side_effects(result, detected, outages.explained_workloads)]
+    observed += [*detected, *find_side_effects(result, detected, outages.explained_workloads)]
     observed = with_measured_outages(observed, result, run.health)
     impacts = find_impacts(observed, ImpactClassifier(result.case, result.state), result.namespace)
     return replace(result, impacts=impacts, tables={**result.tables, **tables_by_name(impacts_table(impacts))})

@@ -47,7 +47,6 @@ from gxsim.simulation.results.ranges import (
 )
 from gxsim.simulation.results.replay import SUMMARY, ReplayResults
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
-from gxsim.simulation.storage.data_losses import record_empty_pods
 from gxsim.util.rng import Streams
 from gxsim.version import VERSION
 
@@ -304,7 +303,6 @@ def _simulate_scenario(
         scheduled, _ = build_initial_state(case, None, tie_breaker(case, Streams(seed)))
         initial_tables.append(placement_table(start.state, scheduled))
     scenario, run = case.scenario, _simulate_faults(start, progress)
-    record_empty_pods(run.timeline, case.model)
     run_tables = RunTables(case, run.timeline)
     results = _add_alert_tables(start, run_tables, data_plane.simulate_data_plane(case, run_tables.health, run.streams))
     results = _add_denied_connections(run_tables, _add_scrape_targets(run_tables, results))

@@ -32,6 +32,7 @@ class Restore:
     workload: str
     at_s: float
     backup: str = ""
+    takes_s: float | None = None  # Replaces the backup's own restore time.
 
 
 @dataclass(slots=True)

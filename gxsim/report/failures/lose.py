@@ -446,7 +446,9 @@ def _lesser_row(result: LossAnswer, impact: Impact) -> ImpactRow | None:
         name, namespace = entry_point_name(impact), ""
     elif subject.kind == GROUP:
         name = f"{name} quorum"
-    elif impact.effect in (Effect.AT_RISK, Effect.STALLS) and not namespace:
+    elif impact.effect is Effect.STALLS:
+        name = f"channel {name}"
+    elif impact.effect is Effect.AT_RISK and not namespace:
         name = impact.vertex.title
     return ImpactRow(impacts=(impact,), name=name, namespace=namespace, label=label, cause=cause, detail=detail)
 

@@ -153,12 +153,15 @@ def force_delete(context: FaultContext, owner: int) -> None:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreBackup:
     backup: str = spec("", doc="Name of the backup in the Model. Defaults to the best copy that survives")
+    takes_s: float | None = spec(None, doc="Duration of the restore. Defaults to the backup's longest", ge=0)
 
 
 def restore_backup(context: FaultContext, owner: int) -> None:
     """Replace the lost volumes of *owner*, and begin to restore its data. ``storage.data_losses`` times the restore."""
     _delete_stranded(context, owner, with_claims=True)
-    restore = Restore(context.state.owners[owner].key, context.now, context.parameters.backup)
+    restore = Restore(
+        context.state.owners[owner].key, context.now, context.parameters.backup, context.parameters.takes_s
+    )
     context.state.records.get_or_create(LostDisks).restores.append(restore)
 
 

@@ -125,7 +125,9 @@ def _roll_back(timeline: Timeline, holders: DataHolders, restore: Restore) -> It
 
 def _filled_s(timeline: Timeline, recovery: Recovery, lost_s: float, restore: Restore | None) -> float:
     """Return when the data is back. Copying begins once the pods run and, unless a replica has it, someone restores."""
-    if recovery.is_automatic:
+    if restore and restore.takes_s is not None and recovery.copy is not Copy.NONE:
+        begin_s, duration_s = restore.at_s, restore.takes_s
+    elif recovery.is_automatic:
         begin_s, duration_s = lost_s, recovery.restore_s or 0.0
     elif restore and recovery.restore_s is not None:
         begin_s, duration_s = restore.at_s, recovery.restore_s

@@ -103,7 +103,13 @@ def test_a_replica_counts_only_once_it_is_rebuilt(second_at, copy):
 
 @pytest.mark.parametrize(
     ("backup", "faults", "expected_s"),
-    [(OFFSITE, [], math.inf), (OFFSITE, [RECREATE], math.inf), (DUMP, [RESTORE], math.inf), (OFFSITE, [RESTORE], 2400)],
+    [
+        (OFFSITE, [], math.inf),
+        (OFFSITE, [RECREATE], math.inf),
+        (DUMP, [RESTORE], math.inf),
+        (OFFSITE, [RESTORE], 2400),
+        (OFFSITE, [RESTORE | {"parameters": {"takes": "1m"}}], 1260),
+    ],
 )
 def test_an_empty_store_is_down_until_a_surviving_backup_is_restored(backup, faults, expected_s):
     result = run(cluster(backups=[backup]), reinstall("a"), *faults, expect=["unavailable(default/db) < 45m"])
