@@ -342,7 +342,8 @@ def _action_faults(action: str, before: RunSubjects, pods: Mapping[int, int], at
         workloads=tuple(dict.fromkeys(f"{owner.namespace}/{owner.kind}/{owner.name}" for owner in owners))
     )
     delete = Fault(name=action, kind="Operation", action="force-delete", selector=selector, at_s=at_s)
-    return [replace(delete, parameters={"claims": action == RESTORE})]
+    restore = replace(delete, action="restore", parameters={"takes": "0s"})  # the table gives its time separately
+    return [restore if action == RESTORE else delete]
 
 
 def _retain_commands(state: ClusterState, pods: Mapping[int, int]) -> Iterator[str]:
