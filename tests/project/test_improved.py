@@ -7,9 +7,12 @@ from functools import cache
 import pytest
 
 import gxsim
+from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
+from gxsim.fabric.backlog import STALLED
+from gxsim.util.units import approximate_duration
 from tests.support.answers import screen
 from tests.support.loading import scenario_case
 from tests.support.paths import ROOT
@@ -34,6 +37,11 @@ def fail_node(design: str, node: str) -> Result:
     (fault,) = scenario.faults
     fault = replace(fault, selector=replace(fault.selector, nodes=(node,)))
     return simulate(replace(scenario_case(design), scenario=replace(scenario, faults=(fault,))))
+
+
+@cache
+def lose_node(design: str, node: str):
+    return gxsim.lose(scenario_case(design), node, advise=False)
 
 
 def request_recovery_s(result: Result) -> float:
@@ -76,12 +84,41 @@ def test_the_documented_design_does_not_recover() -> None:
 @pytest.mark.slow
 def test_the_case_study_quotes_the_downtime() -> None:
     result = fail_node("gx/improved", SERVERS[0])
-    observed = {verdict.expectation.measure: verdict.observed for verdict in result.verdicts}
-    assert_quoted(f"API outage when `{SERVERS[0]}` fails", "until repair", f"{observed['unavailable']:.0f} s")
+    (requests,) = (impact for impact in result.impacts if impact.effect is Effect.REQUESTS_FAIL)
+    (channel,) = (impact for impact in result.impacts if impact.object.kind == "Channel")
+    assert requests.downtime_s == pytest.approx(request_recovery_s(result), abs=10)
+    assert channel.downtime_s == pytest.approx(result.ledgers[0].longest_pause(STALLED).duration_s, abs=0.5)
+    assert f"fail for {approximate_duration(requests.downtime_s)}; channel mainnet stalls" in screen(result)
+    assert_quoted("**Downtime** of requests", "until repair", f"{5 * round(requests.downtime_s / 5)} s")
+    assert_quoted("Downtime of the ledger", "until repair", f"up to {channel.downtime_s:.0f} s")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("node", SERVERS)
+def test_lose_promises_no_shorter_stall_than_the_ledger_has(node: str) -> None:
+    (channel,) = (impact for impact in lose_node("gx/improved", node).impacts if impact.object.kind == "Channel")
+    assert fail_node("gx/improved", node).ledgers[0].longest_pause(STALLED).duration_s <= max(channel.downtimes_s)
+
+
+@pytest.mark.slow
+def test_the_case_study_quotes_the_data_loss() -> None:
+    tables = (lose_node(design, SERVERS[0]).tables["data_recovery"] for design in DESIGNS)
+    before, after = ({row["workload"]: row["writes_lost_s"] for row in table.rows()} for table in tables)
+    for store in ("backend-mainnet/postgres", "backend-mainnet/redis"):
+        assert before[store] == math.inf
+        assert_quoted("**Data loss** of PostgreSQL and Redis", "everything", f"{after[store]:.0f} s")
     assert_quoted(
-        "Time until 95% of requests work again", "until repair", f"{round(request_recovery_s(result), -1):.0f} s"
+        "Data loss of the root CA", *(f"{lost_s['fabric/ca-root'] / 3600:.0f} h" for lost_s in (before, after))
     )
-    assert_quoted("Pause in ledger commits", "until repair", f"{round(observed['stood_still'], -1):.0f} s")
+
+
+@pytest.mark.slow
+def test_the_case_study_quotes_the_commit_latency() -> None:
+    limits = (row for design in DESIGNS for row in fail_node(design, SERVERS[0]).tables["ledger_limit"].rows())
+    assert_quoted(
+        "**Latency** of a commit, mean",
+        *(f"{row['low_latency_s']:.1f} to {row['high_latency_s']:.1f} s" for row in limits),
+    )
 
 
 @pytest.mark.slow
@@ -119,14 +156,14 @@ def test_the_case_study_quotes_the_latency_by_region() -> None:
 @pytest.mark.slow
 def test_the_case_study_quotes_the_load_headroom() -> None:
     tables = [gxsim.headroom(scenario_case(design)).tables["load"] for design in DESIGNS]
-    for situation, label in (("now", "all nodes up"), ("n-1", "a node down")):
+    for situation, label in (("now", "**Headroom** with all nodes up"), ("n-1", "Headroom with a node down")):
         factors = (min(row["factor"] for row in table.rows() if row["situation"] == situation) for table in tables)
-        assert_quoted(f"Load carried with {label}", *(f"{factor:.2f}x" for factor in factors))
+        assert_quoted(label, *(f"{factor:.2f}x" for factor in factors))
 
 
 @pytest.mark.slow
 def test_lose_says_that_dns_caches_prolong_the_outage() -> None:
-    assert "caches add up to 1m" in screen(gxsim.lose(scenario_case("gx/improved"), SERVERS[1], advise=False))
+    assert "caches add up to 1m" in screen(lose_node("gx/improved", SERVERS[1]))
 
 
 @pytest.mark.slow

@@ -111,6 +111,6 @@ def _channel_members(graph: Graph, model: Model) -> Iterator[tuple[Vertex, Verte
     for ledger in model.ledgers:
         for key in (*ledger.peers, *ledger.state_databases.values()):
             selected = graph.backends.get(service_vertex(key), ())
-            for service in graph.services_selecting(selected[0]) if selected else ():
+            for service in graph.services_selecting(selected[0]) if len(selected) == 1 else ():
                 if graph.backends[service] == selected:
                     yield service, Vertex(CHANNEL, "", ledger.name)
