@@ -61,7 +61,7 @@ NO_ADVICE = TableSchema(
     GIVEN_BY,
 )
 HARMS, NO_GAIN, UNKNOWN, NONE_APPLIES, NOT_TRIED = "harms", "no gain", "unknown", "no change applies", "not tried"
-NOT_VERIFIED = "some failures are beyond the work budget"
+NOT_VERIFIED = "some failures could not be simulated"
 TRY_LIMIT_HINT = "raise --tries to include it"
 
 

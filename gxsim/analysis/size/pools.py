@@ -16,7 +16,7 @@ from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.loader.apply.missing_pvcs import with_missing_storage
 from gxsim.loader.apply.storage_classes import NO_CLASS
 from gxsim.loader.case import Case
-from gxsim.loader.control_plane.nodes import has_control_plane_label
+from gxsim.loader.control_plane.nodes import has_control_plane_label, remove_nodes_from_model
 from gxsim.loader.files.csv_tables import read_table
 from gxsim.loader.files.size_limits import MAX_NODES
 from gxsim.loader.nodes.csi_nodes import labels_of_zone
@@ -341,7 +341,8 @@ def strip_nodes(case: Case) -> Case:
     notes = []
     if local:
         notes.append(Note(category=ASSUMED, subject=counted(len(local), "volume"), reason=reason, first=True))
-    return replace(case, cluster=cluster, placement=None, notes=(*case.notes, *notes))
+    model, _ = remove_nodes_from_model(case.model, state.node_index)
+    return replace(case, cluster=cluster, model=model, placement=None, notes=(*case.notes, *notes))
 
 
 class NodePools:

@@ -27,6 +27,7 @@ from gxsim.analysis.outage.overloads import overload_impacts
 from gxsim.analysis.targets.assessment import needs_run
 from gxsim.analysis.targets.judge import Judge, Judgement, Status, disruption_of
 from gxsim.analysis.targets.suite import Suite
+from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -105,6 +106,7 @@ class Check(NamedTuple):
     simulated: int = 1
     proven: int = 0
     unknown: int = 0
+    error: str = ""  # why the cluster cannot be simulated
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -151,8 +153,10 @@ class Verification:
         """The table ``checks``."""
         return CHECKS.table(
             {
-                **check._asdict(),
                 "situation": check.situation.value,
+                "simulated": check.simulated,
+                "proven": check.proven,
+                "unknown": check.unknown,
                 "duration_s": self.period.duration_s if self.period and check.situation is Situation.REPLAY else None,
                 "violations": len({violation.impact.object for violation in check.violations}),
             }
@@ -270,7 +274,11 @@ class SavingsVerifier:
         """Check *changed* under the failures that *survive* or the targets name, and then in a replay."""
         checks, added = [], None
         for situation in self._list_situations(survive):
-            check = changed.check(situation, survive, most=1)  # Most proposals that fail do so here.
+            try:
+                check = changed.check(situation, survive, most=1)  # Most proposals that fail do so here.
+            except ScenarioError as error:  # The Model may name a node that is gone.
+                checks.append(Check(situation, (), simulated=0, unknown=1, error=str(error)))
+                break
             if not (added := self._find_added(check, survive)):
                 check = changed.check(situation, survive)
                 added = self._find_added(check, survive)

@@ -39,6 +39,7 @@ DO_NOT_DISRUPT = "karpenter.sh/do-not-disrupt"  # apis/v1/labels.go
 DISRUPTED = Taint("karpenter.sh/disrupted", "", "NoSchedule")  # Pods that tolerate it are not evicted.
 SPOT_TO_SPOT_GATE, MIN_CHEAPER_SPOT_TYPES = "SpotToSpotConsolidation", 15
 MAX_MERGED_NODES = 100
+PODS_PER_TRIAL = 100  # A larger trial counts as several towards the bounds on work.
 
 
 class Command(NamedTuple):
@@ -239,10 +240,10 @@ class Consolidator:
 
     def _simulate(self, nodes: Sequence[int]) -> Command | KeepCause:
         """Let the solver place the pods of *nodes*. Return the command if they need at most one cheaper node."""
-        self.trial_count += 1
         state = self._state
         pools = [pool for pool in state.cluster.node_pools if pool.scaler is Scaler.KARPENTER]
         pods = [pod for node in nodes for pod in self._pods[node]]
+        self.trial_count += 1 + len(pods) // PODS_PER_TRIAL
         plan = plan_scale_up(state, pods, self._profile, pools=pools, leaving=nodes, max_nodes=1)
         if plan.is_uncertain:
             return KeepCause.UNKNOWN_PRICE

@@ -184,6 +184,14 @@ def test_command_names_gaps_and_writes_the_page(tmp_path):
     assert (tmp_path / "out" / "report.html").exists()
 
 
+@pytest.mark.slow
+def test_command_applies_changes_first(tmp_path):
+    snapshot, usage = map(str, write_input(tmp_path, karpenter_cluster(), square_wave(hours=1)))
+    words = ["run", "-f", snapshot, "-f", usage, "--set", "hpa/web:spec.minReplicas=4", "-o", "rows"]
+    result = CliRunner().invoke(cli, [*words, "--replay"], catch_exceptions=False)
+    assert json.loads(result.stdout)["tables"]["summary"][0]["min_nodes"] == 4
+
+
 def test_run_of_a_replay_scenario_has_its_totals(tmp_path):
     scenario = write_scenario(tmp_path, replay=True, expect=["node_hours < 53"])
     result = gxsim.run([*write_input(tmp_path, node_group_cluster(), square_wave()), scenario], advise=False)

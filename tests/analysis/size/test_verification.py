@@ -14,7 +14,7 @@ from gxsim.analysis.size import verification
 from tests.support import sampling
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import container, deployment, hpa, live
-from tests.support.cases.load import NODES, cpu_hpa, load_cluster, web
+from tests.support.cases.load import NODES, cpu_hpa, load_cluster, web, write_cluster
 from tests.support.replays import START_UNIX_S, STEP_S
 
 DAY = 86_400 // STEP_S  # samples
@@ -120,6 +120,20 @@ def test_prices_in_two_currencies_name_no_cheapest_plan():
     shapes = ["cpu=8,memory=32Gi,price=0.5USD", "cpu=4,memory=16Gi,price=0.01EUR"]
     result = gxsim.size([deployment("shop/web", 6, cpu="1")], shapes)
     assert (result.verdict, result.currencies) == (Verdict.UNKNOWN, ("EUR", "USD"))
+
+
+@pytest.mark.slow
+def test_new_nodes_are_verified_although_the_model_names_the_old_ones(tmp_path):
+    model = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": {"controlPlane": {"servers": list(NODES[:3])}}}
+    result = gxsim.size([write_cluster(tmp_path, *web(100)), model], "m5.2xlarge", new_nodes=True, survive="node")
+    assert (situations(result), result.verdict) == (["peak", "node"], Verdict.OK)
+
+
+@pytest.mark.slow
+def test_requests_stay_if_the_new_ones_add_a_violation(tmp_path):
+    nodes = NODES[:2]  # Two pods use 3.6 of a node's 4 CPUs, but would request 4.5.
+    result = gxsim.size(load_cluster(tmp_path, *web(1800, on=nodes, limit=None), nodes=nodes), usage=True)
+    assert ([violation.impact.name for violation in result.withheld], result.patches) == (["shop/web"], ())
 
 
 def random_case(folder, seed):
