@@ -21,7 +21,7 @@ from gxsim.kube.scheduler.observed_failures import OBSERVED_REJECTION, ObservedR
 from gxsim.kube.scheduler.pinned import PinnedPods
 from gxsim.kube.scheduler.plugin import Demand, FilterContext
 from gxsim.kube.scheduler.plugins.scheduling_gates import gated_rejection
-from gxsim.kube.scheduler.preemption import DefaultPreemption
+from gxsim.kube.scheduler.preemption import DefaultPreemption, count_terminating
 from gxsim.kube.scheduler.redundancy import RedundancyTieBreaker
 from gxsim.kube.scheduler.status import ALL, Rejection
 from gxsim.kube.scheduler.trial import FitTrial
@@ -98,7 +98,7 @@ class Framework:
         The scheduler reads the status from its informer (getPodDisruptionBudgets in pkg/scheduler/framework/
         preemption). Unlike an eviction, a preemption changes it only once the disruption controller has synced.
         """
-        if self._ties is None or self._ties.draw_one("scheduler/pdb-lag", count=len(self.state.journal)) < 0.5:
+        if self._ties is None or self._ties.draw_one("scheduler/pdb-lag", count=count_terminating(self.state)) < 0.5:
             self._get_pdbs = cache(self._get_current_pdbs)
         try:
             yield

@@ -23,6 +23,11 @@ _NEVER = "not eligible due to preemptionPolicy=Never."
 _WAITING = "not eligible due to terminating pod on the nominated node."
 
 
+def count_terminating(state: ClusterState) -> int:
+    """Count the Terminating pods. This numbers random draws, because it ignores the Jobs that a run may only count."""
+    return int(np.count_nonzero(state.pod_terminating & state.pod_exists))
+
+
 class PreemptionPDBs:
     """Finds the preemptions that violate a PDB. As in kube-scheduler, a PDB with an empty selector covers no pod."""
 
@@ -115,8 +120,10 @@ class DefaultPreemption:
         tied = self._cheapest(victims)
         best = tied[0]
         if self._ties:  # pickOneNodeForPreemption takes the first of them in the order of a Go map
-            keys = self._state.node_draw_key[victims.nodes[tied]]
-            best = tied[int(self._ties.draw("scheduler/preemption-node", keys, len(self._state.journal)).argmin())]
+            keys = self._state.pod_draw_key[victims.pods[victims.bounds[tied]]]
+            best = tied[
+                int(self._ties.draw("scheduler/preemption-node", keys, count_terminating(self._state)).argmin())
+            ]
         chosen = victims.candidate(best)
         return Nomination(chosen.node, chosen.victims, victims, tuple(victims.nodes[tied].tolist()))
 

@@ -10,11 +10,13 @@ import pytest
 from benchmarks.production import write_cluster
 from gxsim.analysis.core import runner
 from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.failures import zone_failures
 from gxsim.analysis.core.runner import CompletedRun, SimulationStart
 from gxsim.analysis.core.tables import RunTables
 from gxsim.analysis.drain import upgrade as upgrade_command
 from gxsim.analysis.drain.upgrade_run import rerun_upgrade
 from gxsim.analysis.outage.failure_sweep import FailureSweep, build_faults
+from gxsim.analysis.outage.impact import impact_row
 from gxsim.kube.state.workloads import Jobs
 from tests.support.cases.downtime import named
 from tests.support.sampling import examples, slow_except
@@ -126,6 +128,37 @@ def test_jobs_are_counted_while_node_pools_are_idle(cpu_percent, tmp_path, monke
     assert count(fast) > 0
     assert len(fast.state.nodes) == len(full.state.nodes)
     assert_same_tables(start, fast, full)
+
+
+def assert_same_impacts(sweep: FailureSweep, failures, monkeypatch) -> None:
+    fast = sweep.evaluate_all(failures)
+    monkeypatch.setattr(runner, "has_only_node_faults", lambda _: False)
+    full = FailureSweep(sweep.start, horizon_s=sweep.baseline.timeline.horizon_s).evaluate_all(failures)
+    for actual, expected in zip(fast, full, strict=True):
+        rows = [pytest.approx(impact_row(impact), abs=0.1) for impact in expected.impacts]
+        assert list(map(impact_row, actual.impacts)) == rows, actual.label
+
+
+@pytest.mark.parametrize("seed", slow_except((0,), range(examples(10))))
+def test_jobs_learned_from_the_baseline_change_no_impact(seed, tmp_path, monkeypatch):
+    sweep = FailureSweep(SimulationStart(resolve_case(random_case(tmp_path, random.Random(seed)))), horizon_s=1200)
+    assert_same_impacts(sweep, sweep.node_sets(1), monkeypatch)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cpu_percent", [60, 75, 85, 95])
+def test_learned_jobs_change_no_impact_in_a_production_cluster(cpu_percent, tmp_path, monkeypatch):
+    write_cluster(tmp_path, 9, cpu_share=cpu_percent / 100)
+    case = resolve_case([tmp_path / "snapshot.json", tmp_path / "top.txt"]).with_seed(cpu_percent)
+    sweep = FailureSweep(SimulationStart(case), horizon_s=1800)
+    nodes = random.Random(cpu_percent).sample(sweep.node_sets(1), 3)
+    assert_same_impacts(sweep, [*nodes, zone_failures(sweep.start.state)[0]], monkeypatch)
+
+
+def test_a_failure_simulates_no_job_that_the_baseline_has_shown_to_be_routine(tmp_path):
+    sweep = FailureSweep(start_with(tmp_path, [cron_job("x", "10,30 * * * *")]))
+    failure = sweep.inspect(sweep.node_sets(1)[0])
+    assert (count(failure.run), len(failure.state.pod_names)) == (2, 0)
 
 
 def retrying(cron: Object, **job_spec: Any) -> Object:

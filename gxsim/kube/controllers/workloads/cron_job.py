@@ -158,7 +158,8 @@ class CronJob:
             if owner in jobs.omitted or (schedule := self._schedule(state, owner, cron, now)) is None:
                 continue
             next_s = min(next_s, schedule.after(unix_s) - self.began_unix_s + delay_s)
-            due_unix_s = schedule.last(unix_s, jobs.scheduled_unix_s.get(owner, unix_s))
+            created_unix_s = self.began_unix_s + max(state.owners[owner].created_s, 0.0)
+            due_unix_s = schedule.last(unix_s, jobs.scheduled_unix_s.get(owner, created_unix_s))
             is_on_time = unix_s - due_unix_s < delay_s + ON_TIME_S
             is_idle = all(jobs.is_finished(job) for job in self._jobs.get(owner, ()))
             starts = is_on_time and is_idle and not (cron.suspend or state.owners[owner].deleted)
