@@ -80,11 +80,12 @@ DEFAULT_COMMANDS = {
     "`headroom`": "headroom",
     "`size`": "size",
     "`survive`": "survive",
+    "`survive`, with targets": "survive --max-downtime 10m --no-advise",
     "`lose` a node, with usage": "lose node-00005 -f top.txt",
     "`headroom`, with usage": "headroom -f top.txt",
     "`survive`, with usage": "survive -f top.txt",
 }
-WITH_WORKERS = ("`headroom`", "`survive`")
+WITH_WORKERS = ("`headroom`", "`survive`", "`survive`, with targets")
 
 
 def _production_benchmarks(sizes: Sequence[int]) -> Iterator[Benchmark]:

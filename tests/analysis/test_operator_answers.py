@@ -37,7 +37,9 @@ def rules(result):
 def test_the_screen_predicts_the_outages_or_asks_for_a_simulation(tmp_path, name):
     sweep = FailureSweep(SimulationStart(load(tmp_path, *CLUSTERS[name])))
     for nodes in (*itertools.combinations(range(4), 1), *itertools.combinations(range(4), 2)):
-        simulated = {outage.vertex for outage in sweep.outages(fail_nodes(sweep.start.state, nodes))}
+        simulated = {
+            outage.vertex for outage in sweep.find_outages(sweep.simulate(fail_nodes(sweep.start.state, nodes)))
+        }
         predicted = sweep.screen.impact(nodes).down
         assert predicted <= simulated if sweep.screen.may_hide_outages(nodes) else predicted == simulated, nodes
 

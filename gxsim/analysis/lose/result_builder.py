@@ -105,7 +105,7 @@ class ResultBuilder:
         self.classifier = classifier
         self.failure, self.state, self.timeline = failure, failure.state, failure.timeline
         self.data_loss = LostData(failure)
-        self.new_outages = [outage for outage in self.failure.outages if not outage.is_preexisting]
+        self.new_outages = failure.new_outages
         self.directly_down = {
             outage.name for outage in self.new_outages if outage.is_direct and outage.kind in KINDS_WITH_PODS
         }

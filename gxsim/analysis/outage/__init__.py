@@ -1,9 +1,6 @@
-"""Derive outages, data loss and their root causes from simulated failures.
+"""Evaluate failures: what goes down, what else is harmed, and why.
 
-Start with ``impact`` and ``find_impacts``, from which every verdict on a failure follows. ``impact_classes`` decides
-who notices.
-
-``simulated_failure`` runs the failure for ``lose``. ``outage_reasons`` explains its downtime, and
-``lost_data``, ``missing_pods``, ``quorum_loss`` and ``failed_jobs`` cover its other effects. ``failure_sweep`` tries
-many failures on one cluster, and ``outages`` compares runs with and without a fix.
+Start with ``failure_sweep``, which every command asks. It passes each run through ``detectors``, or predicts it with
+``failure_screen``, and returns a ``damage``. ``impact`` and ``find_impacts`` give the verdict, ``impact_classes``
+decides who notices, and ``comparison`` what a change makes worse.
 """

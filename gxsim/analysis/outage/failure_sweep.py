@@ -27,7 +27,7 @@ from gxsim.analysis.outage.failovers import predict_failovers
 from gxsim.analysis.outage.failure_screen import FailureScreen
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.immediate_failure import record_immediate_failure
-from gxsim.analysis.outage.impact import Effect, Impact, is_route, sort_impacts
+from gxsim.analysis.outage.impact import Effect, Impact, sort_impacts
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
@@ -121,8 +121,9 @@ class FailureSweep:
         if budget:
             budget.charge(sum(map(self.estimate_work, new.values())))
         earlier = len(self._runs)
-        with step(SIMULATE, subject, lambda: (len(self._runs) - earlier) / max(1, len(new))):
-            (self.executor or self._run_locally)(list(new.values()), partial(self._receive, earlier + len(new)))
+        if new:
+            with step(SIMULATE, subject, lambda: (len(self._runs) - earlier) / len(new)):
+                (self.executor or self._run_locally)(list(new.values()), partial(self._receive, earlier + len(new)))
         return [self.evaluate(failure) for failure in failures]
 
     def cover(
@@ -364,10 +365,6 @@ class FailureSweep:
     def find_outages(self, health: Health, **options: Any) -> list[Outage]:
         """Call ``find_outages`` on a run of this sweep, with its baseline and start time."""
         return find_outages(health, lambda: self.baseline, from_s=self.begin_s, **options)
-
-    def outages(self, failure: Failure) -> list[Outage]:
-        """Return the outages that *failure* causes, simulating it once."""
-        return [impact.outage for impact in self.evaluate(failure).down if impact.outage and not is_route(impact)]
 
     def map(
         self, measure: Callable[["FailureSweep", Failure], Result], failures: Sequence[Failure]

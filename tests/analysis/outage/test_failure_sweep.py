@@ -100,7 +100,7 @@ def test_outage_that_the_graph_cannot_show_is_worth_simulating(tmp_path, cause):
         paths = write_cluster(tmp_path, [*app("web", "ab", pod_spec=pod_spec), *app("db", "c")], "abc", usage=usage)
     sweep = sweep_of(paths)
     failure = node_failures(sweep.start.state)[0]
-    assert [outage.name for outage in sweep.outages(failure)] == ["default/db"]
+    assert [outage.name for outage in sweep.find_outages(sweep.simulate(failure))] == ["default/db"]
     assert sweep.screen.risk(failure) == FailureRisk.HIDDEN_OUTAGE
     assert gxsim.survive(paths, sizes=1, most=1).matrix.columns["method"] == ["simulated", *["inconclusive"] * 2]
 
@@ -108,7 +108,7 @@ def test_outage_that_the_graph_cannot_show_is_worth_simulating(tmp_path, cause):
 def test_pair_that_prolongs_an_outage_is_worth_simulating(tmp_path):
     sweep = sweep_of(write_cluster(tmp_path, [*app("db", "a", cpu="3"), *app("web", "cd", cpu="3")], "abcd"))
     single, pair = (fail_nodes(sweep.start.state, nodes) for nodes in ((0,), (0, 1)))
-    assert [sweep.outages(failure)[0].is_permanent for failure in (single, pair)] == [False, True]
+    assert [sweep.find_outages(sweep.simulate(failure))[0].is_permanent for failure in (single, pair)] == [False, True]
     assert sweep.screen.risk(pair) == FailureRisk.LONGER_OUTAGE
 
 
