@@ -255,15 +255,12 @@ def test_the_nodes_that_size_names_survive_a_failure(subject):
 
 @pytest.mark.slow
 def test_an_applied_plan_keeps_its_promise(subject):
-    plan = harm(subject.survival) and ask("survive -f c.json --no-score --out plan").get("plan")
-    if not (plan and any(Path("plan/patches").glob("*"))):
+    printed = CliRunner().invoke(app, ["survive", "-f", "c.json", "--no-score", "--out", "plan"]).stdout
+    if not any(Path("plan/patches").glob("*")):
         pytest.skip("there is nothing to patch")
-    like = (
-        sorted(set(re.findall(r"like[ =](node\d)", Path("plan/report.html").read_text()))) if plan["new_nodes"] else []
-    )
-    if len(like) not in (1, plan["new_nodes"]):
-        pytest.skip("the page does not say how many nodes to add like each")
-    added = " ".join(f"--add-node like={node},count={plan['new_nodes'] // len(like)}" for node in like)
+    plan = json.loads(Path("plan/result.json").read_text())["plan"]
+    added = " ".join(re.findall(r"--add-node\s+\S+", printed.partition("Next:")[2]))
+    assert bool(added) == bool(plan["new_nodes"])
     tables = ask(f"{SURVIVE} -f c.json --apply plan/patches {added}")["tables"]
     down = {name for row in tables["survival"] if row["loss"] == "1 node" for name in row["failing_services"]}
     assert down <= set(plan["with_patches"]["down_services"])

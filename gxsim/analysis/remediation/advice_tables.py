@@ -42,6 +42,7 @@ from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
 
@@ -155,8 +156,14 @@ class AdviceTables(Mapping[str, Table]):
             and (is_in_namespace(subject.name, self.namespace) or subject.name in proxies)
             and outages.is_desired(subject)
             and not outages.is_implied(subject)
+            and not self._is_lost_redundancy(subject)
         ]
         return _reported_by_drain(outages, subjects) if self.is_drain or self.is_upgrade else subjects
+
+    def _is_lost_redundancy(self, subject: OutageSubject) -> bool:
+        """Return True if *subject* is one member of groups that stay up."""
+        groups = self._classifier.groups_covering(self._outages.vertex(subject))
+        return bool(groups) and all(FAILS not in self._outages.health.status(group).states for group in groups)
 
     @cached_property
     def _base(self) -> Trial:

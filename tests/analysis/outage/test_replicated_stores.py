@@ -9,6 +9,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.failovers import PROMOTION_S
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Effect
+from gxsim.report.render import render
 from gxsim.simulation.dependencies.build import get_graph
 from tests.support import builders as b
 from tests.support.cases.operator_clusters import TOLERANT, load
@@ -53,6 +54,10 @@ def test_a_member_is_lost_redundancy_for_a_client_of_all_members(tmp_path):
     result = lose(tmp_path, *redis(), *client("member-x", "member-y", "member-z"))
     assert names(result, Effect.LOSES_MEMBER) == {"shop/member-x"}
     assert (result.verdict, result.is_outage) == (Verdict.WARNING, False)
+
+
+def test_a_redundant_member_needs_no_fix(tmp_path):
+    assert not render(gxsim.lose(load(tmp_path, *redis()), "a")).fixes
 
 
 INGRESS = b.resource(
