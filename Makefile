@@ -32,6 +32,7 @@ check: $(READY)  ## lint, format, import layers, types
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports --no-cache
 	$(BIN)/mypy gxsim
+	$(BIN)/python docs/check_types.py
 
 e2e: $(READY)  ## random trials against a real control plane; or SEEDS=0-39 JOBS=3 LOAD=1
 	$(BIN)/python -m tests.e2e run --seeds $(or $(SEEDS),0-9) --jobs $(or $(JOBS),2) $(if $(LOAD),--load)

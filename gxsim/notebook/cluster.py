@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from gxsim.analysis.core.result import Size
+    from gxsim.analysis.review.diff import DiffResult
     from gxsim.analysis.targets.suite import SuiteInput
     from gxsim.notebook.explorer import Explorer
 
@@ -434,7 +435,9 @@ class Cluster(ClusterCommands):
         step = Step(python, change, texts)
         return Cluster(self._source.with_step(step), self._source.apply(self._revision, step))
 
-    def diff(self, other: Cluster, *, suite: SuiteInput = None, max_downtime: float | str | None = None) -> Reply:
+    def diff(
+        self, other: Cluster, *, suite: SuiteInput = None, max_downtime: float | str | None = None
+    ) -> Reply[DiffResult]:
         """Check whether the change from this cluster to another is safe.
 
         Parameters
@@ -457,8 +460,10 @@ class Cluster(ClusterCommands):
         review = diff_revisions(self._revision, other._revision, suite, max_downtime)
         return Reply(review, sides=(self._placed, other._placed))
 
-    def __getattr__(self, name: str) -> Any:
-        raise attribute_error("a cluster", name, dir(type(self)))
+    if not TYPE_CHECKING:  # a type checker would accept any name
+
+        def __getattr__(self, name: str) -> Any:
+            raise attribute_error("a cluster", name, dir(type(self)))
 
     def __repr__(self) -> str:
         from gxsim.notebook.totals import totals_line

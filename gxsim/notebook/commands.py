@@ -25,9 +25,29 @@ from gxsim.util.memory_files import mounted
 if TYPE_CHECKING:
     import pandas
 
+    from gxsim.analysis.access.can_i import CanIResult
+    from gxsim.analysis.access.reach import ReachResult
+    from gxsim.analysis.advise.advise import Improvements
+    from gxsim.analysis.availability.availability import Availability
+    from gxsim.analysis.drain.drain_plan import DrainPlan
+    from gxsim.analysis.drain.upgrade_plan import UpgradePlan
+    from gxsim.analysis.explain.explain import Explained
+    from gxsim.analysis.explain.explain_failure import ExplainedFailure
+    from gxsim.analysis.explain.graph import GraphAnswer
+    from gxsim.analysis.forecast.forecast import StorageForecast
+    from gxsim.analysis.headroom.result import Headroom
+    from gxsim.analysis.lose.result import LossAnswer
+    from gxsim.analysis.optimise.optimise import Optimised
     from gxsim.analysis.placement.place import Placed
+    from gxsim.analysis.review.check import CheckResult
+    from gxsim.analysis.scenario.ledger import LedgerAnswer
+    from gxsim.analysis.scenario.paths import PathsAnswer
+    from gxsim.analysis.scenario.quorum import QuorumAnswer
+    from gxsim.analysis.scenario.result import Result
+    from gxsim.analysis.size.result import Sizing
     from gxsim.analysis.survive.result import Survival
     from gxsim.analysis.targets.suite import SuiteInput
+    from gxsim.analysis.whatif.whatif import WhatIf
     from gxsim.notebook.replay import ReplayReply
 
 Names = str | Sequence[str]
@@ -43,7 +63,7 @@ class ClusterCommands:
     def __init__(self, source: Source, revision: Revision):
         self._source, self._revision = source, revision
 
-    def place(self, *, seed: int | None = None) -> Reply:
+    def place(self, *, seed: int | None = None) -> Reply[Placed]:
         """Show the node of each pod.
 
         Parameters
@@ -60,7 +80,7 @@ class ClusterCommands:
 
         return Reply(self._placed if seed is None else place(self._case_requiring_nodes, seed=seed))
 
-    def explain(self, name: str, node: str = "", *, at: str | float = "") -> Reply:
+    def explain(self, name: str, node: str = "", *, at: str | float = "") -> Reply[Explained | ExplainedFailure]:
         """Explain a pod's placement or a Service's outage.
 
         Parameters
@@ -100,7 +120,7 @@ class ClusterCommands:
         autoscaling: bool = True,
         suite: SuiteInput = None,
         max_downtime: float | str | None = None,
-    ) -> Reply:
+    ) -> Reply[LossAnswer]:
         """Simulate the failure of nodes, zones or workloads.
 
         Parameters
@@ -153,7 +173,7 @@ class ClusterCommands:
         advise: bool | None = None,
         namespace: str = "",
         autoscaling: bool = True,
-    ) -> Reply:
+    ) -> Reply[Result]:
         """Run a Scenario and check its expectations.
 
         Parameters
@@ -227,7 +247,7 @@ class ClusterCommands:
         variables: Mapping[str, str] | None = None,
         strict: bool = False,
         autoscaling: bool = True,
-    ) -> Reply:
+    ) -> Reply[Headroom]:
         """Count how many more pods fit: now, during rollouts, and with one or two nodes down.
 
         Parameters
@@ -249,8 +269,8 @@ class ClusterCommands:
             result = headroom(
                 self._case_requiring_nodes,
                 workload=workload,
-                podspec=podspec,  # type: ignore[arg-type]
-                mix=mix,  # type: ignore[arg-type]
+                podspec=podspec,
+                mix=mix,
                 tenant=tenant,
                 buy=buy,
                 namespace=namespace,
@@ -278,7 +298,7 @@ class ClusterCommands:
         sets: Names = (),
         suite: SuiteInput = None,
         max_downtime: float | str | None = None,
-    ) -> Reply:
+    ) -> Reply[WhatIf]:
         """Preview changes. Without any, review the changes that produced this cluster.
 
         Parameters
@@ -326,7 +346,7 @@ class ClusterCommands:
         autoscaling: bool = True,
         suite: SuiteInput = None,
         max_downtime: float | str | None = None,
-    ) -> Reply:
+    ) -> Reply[Survival]:
         """Find the nodes, pairs of nodes and zones whose failure causes an outage.
 
         Parameters
@@ -386,7 +406,7 @@ class ClusterCommands:
         autoscaling: bool = True,
         suite: SuiteInput = None,
         max_downtime: float | str | None = None,
-    ) -> Reply:
+    ) -> Reply[DrainPlan | UpgradePlan]:
         """Rehearse a drain or a rolling node upgrade.
 
         Parameters
@@ -438,7 +458,7 @@ class ClusterCommands:
         growth: str | None = None,
         load: str | None = None,
         autoscaling: bool = True,
-    ) -> Reply:
+    ) -> Reply[StorageForecast]:
         """Estimate when disks, volumes and nodes fill up.
 
         Parameters
@@ -488,7 +508,7 @@ class ClusterCommands:
         suite: SuiteInput = None,
         max_downtime: str | float | None = None,
         autoscaling: bool = True,
-    ) -> Reply:
+    ) -> Reply[Sizing]:
         """Find the cheapest nodes to add, or the nodes that can be removed.
 
         Parameters
@@ -515,12 +535,12 @@ class ClusterCommands:
             result = size(
                 self.case,
                 flatten_names(shapes),
-                shapes_file=shapes_file,  # type: ignore[arg-type]
+                shapes_file=shapes_file,
                 survive=survive,
                 growth=growth,
                 scale=scale,
                 load=load,
-                apply=apply,  # type: ignore[arg-type]
+                apply=apply,
                 set=set,
                 add_node=add_node,
                 remove_node=remove_node,
@@ -578,7 +598,7 @@ class ClusterCommands:
         namespace: str = "",
         not_in_product: Collection[str] = (),
         autoscaling: bool = True,
-    ) -> Reply:
+    ) -> Reply[Availability]:
         """Estimate the yearly downtime of each Service.
 
         Parameters
@@ -605,7 +625,7 @@ class ClusterCommands:
         return Reply(result)
 
     @checks_keywords
-    def optimise(self, *, goal: str = "", patches: bool = False) -> Reply:
+    def optimise(self, *, goal: str = "", patches: bool = False) -> Reply[Optimised]:
         """Find pod moves that improve the placement.
 
         Parameters
@@ -631,7 +651,7 @@ class ClusterCommands:
         most: int = 0,
         tries: int = 0,
         autoscaling: bool = True,
-    ) -> Reply:
+    ) -> Reply[Improvements]:
         """Rank small changes by their effect on downtime, headroom and cost.
 
         Parameters
@@ -670,7 +690,7 @@ class ClusterCommands:
         fetch_charts: bool = False,
         allow_unrendered: bool = False,
         autoscaling: bool = True,
-    ) -> Reply:
+    ) -> Reply[CheckResult]:
         """Find outages, single points of failure and pods that cannot restart.
 
         Parameters
@@ -698,7 +718,7 @@ class ClusterCommands:
         return Reply(result)
 
     @checks_keywords
-    def graph(self, *, namespace: str = "") -> Reply:
+    def graph(self, *, namespace: str = "") -> Reply[GraphAnswer]:
         """Show the dependencies between workloads.
 
         Parameters
@@ -724,7 +744,7 @@ class ClusterCommands:
         *,
         namespace: str = "",
         expect: File | None = None,
-    ) -> Reply:
+    ) -> Reply[ReachResult]:
         """Check which connections NetworkPolicies allow.
 
         Parameters
@@ -756,7 +776,7 @@ class ClusterCommands:
         namespace: str = "",
         all_namespaces: bool = False,
         subresource: str | None = None,
-    ) -> Reply:
+    ) -> Reply[CanIResult]:
         """Check an RBAC permission of ``as_user``, or list who has it.
 
         Parameters
@@ -799,7 +819,7 @@ class ClusterCommands:
         advise: bool | None = None,
         namespace: str = "",
         autoscaling: bool = True,
-    ) -> Reply:
+    ) -> Reply[PathsAnswer]:
         """Show request errors, latency and bottlenecks.
 
         Parameters
@@ -830,7 +850,7 @@ class ClusterCommands:
         return Reply(result)
 
     @checks_keywords
-    def quorum(self, *, seed: int | None = None, namespace: str = "", autoscaling: bool = True) -> Reply:
+    def quorum(self, *, seed: int | None = None, namespace: str = "", autoscaling: bool = True) -> Reply[QuorumAnswer]:
         """Show how many failures each consensus group tolerates.
 
         Parameters
@@ -863,7 +883,7 @@ class ClusterCommands:
         progress: Progress | None = None,
         namespace: str = "",
         autoscaling: bool = True,
-    ) -> Reply:
+    ) -> Reply[LedgerAnswer]:
         """Show commit latency and stalls of a Hyperledger Fabric ledger.
 
         Parameters

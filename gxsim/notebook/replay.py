@@ -14,10 +14,8 @@ if TYPE_CHECKING:
     import pandas
 
 
-class ReplayReply(Reply):
+class ReplayReply(Reply[Replay]):
     """The answer of ``Cluster.replay``."""
-
-    answer: Replay
 
     def compare(self, *others: ReplayReply, **named: ReplayReply) -> pandas.DataFrame:
         """Tabulate the verdict and totals of this replay and of others, one row each.

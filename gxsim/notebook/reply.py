@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from dataclasses import fields, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from gxsim.analysis.core.result import CommandResult as Result
 from gxsim.model.base.table import Table
 from gxsim.notebook.names import attribute_error
+from gxsim.notebook.table_attributes import TableAttributes
 from gxsim.report.render import render
 
 if TYPE_CHECKING:
@@ -17,14 +18,16 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from gxsim.analysis.core.result import Size
+    from gxsim.analysis.core.verdict import Verdict
     from gxsim.analysis.placement.place import Placed
     from gxsim.report.common.answer import Answer
 
 # Attributes of results that decide the exit code of their command.
 VERDICT_ATTRIBUTES = ("verdict", "passed", "fails", "is_outage", "is_safe", "allowed")
+ResultT = TypeVar("ResultT", bound=Result, covariant=True)
 
 
-class Reply:
+class Reply(TableAttributes, Generic[ResultT]):
     """The answer to one question about a cluster.
 
     ``repr()`` is the verdict line. Each result table is a DataFrame attribute, such as ``.services``.
@@ -35,7 +38,15 @@ class Reply:
         The result that the gxsim function of the same name returns.
     """
 
-    def __init__(self, answer: Result, *, sides: tuple[Placed, Placed] | None = None, **render_options: Any):
+    # Forwarded from ``answer``, if it has them.
+    verdict: Verdict
+    passed: bool
+    fails: bool
+    is_outage: bool
+    is_safe: bool
+    allowed: bool
+
+    def __init__(self, answer: ResultT, *, sides: tuple[Placed, Placed] | None = None, **render_options: Any):
         self.answer = answer
         self._sides, self._render_options = sides, render_options
 
@@ -80,14 +91,16 @@ class Reply:
     def __getitem__(self, name: str) -> pandas.DataFrame:
         return self.table(name)
 
-    def __getattr__(self, name: str) -> Any:
-        if name.startswith("_") or name == "answer":  # copy and IPython probe these, even before __init__
-            raise AttributeError(name)
-        if name in self._table_names:
-            return self.table(name)
-        if name in VERDICT_ATTRIBUTES and hasattr(self.answer, name):
-            return getattr(self.answer, name)
-        raise attribute_error("this answer", name, dir(self))
+    if not TYPE_CHECKING:  # a type checker would accept any name
+
+        def __getattr__(self, name: str) -> Any:
+            if name.startswith("_") or name == "answer":  # copy and IPython probe these, even before __init__
+                raise AttributeError(name)
+            if name in self._table_names:
+                return self.table(name)
+            if name in VERDICT_ATTRIBUTES and hasattr(self.answer, name):
+                return getattr(self.answer, name)
+            raise attribute_error("this answer", name, dir(self))
 
     def __dir__(self) -> list[str]:
         verdicts = (name for name in VERDICT_ATTRIBUTES if hasattr(self.answer, name))

@@ -77,3 +77,8 @@ def test_architecture_names_existing_modules():
 def test_model_guide_shows_the_whole_example():
     parts = re.findall(r"```yaml\n(  .*?)```", (DOCS / "guides" / "model.md").read_text(), re.DOTALL)
     assert "\n".join(parts) == (DOCS / "example" / "model.yaml").read_text().partition("spec:\n")[2]
+
+
+@pytest.mark.slow
+def test_the_table_attributes_are_current():
+    assert GENERATE.TABLE_ATTRIBUTES.read_text("utf-8") == GENERATE.table_attributes_source(), "run make docs"

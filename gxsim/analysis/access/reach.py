@@ -36,7 +36,7 @@ from gxsim.analysis.connectivity.open_ports import (
 )
 from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
 from gxsim.analysis.core.arguments import accept_case_keyword
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.input_summary import PENDING_PODS, REJECTED_PODS, InputSummary
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
@@ -204,7 +204,7 @@ def reach(
     namespace: str = "",
     expect: str | Path | None = None,
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> ReachResult:

@@ -5,7 +5,6 @@ The fixes for outages are planned together. Each other change is simulated alone
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.advise.cost_changes import find_similar_machine_types, try_cost_changes, worker_nodes
@@ -13,7 +12,7 @@ from gxsim.analysis.advise.outage_fixes import list_background_pauses, list_outa
 from gxsim.analysis.advise.request_changes import try_lower_requests
 from gxsim.analysis.advise.trials import GAINS, HEADROOM, NO_ADVICE, OUTAGE, PRICE, NoAdvice, Recommendation, Trial
 from gxsim.analysis.core.arguments import check_namespace
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.input_summary import InputSummary
@@ -116,7 +115,7 @@ def advise(
     most: int = 0,
     tries: int = 0,
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,

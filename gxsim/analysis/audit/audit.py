@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
+from typing import Any, cast
 
 from gxsim.analysis.audit.assertions import parse_assertions
 from gxsim.analysis.audit.claims_file import KIND, NO_RECORD, ClaimsFile, DocumentedClaim, inherit_measures, read_claims
@@ -23,7 +24,7 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list, suggest_name
-from gxsim.loader.files.in_memory import accepts_in_memory
+from gxsim.loader.files.in_memory import File, OneOrMoreDocuments, accepts_in_memory
 from gxsim.loader.scenario.kinds import CLUSTER, bundled_folder
 from gxsim.model.base.notes import ABOUT_SIMULATION, ASSUMED, NO_EFFECT, Note
 from gxsim.model.base.table import Table
@@ -108,10 +109,10 @@ class Audit(CommandResult):
 
 @accepts_in_memory("paths", "claims", "record")
 def audit(
-    paths: Paths = (),
+    paths: OneOrMoreDocuments = (),
     *,
-    claims: str | Path | None = None,
-    record: Paths = (),
+    claims: str | Path | Mapping[str, Any] | None = None,
+    record: OneOrMoreDocuments = (),
     only: str | Sequence[str] = (),
     fail_on: str = CONTRADICTED,
     node_shapes: str | Sequence[str] = (),
@@ -159,7 +160,7 @@ def audit(
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
     given, shapes = as_list(paths), as_list(node_shapes)
-    claims_file, inputs = _resolve_claims_and_inputs(given, claims)
+    claims_file, inputs = _resolve_claims_and_inputs(given, cast(File | None, claims))
     is_replaced = bool(given) and not any(map(_find_claims_file, given))
     selected = _select_claims(claims_file.claims, as_list(only))
     for claim in selected:

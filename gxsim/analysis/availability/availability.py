@@ -38,7 +38,7 @@ from gxsim.analysis.availability.tables import (
     RECOVERIES,
     recovery_rows,
 )
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.input_summary import InputSummary, summarise_input
 from gxsim.analysis.core.pool_notes import add_notes_on_all_pools
@@ -166,7 +166,7 @@ def availability(
     namespace: str = "",
     not_in_product: Collection[str] = (),
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,
@@ -291,7 +291,7 @@ def _estimate_within_bounds(solution: ExactSolution | RareEventApproximation, se
 
 
 def _input_options(
-    paths: Input, node_shapes: str | Sequence[str], scheduler: str | Path | None, variables: Mapping[str, str]
+    paths: Input, node_shapes: str | Sequence[str], scheduler: Scheduler | None, variables: Mapping[str, str]
 ) -> list[str]:
     """Build the command-line options that give another command the same input. A loaded Case adds no ``-f``."""
     files: Sequence[object] = []

@@ -25,7 +25,7 @@ from gxsim.analysis.backtest.predicted_pods import (
     observed_state,
 )
 from gxsim.analysis.backtest.snapshot_pair import BATCH_KINDS, TERMINAL_PHASES, LoadedSnapshot, PodSlot, SnapshotPair
-from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.case import Scheduler, resolve_case
 from gxsim.analysis.core.input_summary import InputSummary, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.core.result import CommandResult
@@ -134,7 +134,7 @@ def _is_snapshot(path: Path | str) -> bool:
 
 
 def compare(
-    before: Path | str, after: Path | str, *, scheduler: Path | str | None = None, drained: str = ""
+    before: Path | str, after: Path | str, *, scheduler: Scheduler | None = None, drained: str = ""
 ) -> Comparison:
     """Compare what happened to a cluster between two snapshots with what gxsim predicts from the first.
 

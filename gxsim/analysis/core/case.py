@@ -3,6 +3,7 @@
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Protocol
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler.registry import with_policy
@@ -10,7 +11,7 @@ from gxsim.loader import case as reading
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.files import STDIN
-from gxsim.loader.files.in_memory import Document, InMemoryInputs, accepts_in_memory
+from gxsim.loader.files.in_memory import Document, Frame, InMemoryInputs, OneOrMoreDocuments, accepts_in_memory
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.objects.hpa import with_replicas_for_demand
 from gxsim.loader.render.options import use_render_options
@@ -22,7 +23,15 @@ from gxsim.model.k8s.scheduler_policy import Policy
 from gxsim.util.memory_files import mounted
 from gxsim.util.progress import LOAD, step
 
-Input = Case | str | Path | Sequence[str | Path]
+
+class HasCase(Protocol):
+    """An object that stands for its Case, such as a ``Cluster``."""
+
+    @property
+    def case(self) -> Case: ...
+
+
+Input = Case | HasCase | Document | Sequence[Document | Frame]
 Scheduler = Document | Policy
 
 
@@ -50,8 +59,8 @@ def resolve_case(
     if callable(scheduler):
         raise ScenarioError("scheduler", "got a function; pass gxsim.Policy(filter=…) or gxsim.Policy(score=…)")
     policy = scheduler if isinstance(scheduler, Policy) else None
-    inputs, scheduler_file = memory.to_paths(inputs), memory.to_path(scheduler)
-    inputs = getattr(inputs, "case", inputs)
+    paths, scheduler_file = memory.to_paths(inputs), memory.to_path(scheduler)
+    inputs = getattr(paths, "case", paths)
     if isinstance(inputs, Case):
         if node_shapes or variables or scheduler or strict:
             raise ScenarioError(
@@ -61,7 +70,7 @@ def resolve_case(
         return inputs if autoscaling else without_autoscaling(inputs)
     with step(LOAD), mounted(*memory.files):
         case = reading.load_case(
-            inputs,
+            paths,
             node_shapes,
             variables,
             None if policy else scheduler_file,
@@ -119,7 +128,7 @@ def load(
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,
-    values: str | Path | Sequence[str | Path] = (),
+    values: OneOrMoreDocuments = (),
     release: str | Sequence[str] = (),
     fetch_charts: bool = False,
     destination: str = "",

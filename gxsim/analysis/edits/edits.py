@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from fractions import Fraction
 from functools import partial
-from pathlib import Path
 from typing import Any, TypedDict
 
 from gxsim.analysis.core.edit import Documents, Edit
@@ -18,6 +17,7 @@ from gxsim.loader.apply.admission import check_change
 from gxsim.loader.custom_resources.generated import with_generated_objects
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list, nearest_name, suggest_name
+from gxsim.loader.files.in_memory import OneOrMoreDocuments
 from gxsim.loader.files.reader import is_suggested_patch
 from gxsim.loader.nodes.cloned_nodes import (
     clone_node_documents,
@@ -46,7 +46,7 @@ class Changes(TypedDict, total=False):
     Each takes the text of the CLI option of the same name, or a list of them.
     """
 
-    apply: str | Path | Sequence[str | Path]
+    apply: OneOrMoreDocuments
     set: str | Sequence[str]
     sets: str | Sequence[str]  # alias of ``set``
     scale: str | Sequence[str]

@@ -2,10 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 
 from gxsim.analysis.core.arguments import accept_case_keyword
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.verdict import Verdict
@@ -100,7 +99,7 @@ def graph(
     *,
     namespace: str = "",
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> GraphAnswer:

@@ -7,12 +7,12 @@ worst of the other failures is reported beside it, because that is what a larger
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from pathlib import Path
+from typing import cast
 
 import numpy as np
 
 from gxsim.analysis.core.arguments import accept_case_keyword
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.gap_notes import find_scheduling_notes
 from gxsim.analysis.core.gaps import node_refs, workload_refs
 from gxsim.analysis.core.input_summary import missing_storage_class_notes
@@ -78,7 +78,7 @@ from gxsim.loader.apply.storage_classes import NO_CLASS
 from gxsim.loader.case import Case
 from gxsim.loader.cost_warnings import ADMITTED_POD_S, LONG_S, warn_of_cost
 from gxsim.loader.files.fields import as_list
-from gxsim.loader.files.in_memory import accepts_in_memory
+from gxsim.loader.files.in_memory import Document, File, OneOrMoreDocuments, accepts_in_memory
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.model.base.notes import ASSUMED, Action, Note
 from gxsim.model.spec.model import Model
@@ -94,9 +94,9 @@ CLOUD_HAS_CAPACITY = Note(category=ASSUMED, subject="new nodes", reason="the clo
 def headroom(
     paths: Input,
     *,
-    podspec: str | Path | None = None,
+    podspec: Document | None = None,
     workload: str = "",
-    mix: str | Path | Sequence[str | Path] = (),
+    mix: OneOrMoreDocuments = (),
     tenant: str | Sequence[str] = (),
     buy: str | Sequence[str] = (),
     namespace: str = "",
@@ -105,7 +105,7 @@ def headroom(
     ignore_quota: bool = False,
     usage: bool = False,
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,
@@ -172,7 +172,7 @@ def headroom(
     )
     mix, quotas = as_list(mix), not ignore_quota
     objects, notes = load_increment_objects(
-        case, podspec=podspec, workload=workload, mix=mix, variables=variables, strict=strict
+        case, podspec=cast(File | None, podspec), workload=workload, mix=mix, variables=variables, strict=strict
     )
     case = with_device_objects(case, objects)
     classes = (*case.cluster.storage_classes, *objects.storage_classes)

@@ -12,12 +12,11 @@ from collections import ChainMap
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from gxsim.analysis.core.arguments import check_namespace, parse_seconds, select_nodes
 from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
-from gxsim.analysis.core.case import resolve_case, with_settled_hpas
+from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import SingleRun
 from gxsim.analysis.core.races import POD_OUTCOMES, race_objects
@@ -57,7 +56,7 @@ DOMAIN_KINDS = ("Zone", "Region")
 
 
 def lose(
-    case: Case | SimulationStart | str | Path | Sequence[str | Path],
+    case: Input | SimulationStart,
     targets: str | Sequence[str] = (),
     *,
     selector: str = "",
@@ -72,7 +71,7 @@ def lose(
     autoscaling: bool = True,
     suite: SuiteInput = None,
     max_downtime: float | str | None = None,
-) -> LossAnswer | ImmediateImpact:
+) -> LossAnswer | Any:  # an ImmediateImpact only without Nodes, which callers need not rule out
     """Simulate a failure and report which Services go down, for how long and why.
 
     Parameters

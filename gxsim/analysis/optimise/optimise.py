@@ -6,14 +6,13 @@ from dataclasses import dataclass, replace
 from itertools import product
 from math import inf
 from operator import itemgetter
-from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.binpacking.layout import GOALS, LOAD, NODES, PENDING_PODS, PodLayout
 from gxsim.analysis.binpacking.patterns import Ints
-from gxsim.analysis.core.case import Input
+from gxsim.analysis.core.case import Input, Scheduler
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.gaps import workload_refs
 from gxsim.analysis.core.input_summary import InputSummary
@@ -182,7 +181,7 @@ def optimise(
     goal: str = "",
     patches: bool = False,
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
 ) -> Optimised:

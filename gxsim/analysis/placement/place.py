@@ -2,12 +2,11 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 
 import numpy as np
 
 from gxsim.analysis.core.arguments import accept_case_keyword
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.gaps import workload_refs
 from gxsim.analysis.core.initial_state import build_initial_state, tie_breaker
 from gxsim.analysis.core.input_summary import (
@@ -200,7 +199,7 @@ def place(
     shapes: str | Sequence[str] = (),
     *,
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     seed: int | None = None,
     strict: bool = False,

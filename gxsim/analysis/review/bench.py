@@ -8,7 +8,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
-from typing import Literal
+from typing import Literal, cast
 
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.verdict import Verdict, qualify_verdict
@@ -22,7 +22,7 @@ from gxsim.analysis.targets.exceptions import EXCEPTIONS, ExceptionTracker
 from gxsim.analysis.targets.suite import merge_suites, resolve_suite
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import as_list
-from gxsim.loader.files.in_memory import accepts_in_memory
+from gxsim.loader.files.in_memory import Document, File, accepts_in_memory
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.suites import SuiteFile, parse_suite
 from gxsim.model.base.notes import Gap, Note
@@ -146,7 +146,7 @@ class BenchResult(CommandResult):
 
 @accepts_in_memory("suite", "baseline")
 def bench(
-    suite: str | Path, *, baseline: str | Path | None = None, only: Sequence[str] = (), speed: bool = True
+    suite: Document, *, baseline: Document | None = None, only: Sequence[str] = (), speed: bool = True
 ) -> BenchResult:
     """Place and measure the cases of a suite, and compare them with a baseline.
 
@@ -186,8 +186,8 @@ def bench(
     >>> result.passed
     True
     """
-    before = read_baseline(baseline) if baseline is not None else None
-    return judge_suite(suite, before, reference_pods(before or {}), only=as_list(only), speed=speed)
+    before = read_baseline(cast(File, baseline)) if baseline is not None else None
+    return judge_suite(cast(File, suite), before, reference_pods(before or {}), only=as_list(only), speed=speed)
 
 
 def judge_suite(

@@ -3,10 +3,9 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
-from pathlib import Path
 from typing import NamedTuple
 
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.gaps import node_refs
 from gxsim.analysis.core.input_summary import PENDING_PODS, InputSummary
@@ -223,7 +222,7 @@ def check(
     *,
     namespace: str = "",
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     fail_on: str = "error",

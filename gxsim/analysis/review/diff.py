@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.input_summary import InputSummary, collect_notes, missing_storage_class_notes
 from gxsim.analysis.core.verdict import Verdict, derive_verdict, fails_as_unknown, qualify_verdict
 from gxsim.analysis.edits.placement_diff import (
@@ -200,7 +200,7 @@ def diff(
     release_namespace: str = "",
     api_versions: str | Sequence[str] = (),
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     fail_on: str = "error",
@@ -313,7 +313,7 @@ def diff_sides(
     sides: Sides,
     *,
     node_shapes: str | Sequence[str],
-    scheduler: str | Path | None,
+    scheduler: Scheduler | None,
     strict: bool,
     fail_on: str,
     suite: SuiteInput,

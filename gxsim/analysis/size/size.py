@@ -5,9 +5,10 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import cast
 
 from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.rollout import roll_out
 from gxsim.analysis.headroom.load_limits import find_load_factor
 from gxsim.analysis.size.changes import ChangedInput, change_input, without_new_nodes
@@ -21,7 +22,7 @@ from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
-from gxsim.loader.files.in_memory import accepts_in_memory
+from gxsim.loader.files.in_memory import File, Frame, OneOrMoreDocuments, accepts_in_memory
 from gxsim.model.base.notes import Action
 from gxsim.util.gc_tuning import collector_paused
 
@@ -34,12 +35,12 @@ def size(
     paths: Input,
     shapes: str | Sequence[str] = (),
     *,
-    shapes_file: str | Path | None = None,
+    shapes_file: str | Path | Frame | None = None,
     survive: str | Sequence[str] = (),
     growth: str | Sequence[str] = (),
     scale: str | Sequence[str] = (),
     load: str | Sequence[str] = (),
-    apply: str | Path | Sequence[str | Path] = (),
+    apply: OneOrMoreDocuments = (),
     set: str | Sequence[str] = (),
     add_node: str | Sequence[str] = (),
     remove_node: str | Sequence[str] = (),
@@ -50,7 +51,7 @@ def size(
     suite: SuiteInput = None,
     max_downtime: str | float | None = None,
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,
@@ -114,7 +115,7 @@ def size(
     True
     """
     tolerance = _parse_survive(as_list(survive))
-    texts, notes = load_shapes(shapes_file, as_list(shapes)) if shapes_file else (as_list(shapes), [])
+    texts, notes = load_shapes(cast(File, shapes_file), as_list(shapes)) if shapes_file else (as_list(shapes), [])
     case = resolve_case(
         paths, node_shapes, variables, scheduler, strict=strict, rolls_out=False, autoscaling=autoscaling
     )

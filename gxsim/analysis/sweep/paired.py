@@ -4,11 +4,10 @@ import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from pathlib import Path
 from statistics import variance
 from typing import Any, NamedTuple
 
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.seeds import check_runs, start_extra_runs
@@ -121,7 +120,7 @@ def paired(
     runs: int = 24,
     seed: int | None = None,
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,

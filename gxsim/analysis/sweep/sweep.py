@@ -15,14 +15,13 @@ from gxsim.analysis.sweep.tasks import TaskFactory
 from gxsim.analysis.sweep.worker import run_task
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import as_list
-from gxsim.loader.files.in_memory import accepts_in_memory
-from gxsim.loader.scenario.inputs import Input
+from gxsim.loader.files.in_memory import OneOrMoreDocuments, accepts_in_memory
 from gxsim.util.progress import LOAD, step
 
 
 @accepts_in_memory("inputs")
 def sweep(
-    inputs: Input | Sequence[Input],
+    inputs: OneOrMoreDocuments,
     *,
     out: str | Path | None = None,
     resume: bool = False,

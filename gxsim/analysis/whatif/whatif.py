@@ -3,13 +3,12 @@
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from pathlib import Path
 from typing import Any, Unpack
 
 import numpy as np
 
 from gxsim.analysis.core.arguments import accept_case_keyword
-from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.entry_nodes import entry_node_notes
 from gxsim.analysis.core.input_summary import InputSummary, missing_storage_class_notes
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
@@ -248,7 +247,7 @@ def whatif(
     shapes: str | Sequence[str] = (),
     *,
     node_shapes: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
     autoscaling: bool = True,

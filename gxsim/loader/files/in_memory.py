@@ -3,11 +3,11 @@
 import inspect
 import json
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from datetime import date
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeGuard, TypeVar
+from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypeGuard, TypeVar
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.usage_formats.tables import is_csv
@@ -20,7 +20,14 @@ P = ParamSpec("P")
 R = TypeVar("R")
 File = str | Path
 Document = File | Mapping[str, Any]
+OneOrMoreDocuments = Document | Sequence[Document]
 USAGE_COLUMNS = "workload or pod, cpu or memory, and optionally time and namespace, with one sample per row"
+
+
+class Frame(Protocol):
+    """A pandas DataFrame, for annotations that are evaluated without importing pandas."""
+
+    def iterrows(self) -> Any: ...
 
 
 def is_frame(value: object) -> "TypeGuard[pandas.DataFrame]":
@@ -72,7 +79,10 @@ class InMemoryInputs:
 
 
 def accepts_in_memory(*documents: str, tables: tuple[str, ...] = ()) -> Callable[[Callable[P, R]], Callable[P, R]]:
-    """Let a function take dicts for its file arguments *documents*, and DataFrames for the CSV files *tables*."""
+    """Let a function take dicts for its file arguments *documents*, and DataFrames for the CSV files *tables*.
+
+    The function itself receives only file names, so it may cast these arguments to ``File``.
+    """
 
     def decorate(function: Callable[P, R]) -> Callable[P, R]:
         @wraps(function)

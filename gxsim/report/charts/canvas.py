@@ -58,7 +58,7 @@ class Canvas:
             self.figure: Figure = ShownFigure(figsize=SIZES_INCHES[size], layout="constrained")
         else:
             self.figure = cast(Figure, ax.figure)
-        self._width_pt, height_pt = (ax or self.figure).bbox.size * 72 / self.figure.dpi
+        self._width_pt, height_pt = (pixels * 72 / self.figure.dpi for pixels in (ax or self.figure).bbox.size)
         lines = height_pt / (LINE_HEIGHT_EM * rcParams["font.size"]) - (0 if ax else FRAME_LINES)
         self.max_rows = max(3, min(MAX_ROWS, int(lines)))
 
@@ -73,8 +73,9 @@ class Canvas:
         for ax in self._panels:
             ax.spines[["top", "right"]].set_visible(False)
             ax.set_axisbelow(True)
-            for axis in ("x", "y"):  # ticks are created on drawing, when the font size of a slide no longer applies
-                ax.tick_params(axis, labelsize=_to_points(rcParams[f"{axis}tick.labelsize"]))
+            # Ticks are created on drawing, when the font size of a slide no longer applies.
+            ax.tick_params("x", labelsize=_to_points(rcParams["xtick.labelsize"]))
+            ax.tick_params("y", labelsize=_to_points(rcParams["ytick.labelsize"]))
         return self._panels
 
     def count_letters(self, share: float = 1.0, font_size: str | float = "medium") -> int:

@@ -102,8 +102,9 @@ def _draw_map(answer: Sweep, both: Sequence[ResolvedAxis], canvas: Canvas) -> No
         if text := f"{_star(point)} {format_mean(point) if has_space else ''}".strip():
             ax.text(x, y, text, ha="center", va="center", size="small")
     # Translucent colours keep the text legible on a light and on a dark background.
-    colours = {"cmap": "YlOrRd" if best["mean"] <= low else "YlOrRd_r", "vmin": low, "vmax": high, "alpha": 0.5}
-    mesh = ax.pcolormesh(np.arange(len(columns) + 1) - 0.5, np.arange(len(rows) + 1) - 0.5, means, **colours)
+    colours = "YlOrRd" if best["mean"] <= low else "YlOrRd_r"
+    xs, ys = np.arange(len(columns) + 1) - 0.5, np.arange(len(rows) + 1) - 0.5
+    mesh = ax.pcolormesh(xs, ys, means, cmap=colours, vmin=low, vmax=high, alpha=0.5)
     colour_bar = canvas.figure.colorbar(mesh, ax=ax, extend="both")
     colour_bar.ax.yaxis.set_major_formatter(partial(_format_tick, best["unit"]))
     step = math.ceil(len(columns) / MAX_LABELLED_COLUMNS)

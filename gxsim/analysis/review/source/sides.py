@@ -8,7 +8,7 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from gxsim.analysis.core.case import Input
+from gxsim.analysis.core.case import Input, Scheduler
 from gxsim.analysis.review.findings import FieldPath
 from gxsim.analysis.review.source.both_sides import SideLoader, Variables, load_both_sides
 from gxsim.analysis.review.source.changed_files import ChangedFile, SideFiles, account_for, compare_sides
@@ -146,7 +146,7 @@ def open_sides(
     release: str | Sequence[str] = (),
     release_namespace: str = "",
     api_versions: str | Sequence[str] = (),
-    scheduler: str | Path | None = None,
+    scheduler: Scheduler | None = None,
     variables: Variables = None,
     exclude: str | Sequence[str] = (),
     render: RenderCommand | None = None,
@@ -418,7 +418,7 @@ class GitSides:
         variables: Variables,
         releases: ReleaseOptions,
         *,
-        scheduler: str | Path | None,
+        scheduler: Scheduler | None,
         changed: Sequence[ChangedFile],
         output: CommandOutput | None,
     ):
@@ -434,7 +434,9 @@ class GitSides:
         self._files = [file for files in self._to_render.values() for file in files]
         ignored = [file for entry in self._to_render.items() for file in share_ignored(tree, *entry)]
         self._notes = [*_notes_on_paths(tree, self._values), *resolve_dependencies(tree, self._files, ignored)]
-        self._notes += _notes_on_scheduler(tree, Path(scheduler)) if scheduler else ()
+        self._notes += (
+            _notes_on_scheduler(tree, Path(scheduler)) if scheduler and isinstance(scheduler, str | Path) else ()
+        )
         self.paths, self.untracked = (tree.old, tree.new), (*tree.shared, *self._values.shared, *ignored)
 
     @cached_property
