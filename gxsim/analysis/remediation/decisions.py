@@ -90,4 +90,4 @@ def _product_remedy(cluster: Cluster, workload: Workload, software: Software) ->
         return ""
     neighbours = (other for other in cluster.workloads if other.namespace == workload.namespace and not other.owner)
     is_alone = sum(find_software(other.template) is software for other in neighbours) <= 1
-    return f"run {software.name} as one cluster of 3 members" if is_alone else ""
+    return "run it as one cluster of 3 members" if is_alone else ""

@@ -1,5 +1,6 @@
 """Remedies for what holds up a drain: a PDB that blocks an eviction, or a spread that keeps a pod Pending."""
 
+import shlex
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -79,7 +80,7 @@ def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], prof
         text = f"{edit}: it allows no eviction, however many replicas there are"
         if operator or owner.replicas < 2:
             return DrainRemedy(text)
-        return _patch_pdb(pdb, ONE_AT_A_TIME, f"change {pdb.name}: {format_changes(allow_one_eviction(pdb))}")
+        return _patch_pdb(pdb, ONE_AT_A_TIME, f"change {format_changes(allow_one_eviction(pdb))} in {pdb.name}")
     if remedy := _repair_remedy(state, pod, pdb) or _switchover_remedy(state, pod, pdb, drained_nodes):
         return remedy
     selects_role = pdb.selector and role_keys(state, pdb.selector, [pod])
@@ -218,8 +219,11 @@ def _replace_labels(labels: Mapping[str, str], others: Mapping[str, str], keys: 
 def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> DrainRemedy:
     """Scale the object that decides the replica count: an HPA or the workload itself."""
     controller, patches = top_controller(owner), list(hpa_patches(state.cluster, owner.workload, replicas))
-    how = f"change {controller.name}: {format_changes(scale_to(state.cluster, owner.workload, replicas))}"
+    how = f"change {format_changes(scale_to(state.cluster, owner.workload, replicas))}"
     if not patches:
+        name = f"{controller.kind.lower()}/{controller.name}"
+        command = ["kubectl", "scale", "--namespace", owner.namespace, name, f"--replicas={replicas}"]
+        how += f" ({shlex.join(command)})"
         patches = [Patch(controller.kind, owner.namespace, controller.name, {"replicas": replicas})]
     notes = ("Fix: more replicas, so that the PDB allows an eviction. Undo it after the drain.",)
     temporary = tuple(replace(patch, purpose="drain", notes=notes) for patch in patches)

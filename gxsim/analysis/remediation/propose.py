@@ -390,6 +390,7 @@ def _allow_eviction(cause: BlockedEviction, state: ClusterState) -> Proposal:
         target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
         scaled = _change(state, workload, (Fix(FixKind.REPLICA, target),))
         return scaled if pdb.min_available == 1 else replace(scaled, changes=scaled.changes + relaxed)
-    if not objections and isinstance(pdb.min_available, int) and pdb.min_available >= workload.replicas:
+    can_grow = not (objections or workload.template.pod_anti_affinity.required)  # otherwise it may find no node
+    if can_grow and isinstance(pdb.min_available, int) and pdb.min_available >= workload.replicas:
         return Proposal(Remedy.CHANGE, workload.key, changes=scale_to(state.cluster, workload, pdb.min_available + 1))
     return Proposal(Remedy.CHANGE if relaxed else Remedy.REPAIR_PODS, workload.key, changes=relaxed)

@@ -116,7 +116,7 @@ def test_a_namespace_gets_the_changes_to_its_own_workloads():
     cluster = gxsim.cluster(write("apps.json", [*served("cart"), *other]), node_shapes=TWO)
     reply = cluster.advise(namespace="mail")
     assert list(reply.gains.workload) == ["mail/relay"]
-    assert "Scale relay to 2 replicas" in reply._repr_html_()
+    assert "Change relay: replicas 1 → 2" in reply._repr_html_()
 
 
 @pytest.mark.parametrize(

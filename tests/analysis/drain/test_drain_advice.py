@@ -57,5 +57,5 @@ def test_an_upgrade_leads_with_a_spare_node_for_its_longest_outage(tmp_path):
 def test_an_upgrade_names_the_decision_for_a_long_outage_without_a_fix(tmp_path):
     answer = upgrade_answer(upgrade_full_cluster(tmp_path, nodeSelector={"kubernetes.io/hostname": "a"}))
     texts = [fix.text for fix in answer.fixes]
-    assert any(text.startswith("For search, if two pods may overlap") for text in texts)
+    assert any(text.startswith("Decide on search: its Recreate strategy") for text in texts)
     assert any("web" in text for text in texts)

@@ -246,7 +246,7 @@ def test_a_name_that_several_namespaces_use_keeps_its_namespace(tmp_path):
     files = write_snapshot(tmp_path, *app("red/db", "a"), *app("blue/db", "a"))
     survival = gxsim.survive(files, sizes=1, jobs=1)
     assert [row["Application"] for row in grid_rows(render(survival).table)] == ["blue/db", "red/db"]
-    assert "Scale blue/db and red/db" in screen(survival)
+    assert "Decide on blue/db and red/db" in screen(survival)
 
 
 def test_expected_privileges_of_add_ons_get_no_row_in_check(tmp_path):

@@ -167,7 +167,11 @@ def not_ready_finding(paths, **options):
         ([OPEN_POOL, *pending()], "waiting for a new node in pool general", "Wait for the new node"),
         ([FULL_POOL, *pending()], "cpu; pool general is at its limit of 8 CPU", "Raise the limit of node pool general"),
         ([OPEN_POOL, *pending(3)], "all but 2; pool general is at its limit", "Raise the limit of node pool general"),
-        ([OPEN_POOL, *pending(cpu="9")], "no autoscaled pool has a node that fits", "Lower the requests"),
+        (
+            [OPEN_POOL, *pending(cpu="9")],
+            "no autoscaled pool has a node that fits",
+            "Decide on shop/batch: its requests exceed",
+        ),
         (pending(), "the limit of pool general is unknown", "Use gxsim snapshot"),
     ],
 )

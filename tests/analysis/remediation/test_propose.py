@@ -8,6 +8,7 @@ import gxsim
 from gxsim.analysis.remediation.fixes import FixKind, ObjectionCode
 from gxsim.analysis.remediation.proposal import Remedy
 from tests.support import builders as k8s
+from tests.support import node_pools
 from tests.support.cases.load import TOLERATIONS, limited, pod_metrics, web
 from tests.support.cases.remediation import printed, prose
 
@@ -204,3 +205,10 @@ def test_node_agents_keep_their_host_access(kind, is_advised):
     path = write("cluster", *agent, nodes=[k8s.node("cp", control_plane=True)])
     finding = next(finding for finding in gxsim.check(path).all_findings if finding.rule == "escalation")
     assert ("host access" in finding.remediation) == is_advised
+
+
+def test_a_pool_at_its_limit_gets_a_higher_limit_and_no_node():
+    nodes = [node_pools.karpenter_node(name) for name in "ab"]
+    objects = [node_pools.node_pool(limits={"cpu": 8}), *node_pools.app("api", "ab")]
+    proposal = proposal_of(gxsim.whatif(write("cluster", *objects, nodes=nodes), scale="api=3").review, "not-ready")
+    assert (proposal.remedy, proposal.changes[0][1:]) == (Remedy.POOL_SIZE, ("limit", "8 CPU", "12 CPU"))

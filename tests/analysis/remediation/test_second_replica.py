@@ -96,7 +96,7 @@ def test_watching_and_writing_marks_a_controller(load, verbs, resources, is_cont
         ("shop/users:1", port(27017), "mongodb-1.0.0", "run a replica set of 3"),
         ("redis:7", {}, "redis-1.0.0", "run it with Sentinel"),
         ("bitnami/redis:7", {}, "redis-1.0.0", "run it with Sentinel (sentinel.enabled in its chart)"),
-        ("elasticsearch:8", {}, "shop-1.0.0", "run Elasticsearch as one cluster of 3 members"),
+        ("elasticsearch:8", {}, "shop-1.0.0", "run it as one cluster of 3 members"),
     ],
 )
 def test_only_an_image_or_chart_earns_a_remedy(load, image, fields, chart, remedy):

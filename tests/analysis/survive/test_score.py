@@ -40,24 +40,24 @@ def by_service(score: Score, column: str) -> dict[str, Any]:
     return {row["service"].partition("/")[2]: row[column] for row in score.services.rows()}
 
 
-SHOP = [*pinned_app("db", on="a"), *pinned_app("web", replicas=2), *pinned_app("docs", replicas=2), needs("web db")]
+SHOP = [*pinned_app("core", on="a"), *pinned_app("web", replicas=2), *pinned_app("docs", replicas=2), needs("web core")]
 
 
 @pytest.mark.slow
 def test_a_small_cluster_has_the_score_that_is_worked_out_by_hand(tmp_path: Path) -> None:
     """2 nodes, 4 parts of the control plane and 2 failures for each of 3 workloads are 12 failures.
 
-    docs has a pod on each node, and stops only with all of them: 1. db also stops with its one pod and its node: 3.
-    web is like docs, and needs db: 1 + 3. That is 8 of 36, and 28 / 36 = 77.7 %.
+    docs has a pod on each node, and stops only with all of them: 1. core also stops with its one pod and its node: 3.
+    web is like docs, and needs core: 1 + 3. That is 8 of 36, and 28 / 36 = 77.7 %.
     """
     path = written(tmp_path, SHOP, nodes="ab")
-    score, of_db = gxsim.survive(path).score, ("node a", "crash loop of default/db", "all pods of default/db")
+    score, of_core = gxsim.survive(path).score, ("node a", "crash loop of default/core", "all pods of default/core")
     assert by_service(score, "stopped_by") == {
-        "web": (*of_db, "all pods of default/web"),
-        "db": of_db,
+        "web": (*of_core, "all pods of default/web"),
+        "core": of_core,
         "docs": ("all pods of default/docs",),
     }
-    assert by_service(score, "score_percent") == {"web": 800 / 12, "db": 900 / 12, "docs": 1100 / 12}
+    assert by_service(score, "score_percent") == {"web": 800 / 12, "core": 900 / 12, "docs": 1100 / 12}
     assert [(row["failure_kind"], row["failures"], row["outages"]) for row in score.total.rows()] == [
         ("all", 12, 8),
         ("node", 2, 2),
@@ -68,7 +68,7 @@ def test_a_small_cluster_has_the_score_that_is_worked_out_by_hand(tmp_path: Path
     assert format_score(score.percent) == "77.7%"
 
 
-@pytest.mark.parametrize(("target", "failure"), [("a", "node a"), ("deploy/db", "all pods of default/db")])
+@pytest.mark.parametrize(("target", "failure"), [("a", "node a"), ("deploy/core", "all pods of default/core")])
 def test_lose_names_the_same_services(tmp_path: Path, target: str, failure: str) -> None:
     path = written(tmp_path, SHOP, nodes="ab")
     failing = gxsim.lose(path, target, duration_s="1h", advise=False).tables["failing"]
@@ -81,9 +81,9 @@ def test_lose_names_the_same_services(tmp_path: Path, target: str, failure: str)
 def test_shared_short_runs_stop_what_a_whole_run_of_each_failure_stops(tmp_path: Path, kind: str) -> None:
     objects = [
         *pinned_app("web", replicas=2),
-        *pinned_app("db", on="a"),
+        *pinned_app("core", on="a"),
         *pinned_app("docs"),
-        needs("web db", kind=kind),
+        needs("web core", kind=kind),
     ]
     objects[0]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = {"httpGet": {"port": 80}}
     runs = FailureRuns(SimulationStart(resolve_case(written(tmp_path, objects, nodes="ab"))))
@@ -93,7 +93,7 @@ def test_shared_short_runs_stop_what_a_whole_run_of_each_failure_stops(tmp_path:
 
 @pytest.mark.slow
 def test_the_score_depends_on_neither_the_order_of_documents_nor_other_options(tmp_path: Path) -> None:
-    objects = [*pinned_app("db"), *pinned_app("web"), *pinned_app("docs"), needs("web db")]
+    objects = [*pinned_app("core"), *pinned_app("web"), *pinned_app("docs"), needs("web core")]
     first, second = written(tmp_path, objects, nodes="ab"), written(tmp_path, objects[::-1], "other", nodes="ba")
     other = gxsim.survive(second, sizes=1, most=1, horizon_s="2m", duration_s="5s", jobs=2).score
     assert [*other.services.rows()] == [*scored(first).services.rows()]
@@ -103,10 +103,10 @@ def test_the_score_depends_on_neither_the_order_of_documents_nor_other_options(t
 def test_a_service_that_is_down_from_the_start_scores_0_and_one_without_pods_is_named(tmp_path: Path) -> None:
     outside = pinned_app("mail")[1] | {"spec": {"type": "ExternalName", "externalName": "mail.example.org"}}
     path, badge = (
-        written(tmp_path, [*pinned_app("db", cpu="64"), *SHOP[2:], outside], nodes="ab"),
+        written(tmp_path, [*pinned_app("core", cpu="64"), *SHOP[2:], outside], nodes="ab"),
         tmp_path / "score.svg",
     )
-    assert by_service(scored(path), "score_percent") == {"db": 0, "web": 0, "docs": 90}
+    assert by_service(scored(path), "score_percent") == {"core": 0, "web": 0, "docs": 90}
     assert scored(path).not_judged == ("default/mail",)
     survive("-f", path, "--badge", str(badge))
     assert ElementTree.parse(badge).findtext("{*}title") == "gxsim score: 30.0%, 2 down"
@@ -115,8 +115,8 @@ def test_a_service_that_is_down_from_the_start_scores_0_and_one_without_pods_is_
 @pytest.mark.slow
 def test_an_inferred_need_of_another_namespace_lowers_only_the_score_at_worst(tmp_path: Path) -> None:
     web = [one | {"metadata": {"name": "web", "namespace": "shop"}} for one in pinned_app("web", replicas=2)]
-    web[0]["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "DB", "value": "http://db.default.svc:80"}]
-    path = written(tmp_path, [*pinned_app("db", on="a"), *web], nodes="ab")
+    web[0]["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "DB", "value": "http://core.default.svc:80"}]
+    path = written(tmp_path, [*pinned_app("core", on="a"), *web], nodes="ab")
     (own,) = scored(path, "shop").services.rows()
     assert (own["score_percent"], own["at_worst_percent"]) == (90, 60)
     assert own in scored(path).services.rows()
@@ -124,14 +124,14 @@ def test_an_inferred_need_of_another_namespace_lowers_only_the_score_at_worst(tm
 
 @pytest.mark.slow
 def test_the_three_best_changes_are_named_and_each_gives_its_score(tmp_path: Path) -> None:
-    singles = [one for name in ("cache", "db", "mail", "queue") for one in pinned_app(name)]
+    singles = [one for name in ("cart", "core", "mail", "queue") for one in pinned_app(name)]
     path = written(tmp_path, [*singles, *SHOP[2:6], needs("web queue", "docs queue")], nodes="ab")
     answer = json.loads(survive("-f", path, "-o", "rows").stdout)
     gains = answer["tables"]["score_gains"]
     assert [(row["workload"], row["outages_avoided"]) for row in gains] == [
         ("default/queue", 6),
-        ("default/cache", 2),
-        ("default/db", 2),
+        ("default/cart", 2),
+        ("default/core", 2),
     ]
     for row in gains:
         again = json.loads(survive("-f", path, *shlex.split(row["options"]), "--no-advise", "--json").stdout)
@@ -139,9 +139,9 @@ def test_the_three_best_changes_are_named_and_each_gives_its_score(tmp_path: Pat
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("workload", "whole_runs"), [("docs", 6), ("web", 8), ("db", 7)])
+@pytest.mark.parametrize(("workload", "whole_runs"), [("docs", 6), ("web", 8), ("core", 7)])
 def test_after_a_change_only_what_reaches_it_is_played_again(tmp_path: Path, workload: str, whole_runs: int) -> None:
-    objects = [*pinned_app("web"), *pinned_app("db"), *pinned_app("docs"), needs("web db", kind="ready")]
+    objects = [*pinned_app("web"), *pinned_app("core"), *pinned_app("docs"), needs("web core", kind="ready")]
     objects[0]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = {"httpGet": {"port": 80}}
     case = resolve_case(written(tmp_path, objects, nodes="ab"))
     changed = SimulationStart(apply_fixes(case, parse_fixes([f"replica={workload}"], case.cluster, "")))
@@ -151,25 +151,25 @@ def test_after_a_change_only_what_reaches_it_is_played_again(tmp_path: Path, wor
 
 @pytest.mark.slow
 def test_the_best_change_is_found_on_a_screened_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gxsim.analysis.remediation.cluster_plan.count_affordable_nodes", lambda start: 0)
-    path = written(tmp_path, [*pinned_app("mail", on="a"), *pinned_app("db"), *SHOP[2:4], SHOP[-1]])
-    assert next(gxsim.survive(path, sizes=1).gains.table.rows())["workload"] == "default/db"
+    monkeypatch.setattr("gxsim.analysis.remediation.outcomes.count_affordable_nodes", lambda start: 0)
+    path = written(tmp_path, [*pinned_app("mail", on="a"), *pinned_app("core"), *SHOP[2:4], SHOP[-1]])
+    assert next(gxsim.survive(path, sizes=1).gains.table.rows())["workload"] == "default/core"
 
 
 @pytest.mark.slow
 def test_a_replica_that_would_exhaust_memory_comes_with_a_node(tmp_path: Path) -> None:
-    usage = [{"namespace": "default", "workload": "db", "cpu": "1", "memory": "5Gi", "source": "test"}]
+    usage = [{"namespace": "default", "workload": "core", "cpu": "1", "memory": "5Gi", "source": "test"}]
     usage.append(usage[0] | {"workload": "web"})
-    path = written(tmp_path, [*pinned_app("db"), *SHOP[2:4], needs() | {"spec": {"usage": usage}}], nodes="abcd")
+    path = written(tmp_path, [*pinned_app("core"), *SHOP[2:4], needs() | {"spec": {"usage": usage}}], nodes="abcd")
     (gain,) = gxsim.survive(path).gains.table.rows()
-    assert gain["options"] == "--with node=b --with replica=default/db --with spread=default/db"
+    assert gain["options"] == "--with node=b --with replica=default/core --with spread=default/core"
 
 
 @pytest.mark.slow
 def test_past_its_limits_survive_says_so_and_plays_when_asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("gxsim.analysis.survive.survive.SWEEP_WORK", 20)
     monkeypatch.setattr("gxsim.analysis.survive.score_fixes.RUNS_PER_NODE", 10**6)
-    path = written(tmp_path, pinned_app("db"), nodes="ab")
+    path = written(tmp_path, pinned_app("core"), nodes="ab")
     assert gxsim.survive(path).score.is_too_large
     assert not len(gxsim.survive(path, score=True).gains.table)
     assert len(gxsim.survive(path, advise=True).gains.table) == 1
@@ -182,14 +182,14 @@ def test_the_other_tables_play_no_standard_failure(tmp_path: Path, monkeypatch: 
 
 @pytest.mark.slow
 def test_a_notebook_shows_the_score_and_its_changes(tmp_path: Path) -> None:
-    reply = gxsim.cluster(written(tmp_path, pinned_app("db"), nodes="ab")).survive()
+    reply = gxsim.cluster(written(tmp_path, pinned_app("core"), nodes="ab")).survive()
     assert reply.service_scores.score_percent.tolist() == [62.5]
-    assert "Scale db to 2 replicas" in reply._repr_html_()
+    assert "Change core: replicas 1 → 2" in reply._repr_html_()
 
 
 @pytest.mark.slow
 def test_each_of_several_clusters_has_its_score(tmp_path: Path) -> None:
-    paths = [written(tmp_path, pinned_app("db", replicas=count), str(count), nodes="ab") for count in (1, 2)]
+    paths = [written(tmp_path, pinned_app("core", replicas=count), str(count), nodes="ab") for count in (1, 2)]
     assert json.loads(survive(*paths, "--json").stdout)["tables"]["clusters"]["columns"]["score_percent"] == [
         62.5,
         87.5,
@@ -234,7 +234,7 @@ def test_bench_fails_on_a_lower_score_only_where_the_case_asks(tmp_path: Path, i
 
 @pytest.mark.slow
 def test_bench_and_diff_judge_a_minimum(tmp_path: Path) -> None:
-    old, new = (written(tmp_path, pinned_app("db", replicas=count), str(count), nodes="ab") for count in (2, 1))
+    old, new = (written(tmp_path, pinned_app("core", replicas=count), str(count), nodes="ab") for count in (2, 1))
     expect = ["score >= 80%", "service_score(default/*) >= 70%", "score >= 62.5%"]
     path = suite(tmp_path, cases=[{"name": "shop", "files": [new]}], expect=expect)
     verdicts = ["broken", "broken", "holds"]

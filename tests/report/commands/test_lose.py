@@ -126,8 +126,7 @@ def test_the_next_command_repeats_the_selector_and_the_changes(write, monkeypatc
 
 def test_an_outage_without_a_fix_says_so(write):
     answer = render(gxsim.lose(write(node(0, "a") + deployment("web", [0])), "zone/a"))
-    assert not answer.fixes
-    assert answer.facts[-1].startswith("No fix found for web")
+    assert [fix.is_decision for fix in answer.fixes] == [True]
 
 
 def test_a_namespace_without_an_outage_counts_the_others(tmp_path):
@@ -158,7 +157,7 @@ def test_the_page_has_the_verdict_of_the_terminal(write, tmp_path):
 def test_a_change_keeps_the_fix_and_the_caveat_on_placement(change):
     arguments = ["lose", "worker-2", "-f", str(ROOT / "docs" / "example"), *change, "-v"]
     output = CliRunner().invoke(app, arguments, catch_exceptions=False).stdout
-    assert "Fix: For postgres, move it to a CloudNativePG" in output
+    assert "Decide on postgres:" in output
     assert "Pod placement is simulated" in output
 
 

@@ -15,7 +15,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.dependencies.endpoints import service_series
 from gxsim.simulation.engine.setup import Setup
-from gxsim.simulation.reasons.causes import REMEDIES, format_cause
+from gxsim.simulation.reasons.causes import REMEDIES, Cause, format_cause
 from gxsim.simulation.results.events import event_table
 from gxsim.simulation.results.incident.control_plane import format_object_counts
 from gxsim.simulation.results.incident.timeline import incident_tables
@@ -155,9 +155,9 @@ def test_everybody_who_should_answer_and_does_not_is_told_with_a_cause(run: tupl
         state.pod_names[pod] for pod in np.flatnonzero(silent) if pod_workload_kind(state, int(pod)) not in BATCH_KINDS
     } <= listed
     for row in rows:
-        assert row["cause"] in REMEDIES, row
+        assert row["cause"] in (*REMEDIES, Cause.VOLUME, Cause.DAEMON_SET), row
         assert row["why"]
-        assert row["remedy"] == REMEDIES[row["cause"]]
+        assert row["remedy"] == REMEDIES.get(row["cause"], "")
         assert 0 <= row["since_s"] <= timeline.horizon_s
     for index, owner in enumerate(state.owners):
         if owner.kind in ("ReplicaSet", "StatefulSet") and not owner.deleted and owner.replicas:
