@@ -57,8 +57,9 @@ def count_severities(findings: Iterable[Finding]) -> str:
 
 def top_fixes(findings: Iterable[Finding]) -> list[Fix]:
     """Return the fixes of the first errors and warnings."""
-    texts = dict.fromkeys(finding.remediation for finding in findings if finding.severity in (ERROR, WARNING))
-    return [Fix(f"{text}.") for text in list(texts)[:MAX_FIXES]]
+    problems = (finding for finding in findings if finding.severity in (ERROR, WARNING))
+    fixes = dict.fromkeys(Fix(f"{finding.remediation}.", is_decision=finding.needs_decision) for finding in problems)
+    return list(fixes)[:MAX_FIXES]
 
 
 def findings_grid(findings: Iterable[Finding]) -> Grid:

@@ -55,6 +55,7 @@ from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.input_summary import input_summary_document
+from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.sections.node_pools import pool_facts, pool_grids
 from gxsim.report.text.formatting import approximate_duration, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -89,7 +90,7 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
             )
             if fact
         ],
-        fixes=_fixes(scoped.all_findings) or [Fix(f"{fix}.") for fix in scoped.downtime_fixes[:1]],
+        fixes=_fixes(scoped.all_findings) or [proposal_fix(fix) for fix in scoped.downtime_fixes[:1]],
         caveats=list(_caveats(review, scoped, drift)),
         details=lambda: [
             *_detail_grids(scoped, drift, is_complete=is_complete),

@@ -12,7 +12,7 @@ from gxsim.analysis.core.work_budget import DEFAULT_WORK, WorkBudget
 from gxsim.analysis.review.base.change import Change
 from gxsim.analysis.review.base.next_pod import FreeSlots
 from gxsim.analysis.review.diff_rules.control_plane import control_plane_leader, control_plane_node_names
-from gxsim.analysis.review.diff_rules.stranded_workloads import find_newly_stranding
+from gxsim.analysis.review.diff_rules.stranded_workloads import find_tight_failures, is_newly_stranding
 from gxsim.analysis.review.findings import CONNECTION, Finding, Key
 from gxsim.analysis.targets.judge import disruption_of
 from gxsim.analysis.targets.suite import Suite
@@ -72,8 +72,8 @@ class ChangeScope:
         has_zones = len({zone_of(node) for side in sides for node in side.state.nodes} - {""}) > 1
         ratings = {}
         for key, failure in sorted(self.change.new.failures.items()):
-            if (key.kind == NODE or has_zones) and (rating := self._rate(failure)):
-                is_targeted = suite.asks_about(disruption_of(key.kind))
+            is_targeted = suite.asks_about(disruption_of(key.kind))
+            if (key.kind == NODE or has_zones) and (rating := self._rate(failure, is_targeted=is_targeted)):
                 ratings[key] = max(rating, Suspicion.LONGER_OUTAGE) if is_targeted else rating
         return dict(sorted(ratings.items(), key=lambda entry: -entry[1]))
 
@@ -82,10 +82,12 @@ class ChangeScope:
         pods = self.change.new.state.requested[:, PODS]
         return WorkBudget(DEFAULT_WORK * max(1, pods.sum()) / max(1, pods[self._usable_nodes].sum()))
 
-    def _rate(self, failure: Failure) -> Suspicion:
+    def _rate(self, failure: Failure, *, is_targeted: bool) -> Suspicion:
         change, screen, nodes = self.change, self.change.new.sweep.screen, failure.nodes
         is_leader = failure.key == (NODE, self.leader)
-        if failure.key in self._stranding or (is_leader and self._changes_control_plane):
+        if is_leader and self._changes_control_plane:
+            return Suspicion.NEW_OUTAGE
+        if failure.key in self._tight and is_newly_stranding(change.restarted, change.new, failure.key):
             return Suspicion.NEW_OUTAGE
         if not (is_leader or self._usable_nodes[list(nodes)].any()):
             return Suspicion.NONE
@@ -94,7 +96,9 @@ class ChangeScope:
         ratings = [self._rate_outage(failure, key, vertex) for key in hit for vertex in self._provides(key) & broken]
         if not self._cut_off.isdisjoint(hit):
             ratings.append(Suspicion.LONGER_OUTAGE)
-        if failure.kind == NODE and screen.may_hide_outages(nodes):
+        # Pods with ample places preempt nothing, and only measured usage can exceed the memory of their new node.
+        may_differ = hit or self._affects_all or failure.key in self._tight or change.new.placed.case.model.usage
+        if failure.kind == NODE and may_differ and screen.may_hide_outages(nodes):
             before = change.restarted.failures.get(failure.key)
             is_known = (
                 hit.isdisjoint(self.related) and before and change.restarted.sweep.screen.may_hide_outages(before.nodes)
@@ -104,7 +108,8 @@ class ChangeScope:
             ratings.append(Suspicion.UNDECIDED)
         if change.changes_model and screen.impact(nodes).broken:
             ratings.append(Suspicion.UNDECIDED)
-        if hit or self._affects_all or is_leader or failure.kind == ZONE or failure.name in self._crowded:
+        is_shared = self._affects_all or failure.kind == ZONE or is_leader or failure.name in self._crowded
+        if is_shared or (hit and (is_targeted or change.new.sweep.prove(failure).is_unknown)):
             ratings.append(Suspicion.NEARBY)
         return max(ratings, default=Suspicion.NONE)
 
@@ -147,8 +152,10 @@ class ChangeScope:
         return usable
 
     @cached_property
-    def _stranding(self) -> set[FailureKey]:
-        return find_newly_stranding(self.change.restarted, self.change.new, self._crowded)
+    def _tight(self) -> set[FailureKey]:
+        """The failures whose pods have few places to go, and fewer than before."""
+        crowded = (FailureKey(NODE, name) for name in self._crowded)
+        return {*find_tight_failures(self.change.restarted, self.change.new), *crowded}
 
     @property
     def _changes_control_plane(self) -> bool:

@@ -90,7 +90,7 @@ def _notes_on_skipped(side: ClusterView, skipped: Mapping[FailureKey, Suspicion]
     yield from unknown_notes(side.sweep.predict(side.failures[key]) for key in undecided)
     if others := skipped.keys() - undecided:
         has_zone = any(key.kind != NODE for key in others)
-        subject = f"{counted(len(others), 'failure')} of nodes or zones end as before"
+        subject = f"no new outage in {counted(len(others), 'unsimulated failure')}"
         reason = "compared on the dependency graph only; a target for such failures has them simulated"
         yield Note(category=ASSUMED, subject=subject, reason=reason, first=has_zone)
 
@@ -155,14 +155,25 @@ class FailureComparison:
         return {*find_unready_services(self.change.old.state)}
 
     def _replaces_victim(self, outage: FailureOutage) -> bool:
-        """Return True if the failure lacked capacity before too, and the scheduling order now picks other victims."""
-        if not self.scope.related.isdisjoint(outage.details.workloads):
+        """Return True if the failure lacked capacity before too, and the scheduling order now picks other victims.
+
+        It is assumed that the order alone can trade one victim for two.
+        """
+        if not self._is_bystander(outage):
             return False
-        before, after = (
-            {other.subject for other in self._find_outages(side, outage.domain).values() if other.lacks_capacity}
-            for side in (self.change.restarted, self.change.new)
-        )
-        return bool(before - after)
+        before, after = (self._find_victims(side, outage.domain) for side in (self.change.restarted, self.change.new))
+        return 0 < len(after - before) <= 2 * len(before - after)
+
+    def _is_bystander(self, outage: FailureOutage) -> bool:
+        """Return True if the change edits neither the object nor a dependency that is down with it."""
+        graph, details = self.change.new.classifier.graph, outage.details
+        needed = set(details.down_workloads).intersection(graph.serving_closure(outage.impact.vertex))
+        return self.scope.related.isdisjoint((*details.workloads, *needed))
+
+    def _find_victims(self, side: ClusterView, domain: FailureKey) -> set[tuple[str, str]]:
+        """Return the unedited objects that go down for lack of capacity when *domain* fails on *side*."""
+        outages = self._find_outages(side, domain).values()
+        return {outage.subject for outage in outages if outage.lacks_capacity and self._is_bystander(outage)}
 
     def _is_worse(self, outage: FailureOutage, before: FailureOutage | None) -> bool:
         """Return True if *outage* is new, or exceeds *before* by more than timing noise."""
