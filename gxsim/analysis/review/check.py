@@ -82,6 +82,7 @@ from gxsim.model.catalogue.software import Category
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.spec.suite import DATA_LOSS, Disruption
+from gxsim.simulation.dependencies.denied_dependencies import find_denied_declared
 from gxsim.simulation.results.scope import unknown_namespace
 from gxsim.util.gc_tuning import collector_paused
 
@@ -471,8 +472,10 @@ def _summarise_input(inspection: Inspection, findings: Sequence[Finding]) -> Inp
         _affected_workloads(inspection.state, findings),
         affects_capacity=any(finding.rule == node_failure_rules.CAPACITY for finding in findings),
     )
-    messages = " ".join(finding.message for finding in findings if finding.rule == CONNECTION)
-    unreported = tuple(denied for denied in beginning.refused_needs if denied.why not in messages)
+    policies = {finding.cause for finding in findings if finding.rule == CONNECTION}
+    denials = find_denied_declared(inspection.single_points.graph)
+    callers = {dependency.source for dependency, denial in denials if denial.policy not in policies}
+    unreported = tuple(denied for denied in beginning.refused_needs if denied.source in callers)
     notes = demote_unrendered_notes(
         demote_rejection_notes(beginning.notes, inspection.cached(manifest_rules.find_rejected))
     )

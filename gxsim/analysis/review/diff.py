@@ -343,8 +343,8 @@ def diff_sides(
     if not has_assumed_nodes(new.cluster):
         inputs = with_node_order(inputs, order_by_properties(old.cluster, new.cluster))
     policy = resolve_suite(new, suite, max_downtime)
-    loosened = loosening_findings(inputs, _read_old_suite(sides, old, suite, max_downtime), policy)
-    return _review(inputs, fail_on, policy, allow_unrendered=allow_unrendered, loosened=[*loosened])
+    old_suite = _read_old_suite(sides, old, suite, max_downtime)
+    return _review(inputs, fail_on, policy, allow_unrendered=allow_unrendered, old_suite=old_suite)
 
 
 def _read_old_suite(sides: Sides, old: Case, suite: SuiteInput, max_downtime: float | str | None) -> Suite:
@@ -396,9 +396,9 @@ def _review(
     applied: SimulatedChange | None = None,
     *,
     allow_unrendered: bool = False,
-    loosened: Sequence[Finding] = (),
+    old_suite: Suite | None = None,
 ) -> DiffResult:
-    """Simulate the change between *sides*, run all rules, and apply *suite*, which never accepts *loosened*."""
+    """Simulate the change between *sides*, run all rules, apply *suite*, and compare it with *old_suite*."""
     change = simulate_change(sides, applied)
     before, after = change.old.placed, change.new.placed
     headroom_change = compare_headroom(change)  # runs first, as the table survival reuses its node failures
@@ -427,15 +427,16 @@ def _review(
     )
     unseen = find_changed(old_unrendered, new_unrendered)
     findings += () if allow_unrendered else unrendered_findings(unseen)
-    has_effect = bool(findings or moved or gain or len(connections) or unseen or loosened)
+    has_effect = bool(findings or moved or gain or len(connections) or unseen)
     acceptance, expected = Acceptance(suite, change.new), EXPECTED.table(())
     if suite:
-        is_measured = has_effect or bool(change.new.sweep.simulated)
+        is_measured = has_effect or (not change.is_restart and bool(change.edits or change.changes_model))
         broken, expected, suite_notes = compare_expectations(change, acceptance.judge, has_effect=is_measured)
         findings = [*map(acceptance.apply, (*findings, *broken))]
         notes += [*suite_notes, *suite.notes]
-        has_effect = has_effect or bool(broken)
-    findings += loosened
+    if old_suite is not None:
+        findings += loosening_findings(sides, old_suite, suite, acceptance.excusing)
+    has_effect = has_effect or bool(findings)
     summary = _summarise_input(change, [*notes, *_unused_suite_notes(sides.new, suite)], has_effect)
     summary = summary.with_pools(after.state.cluster, comparison.new_nodes, comparison.pool_refusals)
     summary = acceptance.close_gaps(summary)

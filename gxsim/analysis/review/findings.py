@@ -163,8 +163,8 @@ CATALOGUE = {
         "The change loosens the suite",
         "Have the owners of the recovery targets approve the change to {name}",
         commands=(DIFF,),
-        warning="An expectation is weakened or removed, a new target allows outages, or an exception is new or wider. "
-        "No exception accepts this.",
+        warning="An expectation is weakened or removed, a new target excuses an outage, or an exception is new or "
+        "wider. No exception accepts this.",
     ),
     DATA_LOSS: Rule(
         "A node or zone failure leaves a datastore without its data",

@@ -25,7 +25,7 @@ from gxsim.analysis.review.findings import (
     is_failing,
     qualified_name,
 )
-from gxsim.analysis.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT
+from gxsim.analysis.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT, UNDECIDED
 from gxsim.analysis.targets.exceptions import suggest_exceptions
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.base.notes import ASSUMED
@@ -311,7 +311,8 @@ def _caveats(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]
     changed = {entry.key for entry in review.changed_unrendered}
     yield from unrendered_caveat([entry for entry in scoped.unrendered if entry.key not in changed], "unchanged")
     yield from idle_exceptions(review.exceptions)
-    for verdict, label in ((AS_BEFORE, "Already failing"), (NO_OBJECT, "No longer matches anything")):
+    labels = {AS_BEFORE: "Already failing", UNDECIDED: "Not fully checked", NO_OBJECT: "No longer matches anything"}
+    for verdict, label in labels.items():
         if texts := [cells["expectation"] for cells in review.expected.rows() if cells["verdict"] == verdict]:
             yield f"{label}: {listed(texts, 2)}."
     if drifted := [name for names in drift.values() for name in names]:

@@ -136,7 +136,7 @@ def test_the_commands_exit_with_1_on_a_violation(limit, code):
         (suite(MINUTE), suite(TEN_MINUTES), 1),
         (suite(TEN_MINUTES), suite(MINUTE), 0),
         (suite(MINUTE), suite(), 1),
-        (suite(), suite(MINUTE), 1),
+        (suite(), suite(MINUTE), 0),
         (suite(MINUTE), suite("unavailable(shop/web) < 1m"), 1),
         (suite("pending <= 1"), suite("pending == 0"), 0),
         (suite(), suite(exceptions=[exception("*")]), 1),
@@ -162,3 +162,17 @@ def test_the_old_suite_comes_from_git(words):
     assert CliRunner().invoke(app, command, catch_exceptions=False).exit_code == 0
     write_yaml(Path("suite.yaml"), [suite(TEN_MINUTES)])
     assert CliRunner().invoke(app, command, catch_exceptions=False).exit_code == 1
+
+
+def test_a_new_target_that_excuses_the_change_is_reported():
+    result = gxsim.diff(write("old", *served(toleration_s=30)), write("new", *served(), suite(TEN_MINUTES)))
+    assert severities(result) == {"suite": "warning", "toleration": "warning", "node-loss": "info"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("bound", "severity"), [("< 1m", "info"), ("== 0s", "error")])
+def test_a_drain_target_judges_the_removal_of_a_node(bound, severity):
+    result = gxsim.whatif(
+        write("cluster", *served()), remove_node="a", suite=suite(f"unavailable(shop/*, drain) {bound}")
+    )
+    assert (severities(result.review)["no-endpoint"], result.fails_on()) == (severity, severity == "error")

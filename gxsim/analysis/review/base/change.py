@@ -248,12 +248,13 @@ class Change:
         podless = [key for key in podless if not (self.old.pods[key] or self.new.pods[key])]
         rows = build_still_waiting_rows(self.old.placed, self.new.placed) if podless else ()
         reasons = {row["workload"].key: brief_text(row["why"]) for row in rows}
-        rejections = {brief_text(row["why"]) for row in self.new.placed.refused().rows()} if reasons else set()
+        state = self.new.state
+        pending = self.new.owning_workloads(np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist())
         waiting = {
             key: ("no node fits its pods, before or after the change", "") for key in podless if key[0] == "DaemonSet"
         }
         for key in (key for key in podless if key in reasons):
-            why, status = reasons[key], "rejected" if reasons[key] in rejections else "Pending"
+            why, status = reasons[key], "Pending" if key in pending else "rejected"
             waiting[key] = f"its pods are {status} before and after the change", why
         return waiting
 

@@ -23,10 +23,14 @@ def create_judge(suite: Suite, side: ClusterView) -> Judge:
 
 
 class Acceptance:
-    """Decides which findings on the cluster *side* a *suite* accepts, and tracks the exceptions that it uses."""
+    """Decides which findings on the cluster *side* a *suite* accepts, and tracks the exceptions that it uses.
+
+    ``excusing`` holds the text of each target that has turned an error into information.
+    """
 
     def __init__(self, suite: Suite, side: ClusterView):
         self.suite, self._side, self._exceptions = suite, side, ExceptionTracker(suite)
+        self.excusing: set[str] = set()
 
     @cached_property
     def judge(self) -> Judge:
@@ -57,6 +61,8 @@ class Acceptance:
         if all(judgement.is_settled for judgement in judgements):
             if exception := next(filter(None, (judgement.exception for judgement in judgements)), None):
                 return _accept(finding, exception)
+            if finding.severity == ERROR:
+                self.excusing.update(judgement.target.text for judgement in judgements if judgement.target)
             return replace(finding, severity=INFO, message=f"{finding.message}, within its recovery target")
         if not any(judgement.fails for judgement in judgements):
             return finding
@@ -71,7 +77,7 @@ class Acceptance:
             application = self.judge.applications.of(ObjectRef(*finding.workloads[0]))
             names += application.selector, f"{application.kind}:{application.name}"
         matches = self._exceptions.match(names, [finding.rule], failure)
-        if finding.effect is Verdict.DATA_LOSS:
+        if finding.effect is Verdict.DATA_LOSS or any("recovery" in impact.details for impact in finding.impacts):
             matches = [match for match in matches if match not in self.judge.suite.exceptions]
             matches += self._exceptions.match(names, [DATA_LOSS], failure)
         return self._exceptions.use(matches)

@@ -1,4 +1,4 @@
-"""Measure the downtimes that an ``unavailable`` expectation bounds, as the evaluator and the judge see them."""
+"""Measure the downtimes and lost writes that recovery targets bound, as the evaluator and the judge see them."""
 
 import math
 from collections.abc import Iterable
@@ -16,11 +16,12 @@ from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.base.failure_causes import format_downtime
 from gxsim.analysis.review.findings import CLUSTER, Key
-from gxsim.analysis.targets.assessment import JudgedFailure, judge_damages, needs_run
+from gxsim.analysis.targets.assessment import JudgedFailure, judge_damages, judge_disks, needs_run
 from gxsim.analysis.targets.judge import Judge, Judgement, Status, is_certain
 from gxsim.analysis.targets.suite import Target
-from gxsim.model.spec.suite import Disruption
+from gxsim.model.spec.suite import WRITES_LOST, Disruption
 from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.util.units import human_duration
 
 
 class Observation(NamedTuple):
@@ -75,6 +76,8 @@ class Downtimes:
 
     def observe(self, target: Target) -> dict[str, Observation]:
         """Return the worst impact on each object that *target* bounds. The cluster stands for what is not known."""
+        if target.measure == WRITES_LOST:
+            return self._observe_lost_writes(target)
         failures, worst = self.judge_failures(target.failure), dict[str, Observation]()
         already_down = JudgedFailure("", None, self._judge.judge(self._current_outages, target.failure))
         for failure in (already_down, *failures):
@@ -101,6 +104,21 @@ class Downtimes:
                 impact, observation = judgement.impact, self._describe(judgement, failure)
                 if impact.is_down and impact.object.kind == SERVICE and fnmatchcase(impact.name, pattern):
                     worst[impact.name] = max(worst.get(impact.name, NO_OUTAGE), observation, key=lambda o: o.value)
+        return worst
+
+    def _observe_lost_writes(self, target: Target) -> dict[str, Observation]:
+        """Return how far back each store that *target* matches loses writes with the disk of one node."""
+        worst = dict[str, Observation]()
+        for judgement in (judgement for loss in judge_disks(self._judge) for judgement in loss.judgements):
+            impact, lost_s = judgement.impact, judgement.impact.details["recovery"].lost_s
+            if target not in self._judge.find_targets(impact.object, target.failure, WRITES_LOST):
+                continue
+            if lost_s is None:
+                lost_s, text = math.inf, "no copy of its data is declared"
+            else:
+                text = f"loses {'all' if lost_s == math.inf else human_duration(lost_s)} of its writes with one disk"
+            observation = Observation(lost_s, text, (impact.vertex,), judgement)
+            worst[impact.name] = max(worst.get(impact.name, observation), observation, key=partial(_rank, target))
         return worst
 
     @cached_property

@@ -130,8 +130,8 @@ def _notes_on_cases(suite: Suite) -> list[Note]:
 
 
 def _is_data(observation: Observation) -> bool:
-    """Return True for lost data, which has a rule of its own."""
-    return observation.judgement is not None and observation.judgement.loses_data
+    """Return True for data that a simulated failure loses, which has a rule of its own."""
+    return bool(observation.failure and observation.judgement and observation.judgement.loses_data)
 
 
 def _is_accepted(observation: Observation) -> bool:
@@ -184,7 +184,7 @@ def _finding(side: ClusterView, expectation: Expectation, name: str, now: Observ
     return replace(
         finding,
         summary=f"{name} {verb} its {limit} target: {now.text}",
-        problem=f"{verb} its {limit} {judgement.failure} target",
+        problem=f"{verb} its {limit} {'data' if judgement.loses_data else judgement.failure} target",
         cause=judgement.impact.vertex,
         fix=_propose_fix(side, judgement, failure) or finding.fix,
         weight=0.0 if judgement.impact.dependency else now.value,  # a cause comes before its clients
@@ -197,6 +197,8 @@ def _finding(side: ClusterView, expectation: Expectation, name: str, now: Observ
 def _propose_fix(side: ClusterView, judgement: Judgement, failure: FailureKey | None) -> Proposal | str:
     """Return the fix for the cause of a missed target, or "" if none is known."""
     impact = judgement.impact
+    if judgement.loses_data:
+        return f"Keep a recent copy of the data of {impact.name} off its node, and declare it in the Model"
     if impact.effect is Effect.AT_RISK and impact.dependency:
         return f"Shorten the outage of {impact.dependency}, or declare in the Model whether {impact.name} needs it"
     if impact.is_overload:

@@ -83,7 +83,8 @@ class ExpectationEvaluator:
         if not names:
             return {}
         if target := self._targets.get(expectation.text):
-            return dict.fromkeys(names, NO_OUTAGE) | self.downtimes.observe(target)
+            unharmed = NO_OUTAGE if target.measure == UNAVAILABLE else Observation(0.0, "no lost writes")
+            return dict.fromkeys(names, unharmed) | self.downtimes.observe(target)
         if expectation.measure == UNAVAILABLE:
             return dict.fromkeys(names, NO_OUTAGE) | self.downtimes.observe_services(expectation.argument)
         if expectation.measure == TOLERATES:

@@ -1,7 +1,7 @@
 """Report a change that asks less of the cluster: a weaker or removed expectation, or a wider exception."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from datetime import date
 from fnmatch import fnmatchcase
 
@@ -14,8 +14,11 @@ from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import EXPLICIT_RULES, UNAVAILABLE, Accepted, Disruption
 
 
-def loosening_findings(sides: ChangeInputs, old: Suite, new: Suite) -> Iterator[Finding]:
-    """Warn of each way in which the suite *new* accepts more than *old*."""
+def loosening_findings(sides: ChangeInputs, old: Suite, new: Suite, excusing: Collection[str]) -> Iterator[Finding]:
+    """Warn of each way in which the suite *new* accepts more than *old*.
+
+    A new target counts if it exceeds ``--max-downtime``, or is among those *excusing* an error of the same change.
+    """
 
     def finding(file: SuiteFile, path: FieldPath, before: str, after: str, text: str) -> Finding:
         name, line = sides.locate(file.document, ("spec", *path))
@@ -40,12 +43,12 @@ def loosening_findings(sides: ChangeInputs, old: Suite, new: Suite) -> Iterator[
         else:
             yield finding(file, path, before.text, "", f"{before.text} is removed")
     relaxing = [before for file, _, before in earlier if file.relaxes]
-    for file, path, after in current:  # Without a target, any new outage blocks.
+    for file, path, after in current:
         is_first = (
             file.relaxes and after.measure == UNAVAILABLE and not any(_covers(other, after) for other in relaxing)
         )
-        default_s = old.default.limit_s if old.default and _failure_of(after) == Disruption.NODE else 0.0
-        if is_first and float(after.value) > default_s:
+        default_s = old.default.limit_s if old.default and _failure_of(after) == Disruption.NODE else math.inf
+        if is_first and (float(after.value) > default_s or after.text in excusing):
             yield finding(file, path, "", after.text, f"{after.text} now allows outages")
     for file in new.files:
         for position, exception in enumerate(file.suite.exceptions):
