@@ -50,7 +50,8 @@ def test_check_does_not_call_a_released_pdb_a_blocker(tmp_path, name):
 
 
 def test_check_and_diff_report_a_single_instance(tmp_path):
-    assert rules(gxsim.check(load(tmp_path, *ops.cnpg()))) == set()
+    [finding] = gxsim.check(load(tmp_path, *ops.cnpg())).all_findings
+    assert [impact.name for impact in finding.impacts] == ["ops/cnpg"]  # only the single operator pod
     assert {"drain", "node-loss"} <= rules(gxsim.check(load(tmp_path, *ops.cnpg("a"))))
     before, after = load(tmp_path, *ops.patroni(), name="old.json"), load(tmp_path, *ops.patroni("a"), name="new.json")
     assert "node-loss" in rules(gxsim.diff(before, after))

@@ -200,3 +200,16 @@ def test_only_its_own_rule_accepts_lost_writes(rule, status):
 def test_a_data_target_that_can_judge_nothing_is_rejected(text, problem):
     with pytest.raises(ScenarioError, match=problem):
         gxsim.lose(cluster(), "a", suite=suite(f"writes_lost{text}"), advise=False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("objects", "statuses"), JUDGED)
+def test_check_agrees_on_the_loss_of_each_disk(objects, statuses):
+    result = gxsim.check(objects, suite=TARGET)
+    assert ("expectation" in result.findings.columns["rule"]) == bool(statuses - {Status.MET})
+
+
+@pytest.mark.slow
+def test_diff_blocks_the_removal_of_a_copy():
+    assert gxsim.diff(cluster(stores=[ARCHIVE]), cluster(backups=[DUMP]), suite=TARGET).fails
+    assert not gxsim.diff(cluster(backups=[DUMP]), cluster(stores=[ARCHIVE]), suite=TARGET).fails
