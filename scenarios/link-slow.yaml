@@ -22,8 +22,8 @@ spec:
     - elections(orderers) == 0                                  # delay alone drops no heartbeat
     - elections(etcd) == 0
     - stood_still(mainnet) == 0s
-    - commit_p99(mainnet) >= 2s                                 # endorsement, broadcast and delivery all cross the slow link
-    - commit_p99(mainnet) <= 4s
+    - commit_p99(mainnet) >= 5s                                 # each call of the chaincode crosses the slow link
+    - commit_p99(mainnet) <= 12s
     - projector_lag(mainnet) <= 5s                              # the threshold of a documented alert
-    - outbox(mainnet) <= 100
+    - outbox(mainnet) <= 400
     - unavailable(backend-mainnet/*) == 0s

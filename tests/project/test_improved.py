@@ -90,7 +90,8 @@ def test_the_case_study_quotes_the_downtime() -> None:
     assert channel.downtime_s == pytest.approx(result.ledgers[0].longest_pause(STALLED).duration_s, abs=0.5)
     assert f"fail for {approximate_duration(requests.downtime_s)}; channel mainnet stalls" in screen(result)
     assert_quoted("**Downtime** of requests", "until repair", f"{5 * round(requests.downtime_s / 5)} s")
-    assert_quoted("Downtime of the ledger", "until repair", f"up to {channel.downtime_s:.0f} s")
+    stall = f"up to {channel.downtime_s:.0f} s (printed as {approximate_duration(channel.downtime_s)})"
+    assert_quoted("Downtime of the ledger", "until repair", stall)
 
 
 @pytest.mark.slow
@@ -171,4 +172,4 @@ def test_the_advice_knows_what_is_redundant_already() -> None:
     plan = gxsim.lose(scenario_case("gx/improved"), SERVERS[0]).advice.plan
     obstacles = {entry.subject.name: entry.obstacle.code for entry in plan.advice if entry.obstacle}
     assert obstacles["backend-mainnet/postgres-primary"] is ObjectionCode.FAILS_OVER
-    assert obstacles["fabric/couchdb-peer0-org1"] is ObjectionCode.ONE_MEMBER  # so no standby is credited with a gain
+    assert obstacles["fabric/couchdb-peer0-org1"] is ObjectionCode.SETTLED  # only lost redundancy, so no standby
