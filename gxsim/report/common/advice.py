@@ -32,6 +32,7 @@ from gxsim.util.units import counted, listed
 Row = Mapping[str, Any]
 
 MAX_FIX_LENGTH = 95  # one line after "Fix: "
+STUCK_S = 600.0  # longer than detection, eviction and a restart take: a volume or pod is stuck on the node
 COMMENT_WIDTH = 70  # a shell comment cannot be folded with a backslash
 INPUT_OPTIONS = (
     *("-f", "--context", "--kubeconfig", "-n", "--seed"),
@@ -223,7 +224,7 @@ def _stays_long(advice: Row) -> bool:
     """Return True if no change keeps the outage short, so that only a recovery action does."""
     is_changed = advice["change"] and not advice["change"].grounds
     downtime_s = _seconds(advice["none_with_change_s" if is_changed else "none_s"])
-    return _needs_fix(advice) and not _is_proposed(advice) and downtime_s > LONG_OUTAGE_S
+    return _needs_fix(advice) and not _is_proposed(advice) and downtime_s > STUCK_S
 
 
 def _is_proposed(advice: Row) -> bool:

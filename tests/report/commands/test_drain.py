@@ -35,8 +35,8 @@ def test_safe_drain(request, tmp_path):
 def test_blocked_drain_with_an_outage(request, tmp_path):
     objects = [*workload("web", 2), builders.pdb("web", minAvailable=2), *workload("db", 1, local=True)]
     path = written(tmp_path, *workers(3), *objects)
-    database_node = next(pod["node"] for pod in gxsim.place(path).pods().rows() if pod["workload"] == "default/db")
-    plan = gxsim.drain(path, sorted({"n1", database_node}), timeout_s="2m")
+    nodes = {pod["workload"]: pod["node"] for pod in gxsim.place(path).pods().rows()}
+    plan = gxsim.drain(path, sorted(set(nodes.values())), timeout_s="2m")
     assert_transcript(request, "drain-blocked", screen(plan))
 
 
