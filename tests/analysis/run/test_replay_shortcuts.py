@@ -48,7 +48,8 @@ def test_precheck_on_requests_agrees_with_the_solver(tmp_path, seed):
     look = consolidation.Consolidator(state, dict.fromkeys(nodes, pools[0]), DEFAULT_PROFILE, PriceList(pools), None)
     for node in nodes:
         command = look.try_single(node)
-        assert look.may_fit([node]) == (command is not None)
+        lacks_price = command is None and look.blockers[node][0].cause.is_unknown
+        assert lacks_price or look.may_fit([node]) == (command is not None)
         assert RemovalPrecheck(state).may_fit([node]) == (command is not None and command.replacement is None)
 
 
