@@ -174,4 +174,5 @@ MEASURES = {
     name: MeasureSpec(_KINDS[unit], ("NAME",) if takes_name else (), meaning, partial(_measure_metric, name))
     for name, (takes_name, unit, meaning) in expectation.MEASURES.items()
     if name != expectation.SCRAPE_METRIC  # its table exists only if a Scenario expects it
+    and name != "writes_lost"  # ``data`` measures it without a Scenario
 }
