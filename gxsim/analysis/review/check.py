@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
+from gxsim.analysis.core.assumed_cluster import on_assumed_nodes, with_assumption
 from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.gaps import node_refs
@@ -15,7 +16,6 @@ from gxsim.analysis.core.work_budget import skipped_failure_notes
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table, build_restart_unknown_table
 from gxsim.analysis.rbac.add_ons import classify_add_on
-from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED, on_assumed_nodes, with_assumption
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.unrendered import (
     demote_unrendered_notes,
@@ -76,7 +76,7 @@ from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.unrendered import Unrendered
 from gxsim.loader.snapshot.missing_nodes import MISSING_NODES, MissingNodes
 from gxsim.loader.source_locations import ObjectField
-from gxsim.model.base.notes import ASSUMED, Action, GapReason, Note
+from gxsim.model.base.notes import ASSUMED, CAPACITY_NOT_JUDGED, Action, GapReason, Note
 from gxsim.model.base.table import Table
 from gxsim.model.catalogue.software import Category
 from gxsim.model.k8s.cluster import Workload

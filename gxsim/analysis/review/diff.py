@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes, on_assumed_nodes
 from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.input_summary import InputSummary, collect_notes, missing_storage_class_notes
 from gxsim.analysis.core.verdict import Verdict, derive_verdict, fails_as_unknown, qualify_verdict
@@ -20,7 +21,7 @@ from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import combine_steps, loses_control_plane
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes, on_assumed_nodes, without_capacity
+from gxsim.analysis.review.base.assumed_cluster import without_capacity
 from gxsim.analysis.review.base.change import Change, SimulatedChange, simulate_change
 from gxsim.analysis.review.base.node_order import order_by_properties, with_node_order
 from gxsim.analysis.review.base.object_changes import ObjectChange, list_object_changes

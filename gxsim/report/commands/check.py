@@ -6,10 +6,10 @@ from pathlib import PurePath
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED
 from gxsim.analysis.review.check import CheckResult
 from gxsim.analysis.review.check_rules.access_rules import ESCALATION
 from gxsim.analysis.review.findings import ERROR, UNRENDERED, WARNING, Finding
+from gxsim.model.base.notes import CAPACITY_NOT_JUDGED
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.names import first_that_fits
 from gxsim.report.ci.findings import (

@@ -9,7 +9,6 @@ from typing import Any
 
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.review.base.assumed_cluster import CAPACITY_NOT_JUDGED
 from gxsim.analysis.review.base.object_changes import Action
 from gxsim.analysis.review.diff import DiffResult
 from gxsim.analysis.review.diff_rules.connection_table import CLOSES, OPENS
@@ -28,7 +27,7 @@ from gxsim.analysis.review.findings import (
 from gxsim.analysis.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT, UNDECIDED
 from gxsim.analysis.targets.exceptions import suggest_exceptions
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
-from gxsim.model.base.notes import ASSUMED
+from gxsim.model.base.notes import ASSUMED, CAPACITY_NOT_JUDGED
 from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
 from gxsim.report.capacity.scale_down import drift_facts, drift_grids

@@ -64,7 +64,7 @@ def with_members_as_alternatives(edges: Sequence[Dependency], members: Mapping[V
     for edge in edges:
         if edge.target in members and edge.origin == INFERRED and edge.kind == ANSWER and not edge.group:
             calls[edge.source, members[edge.target]].append(edge)
-    grouped = {}
+    grouped: dict[Dependency, Dependency] = {}
     for (_, group), alternatives in calls.items():
         if len({edge.target for edge in alternatives}) > 1:
             grouped |= {edge: replace(edge, group=f"members of {group.key}") for edge in alternatives}

@@ -6,10 +6,10 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.core.assumed_cluster import on_assumed_nodes
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.remediation.fixes import ObjectionCode
-from gxsim.analysis.review.base.assumed_cluster import on_assumed_nodes
 from gxsim.analysis.review.diff_rules.rollout_scale import is_multi_attach
 from gxsim.cli import app
 from gxsim.errors import ScenarioError

@@ -23,7 +23,7 @@ DATABASE = b.resource(
     spec={"failoverDelay": 120, "env": [{"name": "A", "value": SECRET}]},
 )
 RULE = {
-    "matches": [{"headers": [{"name": "key", "value": SECRET}]}],
+    "matches": [{"path": {"value": "/cart"}, "headers": [{"name": "key", "value": SECRET}]}],
     "backendRefs": [{"name": "web", "port": 80, "filters": [{"type": SECRET}]}],
 }
 ROUTE = b.resource(
@@ -168,6 +168,8 @@ def test_a_live_snapshot_lists_the_kinds_that_the_server_has_and_names_forbidden
     custom = {obj["kind"]: obj for obj in objects if obj["kind"] in ("Cluster", "Setting", "HTTPRoute")}
     assert custom["Cluster"]["spec"] == {"failoverDelay": 120}
     assert custom["Setting"]["value"] == "delete-deployment-pod"
-    assert custom["HTTPRoute"]["spec"]["rules"] == [{"backendRefs": [{"name": "web", "port": 80}]}]
+    assert custom["HTTPRoute"]["spec"]["rules"] == [
+        {"matches": [{"path": {"value": "/cart"}}], "backendRefs": [{"name": "web", "port": 80}]}
+    ]
     assert SECRET not in json.dumps(objects)
     assert [warning.split()[1] for warning in warnings if ".io" in warning] == ["replicas.longhorn.io"]

@@ -3,14 +3,11 @@
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.core.assumed_cluster import STORAGE_CLASS, has_assumed_nodes, on_assumed_nodes, with_assumption
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.edits.placement_diff import Difference
-from gxsim.model.base.notes import CAPACITY_NOT_JUDGED
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.volume_drivers import UNKNOWN_DISKS, is_exclusive, known_driver
-
-__all__ = ["CAPACITY_NOT_JUDGED", "STORAGE_CLASS", "has_assumed_nodes", "on_assumed_nodes", "with_assumption"]
 
 UNLESS_NODE_LOCAL = " unless its storage is node-local"  # qualifies a finding if ``is_multi_attach_assumed``
 

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.core.failures import Failure, FailureKey, failures_by_key
 from gxsim.analysis.core.parallel import Nodes
 from gxsim.analysis.core.reschedule import Rescheduling, simulate_rescheduling
@@ -24,7 +25,6 @@ from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.remediation.causes import Cause
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
-from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.edits import ObjectEdit, ObjectEdits, at_path
 from gxsim.analysis.review.base.failure_causes import measure_causes
 from gxsim.analysis.review.base.selectable_pods import SelectablePods

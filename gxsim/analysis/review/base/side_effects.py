@@ -2,13 +2,13 @@
 
 from collections.abc import Iterable
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.core.failures import FailureKind
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.impact import Effect, Impact, is_route
 from gxsim.analysis.remediation.causes import NodeOutOfMemory
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.findings import WARNING, Finding
 from gxsim.analysis.targets.judge import LOST_FILES, Judge, disruption_of

@@ -7,6 +7,7 @@ from functools import cached_property
 
 import numpy as np
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.core.input_summary import find_split_groups
 from gxsim.analysis.core.reschedule import belongs_to_node, pending_reason
 from gxsim.analysis.core.service_status import ServiceStatus
@@ -17,7 +18,7 @@ from gxsim.analysis.placement.restarts import workload_key
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.remediation.causes import Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.review.base.assumed_cluster import UNLESS_NODE_LOCAL, has_assumed_nodes, is_multi_attach_assumed
+from gxsim.analysis.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check_rules.single_point_rules import describe_impact
 from gxsim.analysis.review.findings import (

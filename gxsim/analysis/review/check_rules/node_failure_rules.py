@@ -3,6 +3,7 @@
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.core.parallel import Nodes
 from gxsim.analysis.core.reschedule import (
     choose_node_sets,
@@ -16,7 +17,6 @@ from gxsim.analysis.outage.impact import Impact, is_election
 from gxsim.analysis.remediation.causes import Unschedulable, find_too_few_pods
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane
-from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.failure_causes import get_causes
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.side_effects import select_side_effects, side_effect_finding

@@ -5,13 +5,13 @@ The evaluator says what the failure of a node or zone takes down. ``SinglePoints
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.core.failures import FailureKey, FailureKind
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.impact import HOST, Effect, Impact, ImpactClass
 from gxsim.analysis.remediation.causes import find_too_few_pods
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_control_plane
-from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.findings import ERROR, SEE_SURVIVE, WARNING, Finding, Key
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER

@@ -3,8 +3,8 @@
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
+from gxsim.analysis.core.assumed_cluster import STORAGE_CLASS
 from gxsim.analysis.core.input_summary import collect_notes
-from gxsim.analysis.review.base.assumed_cluster import STORAGE_CLASS
 from gxsim.analysis.review.base.change import Change
 from gxsim.analysis.review.base.edits import ObjectEdit, at_path
 from gxsim.analysis.review.check_rules.reference_rules import PRIORITY

@@ -7,12 +7,12 @@ from fnmatch import fnmatchcase
 from functools import cached_property, partial
 from typing import NamedTuple
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.core.failures import FailureKey
 from gxsim.analysis.core.service_status import find_unready_services
 from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.drain.targets import judge_upgrade
 from gxsim.analysis.outage.impact import Effect, Impact, is_route, object_ref
-from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.base.failure_causes import format_downtime
 from gxsim.analysis.review.findings import CLUSTER, Key
