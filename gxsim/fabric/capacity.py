@@ -239,7 +239,9 @@ def _gateway_limit(channel: Channel, pace: ChannelSpeed) -> StageLimit:
     is_shared = (
         channel.ledger.gateway_limit is None and channel.peer_resources(channel.ledger.event_peer).shares_gateway
     )
-    takes = f"it takes {concurrency:,} requests at a time{' beside those of other channels' if is_shared else ''}"
+    takes = (
+        f"the gateway takes {concurrency:,} requests at a time{' beside those of other channels' if is_shared else ''}"
+    )
     cause = f"{takes}, and each waits up to {human_duration(concurrency / rate)} for its commit"
     return StageLimit(stage=GATEWAY, rate=rate, kind=GATEWAY, cause=cause)
 

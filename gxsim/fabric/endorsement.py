@@ -91,7 +91,8 @@ class Endorsers:
             sent_s, route = np.minimum(calls[0][1], window_end(sent_s, self.organisations[gateway_org].asked)), "relay"
         others = [name for name in self.organisations if name != gateway_org or not calls]
         calls += [self._call(name, route, sent_s) for name in others]
-        reads_s, answers_s = zip(*calls, strict=True)
+        reads_s, answers_s = [read_s for read_s, _ in calls], [answer_s for _, answer_s in calls]
+        endorsed_s: NDArray
         if channel.endorsements == len(calls):
             endorsed_s = np.maximum.reduce(answers_s)
         else:

@@ -54,9 +54,8 @@ def extend_outage(impact: Impact, windows: Windows, horizon_s: float) -> Impact:
     """Return *impact* with its object also down during *windows*."""
     assert impact.outage is not None
     known = np.array([interval[:2] for interval in impact.outage.intervals])
-    intervals = tuple(
-        HealthInterval(*ends, FAILS) for ends in union_windows([known, windows.clip(0, horizon_s)]).tolist()
-    )
+    merged = union_windows([known, windows.clip(0, horizon_s)])
+    intervals = tuple(HealthInterval(from_s, to_s, FAILS) for from_s, to_s in merged.tolist())
     outage = replace(impact.outage, intervals=intervals, is_permanent=intervals[-1].to_s >= horizon_s)
     return replace(impact, outage=outage, downtime_s=None if impact.downtime_s is None else outage.downtime_s)
 

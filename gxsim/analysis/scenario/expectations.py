@@ -31,7 +31,7 @@ from gxsim.model.spec.expectation import MEASURES, NEVER, Expectation
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, SERVICE
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
-from gxsim.simulation.reasons.causes import ADMISSION_CAUSES, REMEDIES, format_cause
+from gxsim.simulation.reasons.causes import ADMISSION_CAUSES, Cause, format_cause
 from gxsim.simulation.results.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
 from gxsim.simulation.results.nodes import GIVE_DISK_SIZE
 from gxsim.simulation.results.ranges import NOT_RECOVERED
@@ -392,7 +392,7 @@ def _count_not_ready(tables: Tables, expectation: Expectation) -> float:
 
 def _count_not_ready_by_cause(tables: Tables, expectation: Expectation) -> float:
     """Count the pods that are not serving at the end for a matching cause, by its table name or display name."""
-    names = {name: cause for cause in REMEDIES for name in (cause, format_cause(cause))}
+    names = {name: cause for cause in Cause if cause for name in (str(cause), format_cause(cause))}
     causes = {cause for name, cause in names.items() if fnmatchcase(name, expectation.argument)}
     if not causes:
         raise LookupError(f"no cause matches; {suggest_name(expectation.argument, sorted(names))}")

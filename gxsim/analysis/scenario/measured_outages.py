@@ -1,7 +1,7 @@
 """Replace the dependency graph's downtimes by those of the simulated requests and ledger writes."""
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -65,7 +65,7 @@ def _with_failed_requests(impacts: Sequence[Impact], result: Result) -> Iterator
             yield impact
 
 
-def _find_failing(result: Result, populations: Sequence[str]) -> list[dict[str, Any]]:
+def _find_failing(result: Result, populations: Collection[str]) -> list[dict[str, Any]]:
     """Return the rows of ``traffic_over_time`` in which *populations* fail more often than before the faults."""
     rows = [
         row for row in result.tables["traffic_over_time"].rows() if row["population"] in populations and row["rate"]

@@ -105,7 +105,7 @@ def test_a_reassuring_answer_names_the_written_placement_beside_the_verdict(tmp_
     assert screen(answer).count("placement.yaml") == 1
 
 
-def test_pods_serve_again_without_their_data_after_a_force_delete(tmp_path):
+def test_requests_keep_failing_on_the_empty_pods_after_a_force_delete(tmp_path):
     force = {"kind": "Operation", "action": "force-delete", "parameters": {"claims": True}}
     faults = [
         {"name": "loss", "kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "1m"},
@@ -114,7 +114,7 @@ def test_pods_serve_again_without_their_data_after_a_force_delete(tmp_path):
     scenario = own(tmp_path, "Scenario", question="Do pods move?", horizon="20m", faults=faults)
     result = gxsim.simulate(gxsim.load([*files(tmp_path, SELECTOR, ONE_POD), scenario]))
     path = next(row for row in result.tables["failing"].rows() if row["kind"] == "Path")
-    assert path["failing_s"] // 60 == 9
+    assert (path["failing_s"], path["to_s"]) == (19 * 60, None)
     assert sorted(result.state.storage.deletions) == ["default/data-db-0", "default/data-db-1"]
     assert not len(result.tables["unrecovered"])
 
