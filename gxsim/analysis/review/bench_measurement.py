@@ -14,6 +14,7 @@ from gxsim.analysis.headroom.quality import measure_quality
 from gxsim.analysis.headroom.requested_increment import median_pod, pod_of_size
 from gxsim.analysis.optimise.optimality_gap import measure_optimality_gap
 from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.outage.impact import Effect, Impact
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.suite.acceptance import create_judge
@@ -28,6 +29,7 @@ from gxsim.loader.case import Case
 from gxsim.model.base.notes import Action
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import SCORE, BenchCase, read_expectation
+from gxsim.simulation.dependencies.graph import SERVICE
 
 # Stored baselines sum over the failures of the largest nodes, so this sample cannot follow a ``WorkBudget``.
 MIN_SAMPLED_NODES, SAMPLED_POD_FAILURES = 64, 1_000_000
@@ -139,9 +141,15 @@ def _recovery_metrics(case: Case, max_failures: int) -> dict[str, float]:
     damages = sweep.evaluate_all(failures)
     return {
         "clock_quorum_lost": sum(bool(damage.metrics["quorum_lost"]) for damage in damages),
-        "clock_services_lost": sum(outage.is_permanent for damage in damages for outage in damage.services),
+        "clock_services_lost": sum(_is_lost_service(impact) for damage in damages for impact in damage.impacts),
         "clock_pods_short": sum(damage.pods_short for damage in damages),
     }
+
+
+def _is_lost_service(impact: Impact) -> bool:
+    """Return True for a Service that stays down. As in stored baselines, that of one member of a group counts too."""
+    is_lost_member = impact.effect is Effect.LOSES_MEMBER and impact.outage is not None and impact.outage.is_certain
+    return impact.object.kind == SERVICE and impact.is_permanent and (impact.is_down or is_lost_member)
 
 
 def count_pods_per_node(placed: Placed) -> PodsPerNode:

@@ -128,6 +128,7 @@ def _object_finding(inspection: Inspection, damage: Damage, impact: Impact) -> F
         summary=f"losing one node takes down {name_hosts(inspection, [vertex]) or impact.name}",
         fix=_fix(inspection, damage, [vertex], impact.name),
         workloads=workloads,
+        root_cause=(Disruption.NODE, vertex),  # shares a row with its missed target
         weight=-1 / max(1, weigh_outages(inspection, [vertex])),  # after those that take others down too
         impacts=(impact,),
         failure=Disruption.NODE,

@@ -82,7 +82,7 @@ def compare_expectations(change: Change, judge: Judge, *, has_effect: bool) -> E
     expectations = _list_expectations(suite, [new, old])
     if not has_effect:
         return ExpectationResults([], EXPECTED.table(()), [])
-    rows, findings = [], []
+    rows, findings = [], list[Finding]()
     for expectation in expectations:
         ordered, failing = rank_observations(expectation, new.observe(expectation))
         measured = {name: now for name, now in failing if now.is_known}
@@ -186,6 +186,7 @@ def _finding(side: ClusterView, expectation: Expectation, name: str, now: Observ
         summary=f"{name} {verb} its {limit} target: {now.text}",
         problem=f"{verb} its {limit} {'data' if judgement.loses_data else judgement.failure} target",
         cause=judgement.impact.vertex,
+        root_cause=None if judgement.loses_data else (judgement.failure, judgement.impact.vertex),
         fix=_propose_fix(side, judgement, failure) or finding.fix,
         weight=0.0 if judgement.impact.dependency else now.value,  # a cause comes before its clients
         failed_node=failure.name if failure and is_real_node else "",
