@@ -215,7 +215,7 @@ def _find_load_limits(today: Placed, namespace: str) -> list[TrendLimit]:
     faster = {
         row: trend for row, series in by_row.items() if (trend := _fit_load(series)) and trend.per_day[1] > min_rate
     }
-    urgent = sorted(faster, key=lambda row: faster[row].days_until(1 / max(saturation[row], 1e-9))[1])
+    urgent = sorted(faster, key=lambda row: faster[row].days_until(1 / max(float(saturation[row]), 1e-9))[1])
     budget = WorkBudget()
     limits = list(_search_limits(today, LoadScope(namespace=namespace), common, budget))
     for row in urgent[:MAX_OWN_TRENDS]:

@@ -123,7 +123,7 @@ def parse_legend(legend: str) -> tuple[dict[str, str], Measure] | None:
         measure = parse_measure(labels.pop("__name__", "") or legend.partition("{")[0] or labels.get("resource", ""))
         roles = {find_role(label): value for label, value in labels.items() if label not in (NAME, "service")}
         return None if measure is None or not roles.keys() & {"pod", "workload", "node"} else (roles, measure)
-    names, others = [], []
+    names, others = list[str](), list[str]()
     for part in filter(None, re.split(r"\s-\s|[\s_/:|,()\[\]]", legend)):
         is_known = "-" not in part and len(part) > 1 and parse_measure(part) is not None
         is_other = is_known or part == "m" or part in _NEEDS_UNIT or (names and _NOT_USAGE.fullmatch(part))

@@ -29,7 +29,7 @@ STORAGE_NOUNS = {LimitKind.VOLUME: "PVCs", LimitKind.NODE_DISK: "node disks"}
 
 def trend_answer(trends: TrendForecast, base: Answer, start: date | None) -> Answer:
     """Return *base* led by the earliest measured limit, with dates from *start* if it is given."""
-    columns = tuple(map(Heading, ("Trend", "Now", "Limit", "Per day", "Limit reached")))
+    columns = tuple(map(Heading, ("Trend", "Now", "Limit", "Per day", "Reached", "Range")))
     rows = tuple(row(*_cells(limit, start)) for limit in trends.reached)
     return replace(
         base,
@@ -78,7 +78,8 @@ def _cells(limit: TrendLimit, start: date | None) -> tuple[str | Cell, ...]:
     else:
         amounts = human_bytes(limit.level), human_bytes(limit.limit), f"+{human_bytes(rate)}" if rate > 0 else "–"
     name = TEXTS[limit.kind][0].format(join_names([str(limit.object)], 36))
-    return name, *amounts, Cell(_format_range(limit.days, start), urgency_tone(np.array(limit.days)))
+    probable = Cell(format_day(limit.days[1], start), urgency_tone(np.array(limit.days)))
+    return name, *amounts, probable, _format_range(limit.days, None)
 
 
 def _names(limits: list[TrendLimit]) -> str:
