@@ -5,10 +5,12 @@ from importlib import resources
 import pytest
 
 from gxsim.errors import ScenarioError
+from gxsim.kube.datastores import catalog
 from gxsim.kube.datastores.catalog import find_datastores
 from gxsim.loader.operators.documents import BUILT_IN_HINTS, built_in_profile
 from gxsim.loader.operators.storage_systems import find_storage_system
 from gxsim.model.base.notes import ASSUMED, NOT_MODELLED
+from gxsim.model.k8s.operator_profile import StoredData
 from tests.support import builders as b
 from tests.support.cases import operator_clusters as ops
 
@@ -141,3 +143,10 @@ def test_every_built_in_component_has_a_source_and_a_hint():
             labels = component.match.labels
             assert component.source
             assert {*labels, labels.get("app")} & set(hints), component.name
+
+
+@pytest.mark.parametrize("text", ["", "reads and writes fail", "Reads and writes fail", "nothing works"])
+@pytest.mark.parametrize("serves", [False, True])
+def test_the_wording_of_a_lost_quorum_decides_nothing(text, serves):
+    stored = StoredData(name="Ledger", votes=True, without_quorum=text, serves_without_quorum=serves)
+    assert catalog._from_profile(stored, "a test", "ledger").quorum.stops_all is not serves

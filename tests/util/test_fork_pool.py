@@ -43,6 +43,17 @@ def test_an_error_is_raised_in_the_parent():
         list(map_in_forks(lambda item: 1 / item, [2, 0, 1], 2))
 
 
+def test_workers_ignore_ctrl_c():
+    parent = os.getpid()
+
+    def interrupt_worker(_):
+        if os.getpid() != parent:
+            signal.raise_signal(signal.SIGINT)
+        return os.getpid()
+
+    assert parent not in list(map_in_forks(interrupt_worker, range(4), 2))
+
+
 def test_ctrl_c_ends_busy_workers():
     parent = os.getpid()
 

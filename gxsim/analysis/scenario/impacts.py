@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.core.result import tables_by_name
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.detectors import detect_run
@@ -32,8 +33,8 @@ SYMPTOMS = (Cause.DEPENDENCY, Cause.ORDER, Cause.DAEMON_SET)  # of another pod o
 
 def with_impacts(result: Result) -> Result:
     """Return *result* with the impacts that its tables and its timeline show."""
-    assert result.start is not None
-    run = ObservedRun(result.start, Health(result.timeline, result.case.model, result.services), 0.0)
+    start = result.start or SimulationStart(result.case, state=result.state)
+    run = ObservedRun(start, Health(result.timeline, result.case.model, result.services), 0.0)
     outages, detected = _OutageImpacts(result, run), list(_judge_without_baseline(result, detect_run(run)))
     observed = list(judge_preexisting(outages.find(), outages.statuses, result.case.cluster, SOONEST_S))
     observed += [*detected, *find_side_effects(result, detected, outages.explained_workloads)]

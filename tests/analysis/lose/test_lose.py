@@ -844,7 +844,7 @@ def test_explain_takes_the_names_that_lose_takes(shop: Path, name: str) -> None:
 def test_drain_and_whatif_take_nodes_as_kubectl_names_them(shop: Path, name: str) -> None:
     assert drain(gxsim.load(shop), [name]).nodes.columns["node"] == ["node-1"]
     answer = whatif([shop], add_node=[f"like={name}"], remove_node=[name])
-    assert [node.name for node in answer.after.state.nodes] == ["node-0", "node-2", "node-1-twin-1"]
+    assert [node.name for node in answer.after.state.nodes] == ["node-0", "node-1-twin-1", "node-2"]
 
 
 @pytest.mark.parametrize("name", ["deployment.apps/cart", "deploy/shop/cart", "shop/cart", "cart"])

@@ -17,6 +17,7 @@ from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.node import Taint
 from gxsim.model.spec.model import Model
 from gxsim.simulation.bootstrap.initial_state import initialize_state
+from gxsim.simulation.dependencies import propagation
 from gxsim.simulation.dependencies.endpoints import ServiceSeries
 from gxsim.simulation.dependencies.graph import DNS, SERVICE, Dependency, Graph, Vertex
 from gxsim.simulation.dependencies.health import Health
@@ -175,7 +176,7 @@ def test_a_scheduler_that_follows_taint_changes_agrees_with_a_new_one(seed):
 
 
 @pytest.mark.parametrize("seed", range(examples(30)))
-def test_propagation_may_skip_services_whose_workloads_have_no_dependencies(monkeypatch, seed):
+def test_propagation_may_skip_what_no_failure_reaches(monkeypatch, seed):
     rng = np.random.default_rng(seed)
     services, workloads = ([Vertex(kind, "app", str(i)) for i in range(6)] for kind in (SERVICE, "Deployment"))
     edges = [
@@ -188,7 +189,9 @@ def test_propagation_may_skip_services_whose_workloads_have_no_dependencies(monk
     graph = Graph([*services, *workloads], edges)
     intrinsic = {v: StateSeries.from_changes(np.arange(3.0), rng.integers(0, 4, 3)) for v in graph.vertices}
     quick = PropagatedStates(graph, intrinsic.get)
-    monkeypatch.setattr(PropagatedStates, "_can_inherit", lambda *_: True)
+    monkeypatch.setattr(propagation, "_WIRINGS", {})
+    monkeypatch.setattr(propagation._Wiring, "_can_inherit", lambda *_: True)
+    monkeypatch.setattr(PropagatedStates, "_find_reached", lambda states: set(states.graph.vertices))
     full = PropagatedStates(graph, intrinsic.get)
     assert all(quick.overall(vertex).equals(full.overall(vertex)) for vertex in graph.vertices)
 
