@@ -109,8 +109,9 @@ class TrendForecast:
 
     @property
     def reached(self) -> list[TrendLimit]:
-        """The limits that are probably reached within the horizon."""
-        return [limit for limit in self.limits if limit.days[1] <= self.horizon_days]
+        """The limits that are probably reached within the horizon. N-1 comes last if it fails even without growth."""
+        reached = (limit for limit in self.limits if limit.days[1] <= self.horizon_days)
+        return sorted(reached, key=lambda limit: limit.kind is LimitKind.LOAD_N_MINUS_1 and limit.limit < 1)
 
     @property
     def too_short(self) -> list[TrendLimit]:

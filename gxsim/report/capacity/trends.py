@@ -21,8 +21,8 @@ TEXTS = {
     LimitKind.VOLUME: ("PVC {}", "The PVC {} is full"),
     LimitKind.NODE_DISK: ("disk of {}", "The disk of {} is full"),
     LimitKind.MEMORY: ("memory of {}", "{} runs out of memory"),
-    LimitKind.LOAD: ("load on {}", "Growing load overloads {}"),
-    LimitKind.LOAD_N_MINUS_1: ("load on {} at N-1", "With a node down, growing load overloads {}"),
+    LimitKind.LOAD: ("load on {}", "{} is overloaded"),
+    LimitKind.LOAD_N_MINUS_1: ("load on {} at N-1", "With a node down, {} is overloaded"),
 }
 STORAGE_NOUNS = {LimitKind.VOLUME: "PVCs", LimitKind.NODE_DISK: "node disks"}
 
