@@ -53,8 +53,7 @@ from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, member_count
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
-from gxsim.simulation.reasons.causes import ADMISSION_CAUSES
-from gxsim.simulation.reasons.causes import REMEDIES as CAUSES
+from gxsim.simulation.reasons.causes import ADD_NODE, ADMISSION_CAUSES
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import pod_key_in_row
 from gxsim.util.kernels.intervals import at
@@ -79,20 +78,19 @@ OBSTACLES = TableSchema(
         Column("pod", str, "Namespace and name of the pod; empty: no pod is the cause"),
         Column("cause", str, "Category of the cause", "Cause"),
         Column("why", str, "The cause in a sentence", "Why"),
-        Column("remedy", str, "How to fix it", "Fix"),
+        Column("remedy", str, "How to fix it; empty if the cause does not determine that", "Fix"),
         Column("blocks", bool, "Whether it blocks the drain"),
     ),
     given_by=("gxsim drain", "gxsim drain --all"),
 )
 RESOLVED_BY_UNCORDON = (NO_CAPACITY, "volume", "volume zone")  # causes that end when the node is uncordoned
 UNCORDON_DOES_NOT_HELP = "resolve the cause first; uncordoning {node} does not help"
-WIDEN_NODE_SELECTOR = "widen the node selector, or add a matching node"
+MATCH_NODE_SELECTOR = "add a node that matches its node selector"
 SATISFY_POD_RULES = "add a node that the pod affinity rules allow; larger nodes do not help"
 SPREAD_MEMBERS = "spread at least three members across nodes"
 PINNED_BY_OPERATOR = "none: its operator pins it to this node"
 WAITS_FOR_PDB = "none: it is evicted as soon as the PDB allows it"
 REMEDIES = {  # for a node that returns after maintenance
-    "volume": "move the data first, or keep the maintenance short",
     NEW_NODE: "none: it starts on a new node",
     "volume zone": "add a node in {area}",
     "hostPath": "copy the data first, unless the nodes share it",
@@ -100,14 +98,12 @@ REMEDIES = {  # for a node that returns after maintenance
     Cause.UNSIMULATED_OWNER: "check whether its owner recreates it",
     "bare pod": "run it under a controller, or recreate it afterwards",
     Cause.FAILED_JOB: "wait for the Job to finish, or recreate it afterwards",
-    "node name": CAUSES["node name"],
     "one-off pod": "wait for the pod to finish",
     OUT_OF_MEMORY: "raise memory requests to match usage, or add a node",
     LOST_VOTER: "put the Raft log on a PV, or re-add each member before the next drain",
     LOST_MAJORITY: "wait until all members are Ready, and drain one node at a time",
-    LOST_WEBHOOK: "run a second webhook replica on another node, and add a PDB",
     NODE_DOWN: f"power off the machine, then run {' '.join(taint_command('{node}'))}",
-    NO_CAPACITY: "add a node or free up capacity first",
+    NO_CAPACITY: ADD_NODE,
 }
 NO_ACTION = (PINNED_BY_OPERATOR, WAITS_FOR_PDB, REMEDIES[NEW_NODE])
 WITHOUT_CONTROLLER = frozenset({Cause.BARE_POD, Cause.UNSIMULATED_OWNER})  # kubectl drain needs --force
@@ -274,9 +270,7 @@ def find_webhook_outages(state: ClusterState, order: Sequence[int], run: Complet
             template = state.templates[state.pod_template[pod]]
             if webhook.matches(template.namespace, template.labels, state.cluster.namespaces):
                 why = why.wrap(ReasonCode.WEBHOOK_LOCKS_ITSELF_OUT)
-            yield Obstacle(
-                state.nodes[state.pod_node[pod]].name, state.pod_key(pod), LOST_WEBHOOK, why, REMEDIES[LOST_WEBHOOK]
-            )
+            yield Obstacle(state.nodes[state.pod_node[pod]].name, state.pod_key(pod), LOST_WEBHOOK, why, remedy="")
 
 
 def find_lost_voters(run: CompletedRun, first_node: str) -> Iterator[Obstacle]:
@@ -408,7 +402,7 @@ def find_pod_obstacle(
         return None
     template, owner = state.templates[state.pod_template[pod]], pod_top_owner(state, pod)
     workload = None if owner == NO_OWNER else state.owners[owner].workload
-    is_operated, remedy = workload and check_edit(workload), DrainRemedy(REMEDIES[cause])
+    is_operated, remedy = workload and check_edit(workload), DrainRemedy(REMEDIES.get(cause, ""))
     if (
         cause == NO_CAPACITY
         and state.nodes[len(drained_nodes) :]
@@ -417,7 +411,7 @@ def find_pod_obstacle(
         why = Reason(ReasonCode.SELECTOR_MATCHES_NO_NODE, details={"noun": "other node"}).also(
             explain_new_node(state, pod)
         )
-        remedy = DrainRemedy(PINNED_BY_OPERATOR if is_operated else WIDEN_NODE_SELECTOR)
+        remedy = DrainRemedy(PINNED_BY_OPERATOR if is_operated else MATCH_NODE_SELECTOR)
     elif (cause == "node name" and is_operated) or (cause == "volume" and template.managed):
         remedy = DrainRemedy(PINNED_BY_OPERATOR)
     elif cause == NO_CAPACITY and start and workload and error and Constraint.TOPOLOGY_SPREAD in error.constraints:

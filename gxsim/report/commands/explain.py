@@ -13,7 +13,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.sections.node_pools import describe_refusal, pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import counted, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
-from gxsim.simulation.reasons.causes import REMEDIES, Cause, format_cause
+from gxsim.simulation.reasons.causes import format_cause
 from gxsim.simulation.results.health import HEALTH
 
 Row = Mapping[str, Any]
@@ -184,7 +184,7 @@ def _pod_fixes(result: ExplainedFailure) -> list[Fix]:
     """Return one fix per distinct remedy for the unavailable pods, naming the workloads that need it."""
     workloads = defaultdict(list)
     for pod in result.pods.rows():
-        if pod["remedy"] and pod["remedy"] != REMEDIES[Cause.NOT_DETECTED]:
+        if pod["remedy"]:
             workloads[pod["remedy"]].append(pod["workload"])
     return [Fix(f"{join_names(names, 36)}: {remedy.rstrip('.')}.") for remedy, names in workloads.items()]
 

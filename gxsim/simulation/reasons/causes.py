@@ -1,4 +1,4 @@
-"""The categories of reasons that ``cause`` columns show, and the usual fix for each."""
+"""The categories of reasons that ``cause`` columns show, and the remedies that follow from them."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -56,63 +56,19 @@ ADMISSION_CAUSES = (Cause.QUOTA, Cause.ADMISSION, Cause.WEBHOOK, Cause.OPERATOR)
 
 OUT_OF_SERVICE = "add the node.kubernetes.io/out-of-service taint"
 UNDO_ROLLOUT = "run kubectl rollout undo (Kubernetes does not roll back after the progress deadline)"
-RELAX_RULE = "relax the affinity or spread constraint, or add a node that satisfies it"
+# A cause has an entry only if it determines the action. For the others, the reason says all that is known.
 REMEDIES: dict[str, str] = {
     Cause.VOLUME_ZONE: f"add a node in its zone and, once the failed node is powered off, {OUT_OF_SERVICE}",
-    Cause.DATA_LOST: "delete the PVC and the pod to start with an empty volume, then restore the data",
-    Cause.HOST_PATH: "create the path on the node, or use a hostPath type that creates it",
-    Cause.ATTACH: "wait for the volume to detach, or force-detach it once the old node is powered off",
-    Cause.UNSCHEDULABLE: "add a node, or free up the resource that is insufficient",
-    Cause.MISSING_PVC: "create the PVC, or correct claimName in the pod template",
-    Cause.QUOTA: "raise the ResourceQuota, or delete pods that still count against it",
-    Cause.ADMISSION: "change the pod template, or the LimitRange or ResourceQuota that rejects it",
-    Cause.WEBHOOK: "restore the webhook or temporarily set failurePolicy: Ignore, then spread its replicas and "
-    "exclude them from its selectors",
-    Cause.PDB: "add a replica, or relax the PDB",
-    Cause.QUORUM: "restore etcd quorum",
+    Cause.MISSING_PVC: "create the PVC that claimName refers to",
     Cause.ETCD_QUOTA: "compact and defragment etcd and disarm the alarm, or raise --quota-backend-bytes",
-    Cause.SLOW_ETCD: "move a majority of etcd members to faster or dedicated disks",
-    Cause.CONTROL_PLANE: "restore the API server, controller manager and scheduler",
-    Cause.NOT_DETECTED: "wait for the node to be marked NotReady",
-    Cause.TOLERATION: "wait for the toleration to expire, or delete the pod",
     Cause.NOT_EVICTED: f"{OUT_OF_SERVICE} once the nodes are powered off",
     Cause.TERMINATION: f"{OUT_OF_SERVICE} once the node is powered off",
-    Cause.NODE_NAME: "remove nodeName from the pod template",
-    Cause.BARE_POD: "recreate the pod manually",
-    Cause.UNSIMULATED_OWNER: "check whether its owner recreates the pod",
-    Cause.FAILED_JOB: "recreate the Job",
-    Cause.ORDER: "restore the preceding StatefulSet pod",
     Cause.OLD_REVISION: "delete the pod so that its StatefulSet recreates it from the current template",
-    Cause.IMAGE: "restore the registry",
-    Cause.REGISTRY: "restore the registry, and pull the images that it needs itself from outside the cluster",
-    Cause.IMAGE_DISK: "give the nodes larger disks, or use smaller images",
-    Cause.POD_NETWORK: "fix what blocks the CNI pod, such as a webhook that does not exempt its namespace",
-    Cause.IMAGE_NEVER_PULLED: "load the image onto the node, or change imagePullPolicy",
-    Cause.LOCAL_IMAGE: "push the image to a registry, or load it onto the node and set imagePullPolicy: IfNotPresent",
-    Cause.CONFIGURATION: "create the missing ConfigMap, Secret or key, or remove the reference to it",
-    Cause.DEPENDENCY: "restore the dependency, and avoid probes that check other Services",
-    Cause.PROBE: "add a startup probe that covers the startup time, or fix what the probe checks",
-    Cause.PARTITIONED: "restore network connectivity to the pod",
-    Cause.NOT_READY: "check its probes and logs",
-    Cause.STARTING: "wait for the pod to start",
-    Cause.GATED: "remove its scheduling gates",
-    Cause.OPERATOR: "restore the operator",
-}
-# These replace the remedies that edit a workload or its pods, if an owner reconciles the workload.
-THROUGH_OWNER = "correct the configuration of {owner}, which manages the workload"
-MANAGED_REMEDIES: dict[str, str] = {
-    Cause.DATA_LOST: "follow the recovery procedure of {owner}, which manages the workload",
-    Cause.HOST_PATH: "create the path on the node",
-    Cause.MISSING_PVC: THROUGH_OWNER,
-    Cause.ADMISSION: f"change the policy that rejects the pod, or {THROUGH_OWNER}",
-    Cause.PDB: THROUGH_OWNER,
-    Cause.NODE_NAME: THROUGH_OWNER,
     Cause.IMAGE_NEVER_PULLED: "load the image onto the node",
     Cause.LOCAL_IMAGE: "push the image to a registry",
     Cause.CONFIGURATION: "create the missing ConfigMap, Secret or key",
-    Cause.PROBE: f"fix what the probe checks, or {THROUGH_OWNER}",
-    Cause.GATED: "check the controller responsible for its scheduling gates",
 }
+ADD_NODE = "add a node that can take its pods"
 ADD_MATCHING_NODE = "add a node that satisfies the affinity or spread constraint"
 STILL_WRITES = "do not replace the pod: it is still running and can write to its volume"
 

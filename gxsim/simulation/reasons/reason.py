@@ -10,15 +10,13 @@ from typing import Any
 
 from gxsim.model.base.table import TypedCell
 from gxsim.model.k8s.denial import POD_SECURITY, Denial
-from gxsim.model.k8s.fit_error import FitError, format_node_counts
+from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, FitError, format_node_counts
 from gxsim.simulation.reasons.catalogue import ReasonCode
 from gxsim.simulation.reasons.causes import (
     ADD_MATCHING_NODE,
-    MANAGED_REMEDIES,
-    RELAX_RULE,
+    ADD_NODE,
     REMEDIES,
     STILL_WRITES,
-    THROUGH_OWNER,
     UNDO_ROLLOUT,
     Cause,
 )
@@ -75,25 +73,27 @@ class Reason(TypedCell):
 
     @property
     def remedy(self) -> str:
-        """The text of a ``remedy`` column. The details ``managed_by`` and ``is_writing`` rule out unsafe fixes."""
+        """The text of a ``remedy`` column; empty if the choice is the user's.
+
+        The details ``is_managed`` (an owner reconciles the workload) and ``is_writing`` rule out unsafe fixes.
+        """
         if self.details.get("is_writing") and self.cause in (Cause.TOLERATION, Cause.NODE_NAME):
             return STILL_WRITES
         if self.cause is Cause.MISSING_PVC and self.denial and self.denial.exceeded_quota:
             return "raise the ResourceQuota and reapply the PVC"
-        owner = self.details.get("managed_by")
-        if owner and self.cause in MANAGED_REMEDIES:
-            return MANAGED_REMEDIES[self.cause].format(owner=owner)
-        if self.denial and self.denial.rule == POD_SECURITY:
-            fields = f": {self.denial.advice}" if self.denial.advice else ""
-            return f"lower the namespace's Pod Security level, or change the pod template{fields}"
-        if self.cause is Cause.MISSING_PVC and self.denial:
-            return REMEDIES[self.cause]
+        is_managed = self.details.get("is_managed")
+        if self.cause is Cause.MISSING_PVC and (is_managed or self.denial):
+            return ""
+        if self.denial and self.denial.rule == POD_SECURITY and self.denial.advice and not is_managed:
+            return f"change the pod template: {self.denial.advice}"
         remedy = REMEDIES.get(self.cause, "")
-        if self.cause is Cause.UNSCHEDULABLE and self.fit_error and self.fit_error.is_blocked_by_pod_rules:
-            remedy = ADD_MATCHING_NODE if owner else RELAX_RULE
-        if self.details.get("is_past_deadline"):
-            undo = THROUGH_OWNER.format(owner=owner) if owner else UNDO_ROLLOUT
-            return undo if self.cause is Cause.STARTING else f"{undo}; or {remedy}"
+        if self.cause is Cause.UNSCHEDULABLE and self.fit_error:
+            if self.fit_error.is_blocked_by_pod_rules:
+                remedy = ADD_MATCHING_NODE
+            elif self.fit_error.constraints & CAPACITY_CONSTRAINTS:
+                remedy = ADD_NODE
+        if self.details.get("is_past_deadline") and not is_managed:
+            return f"{UNDO_ROLLOUT}; or {remedy}" if remedy else UNDO_ROLLOUT
         return remedy
 
     def text(self, *, brief: bool = False, past: bool = False) -> str:

@@ -23,7 +23,6 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resized
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.reasons import Cause, Reason
-from gxsim.simulation.reasons.causes import REMEDIES
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import NO_LONGER_WANTED, pod_table
 from gxsim.simulation.results.ranges import NOT_RECOVERED
@@ -80,7 +79,7 @@ def unrecovered_table(timeline: Timeline, reasons: PodReasons, fates: Table | No
     for row in sorted(fates.rows(), key=lambda row: row["lost_s"]):
         if row["serving_s"] is None and not row["successor"] and row["outcome"] != NO_LONGER_WANTED:
             down_since_s.setdefault((row["workload"], ""), row["lost_s"])  # the key for pods that were never created
-    order, rows = list(REMEDIES), list[dict[str, Any]]()
+    order, rows = [*filter(None, Cause), Cause.NONE], list[dict[str, Any]]()
     named = {(replica.workload, replica.pod) for replica in replicas if replica.pod}
     unreplaced = Counter(
         row["workload"]
@@ -103,13 +102,7 @@ def unrecovered_table(timeline: Timeline, reasons: PodReasons, fates: Table | No
                 "never_up": pods - were_up,
             }
         )
-    rows.sort(
-        key=lambda row: (
-            order.index(row["cause"]) if row["cause"] in REMEDIES else len(order),
-            row["workload"],
-            row["pod"],
-        )
-    )
+    rows.sort(key=lambda row: (order.index(row["cause"]), row["workload"], row["pod"]))
     return UNRECOVERED.table(rows)
 
 
@@ -189,7 +182,7 @@ def _remedy(state: ClusterState, root: int, reason: Reason | None, *, is_writing
         return ""
     workload = None if root == NO_OWNER else state.owners[root].workload
     owner = (workload.operator_owner or workload.owner) if workload and workload.is_reconciled else None
-    return reason.with_details(managed_by=owner and f"{owner.kind} {owner.name}", is_writing=is_writing).remedy
+    return reason.with_details(is_managed=bool(owner), is_writing=is_writing).remedy
 
 
 def _last_served_s(timeline: Timeline, pod: int) -> float | None:

@@ -156,4 +156,4 @@ def test_a_pod_that_is_cut_off_has_a_cause(tmp_path: Path) -> None:
     cut = {"kind": "NetworkChaos", "action": "loss", "at": "2m", "duration": "30m", "parameters": {"loss": "100%"}}
     case = resolve_case(scenario(shop(tmp_path), cut | {"selector": {"workloads": ["deploy/db"]}}))
     (pod,) = explain_failure(case, "svc/db", "10m").pods.rows()
-    assert (pod["cause"], bool(pod["why"]), bool(pod["remedy"])) == ("cut off", True, True)
+    assert (pod["cause"], bool(pod["why"]), pod["remedy"]) == ("cut off", True, "")

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.simulation.reasons.causes import MANAGED_REMEDIES, REMEDIES, STILL_WRITES, Cause
+from gxsim.simulation.reasons.causes import STILL_WRITES
 from tests.support import builders as k8s
 from tests.support.cases.traffic import played
 
@@ -23,17 +23,13 @@ def unrecovered_remedies(tmp_path, action, workload, *others):
     return result.tables["unrecovered"].columns["remedy"]
 
 
-@pytest.mark.parametrize(("metadata", "remedies"), [({}, REMEDIES), (OPERATED, MANAGED_REMEDIES)])
-def test_template_of_an_operator_is_not_edited(tmp_path, metadata, remedies):
+@pytest.mark.parametrize("metadata", [{}, OPERATED])
+def test_unpinning_a_workload_is_left_to_its_owner(tmp_path, metadata):
     workload = k8s.deployment("app", pod_spec={"nodeName": "a"}, metadata=metadata)
-    assert unrecovered_remedies(tmp_path, "node-stop", workload) == [
-        remedies[Cause.NODE_NAME].format(owner="CephCluster ceph")
-    ]
+    assert unrecovered_remedies(tmp_path, "node-stop", workload) == [""]
 
 
-@pytest.mark.parametrize(
-    ("action", "remedy"), [("node-stop", REMEDIES[Cause.TOLERATION]), ("kubelet-stop", STILL_WRITES)]
-)
+@pytest.mark.parametrize(("action", "remedy"), [("node-stop", ""), ("kubelet-stop", STILL_WRITES)])
 def test_running_writer_is_not_replaced(tmp_path, action, remedy):
     workload = k8s.deployment("app", **with_volume(persistentVolumeClaim={"claimName": "data"}))
     spec = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteMany"], "nfs": {"server": "files", "path": "/"}}

@@ -9,7 +9,7 @@ import gxsim
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode, brief_text
-from gxsim.simulation.reasons.causes import RELAX_RULE, REMEDIES
+from gxsim.simulation.reasons.causes import ADD_MATCHING_NODE, ADD_NODE
 from tests.support.builders import ZONE, Object, anti_affinity, deployment, node, pod, running, snapshot, write_list
 
 APART = {"affinity": anti_affinity("web", ZONE)}
@@ -40,8 +40,8 @@ def test_past_tense_reaches_nested_reasons_but_not_names() -> None:
     assert (reason.text(), reason.text(past=True)) == ("runs runs on may", "runs ran on may")
 
 
-def test_every_cause_has_a_reason_and_a_remedy() -> None:
-    assert {code.cause for code in ReasonCode} == {Cause.NONE, *REMEDIES} == set(Cause)
+def test_every_cause_has_a_reason() -> None:
+    assert {code.cause for code in ReasonCode} == set(Cause)
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_full_node_does_not_hide_a_rule(tmp_path: Path, pod_spec: Object, constr
     (reason,) = (row["why"] for row in answer.pods.typed_rows())
     assert reason.fit_error.constraints == {Constraint.TAINT, constraint}
     assert "2 Insufficient cpu" in reason.fit_error.message
-    assert (reason.remedy == RELAX_RULE) == bool(pod_spec)
+    assert reason.remedy == (ADD_MATCHING_NODE if pod_spec else ADD_NODE)
     texts = [brief_text(reason), *answer.missing_pods.columns["why"]]
     texts += gxsim.drain(path, ["a"]).obstacles.columns["why"]
     assert [label in text for text in texts] == [True] * 3
