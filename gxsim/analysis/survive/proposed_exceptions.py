@@ -13,7 +13,7 @@ from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.survive.targets import with_assessment
 from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.judge import LOST_FILES, Judge, Judgement, Status, is_certain, is_downtime
+from gxsim.analysis.targets.judge import LOST_FILES, Judge, Judgement, Status, is_certain, is_downtime, is_indirect
 from gxsim.model.base.notes import GapReason
 from gxsim.model.spec.suite import Accepted
 from gxsim.simulation.dependencies.graph import SERVICE
@@ -38,10 +38,13 @@ ACCEPTABLE_GAPS = {
 def propose_exceptions(results: Sequence[Survival], plan: Plan) -> tuple[Accepted, ...]:
     """Return the exceptions that accept all that is open in *results*, which differ only in their seed.
 
-    The decisions of *plan* give the reasons. A host gets an entry only if that of its backend does not cover it.
+    The decisions of *plan* give the reasons. A host gets an entry only if that of its backend does not cover it. That of
+    a client whose own pods survive every failure is indirect, so that it does not accept their later outage.
     """
     last_day = (date.today() + VALIDITY).isoformat()
     causes = {advice.subject.name: decision.grounds.cause for decision in plan.decisions for advice in decision.outages}
+    impacts = (judgement.impact for result in results for judgement in result.assessment.judgements)
+    hit = {impact.name for impact in impacts if is_route(impact) or (is_downtime(impact) and not is_indirect(impact))}
     exceptions: list[Accepted] = []
     for with_hosts in (False, True):
         for result in results:
@@ -49,7 +52,9 @@ def propose_exceptions(results: Sequence[Survival], plan: Plan) -> tuple[Accepte
             open_ones = (item for item in judged.assessment.judgements if _is_open(item, judged.judge))
             for judgement in sorted(open_ones, key=lambda item: item.impact.dependency is not None):
                 if is_route(judgement.impact) == with_hosts:
-                    exceptions.append(_accept(judgement, judged.judge, _explain(judgement, causes), last_day))
+                    exception = _accept(judgement, judged.judge, _explain(judgement, causes), last_day)
+                    is_only_client = is_indirect(judgement.impact) and judgement.impact.name not in hit
+                    exceptions.append(replace(exception, indirect=is_only_client))
     for name, rule, reason in (entry for result in results for entry in _list_findings(result)):
         exceptions.append(Accepted(object=glob.escape(name), rule=rule, reason=reason, last_day=last_day))
     return _merge(exceptions)
@@ -110,9 +115,9 @@ def _list_findings(result: Survival) -> Iterator[tuple[str, str, str]]:
 
 
 def _merge(exceptions: Iterable[Accepted]) -> tuple[Accepted, ...]:
-    """Keep the widest exception for each object, rule and failure. One that accepts no downtime stays apart."""
-    widest: dict[tuple[str, str, str, bool], Accepted] = {}
+    """Keep the widest exception for each object, rule and failure. Narrower kinds of exception stay apart."""
+    widest: dict[tuple[str, str, str, bool, bool], Accepted] = {}
     for exception in exceptions:
-        key = exception.object, exception.rule, exception.failure, exception.max_downtime_s == 0
+        key = exception.object, exception.rule, exception.failure, exception.indirect, exception.max_downtime_s == 0
         widest[key] = max(widest.get(key, exception), exception, key=lambda item: item.max_downtime_s or math.inf)
     return tuple(widest[key] for key in sorted(widest))

@@ -60,12 +60,15 @@ class ExceptionTracker:
         """Return the first unexpired exception that accepts a finding of *rule* on the object *name*, or None."""
         return self.use(self.match([name], [rule], RULE_FAILURES.get(rule)))
 
-    def match(self, names: Collection[str], rules: Collection[str], failure: Disruption | None) -> list[Accepted]:
+    def match(
+        self, names: Collection[str], rules: Collection[str], failure: Disruption | None, *, is_indirect: bool = False
+    ) -> list[Accepted]:
         """List the unexpired exceptions for any of *names* and *rules* in a *failure*, whatever their maxDowntime."""
         return [
             exception
             for exception in self.accepted
             if exception.failure in ("", failure)
+            and (is_indirect or not exception.indirect)
             and any(self._has_rule(exception, rule) for rule in rules)
             and any(exception.names(name) for name in names if is_comparable(exception.object, name))
             and not self._has_expired(exception)

@@ -110,6 +110,11 @@ def is_certain(impact: Impact) -> bool:
     return not is_guess and impact.details.get("is_certain", True)
 
 
+def is_indirect(impact: Impact) -> bool:
+    """Return True if only a dependency causes *impact*. A host has no pods of its own."""
+    return impact.dependency is not None and (is_route(impact) or not (impact.outage and impact.outage.is_direct))
+
+
 def count_downtime_s(impact: Impact) -> float | None:
     """Return the worse end of the downtime of *impact*: inf if it is open at the horizon, None if it is unknown."""
     if not is_downtime(impact):
@@ -292,7 +297,9 @@ class Judge:
         backend, target = self._find_backend(impact), judgement.target
         if backend and (target is None or self._matches(target, backend)):  # unless the target is the host's own
             names += self.applications.names(backend)
-        matches = self.exceptions.match(names, _list_rules(judgement), judgement.failure)
+        matches = self.exceptions.match(
+            names, _list_rules(judgement), judgement.failure, is_indirect=is_indirect(impact)
+        )
         has_duration = is_downtime(impact) or (impact.effect in LOST_REDUNDANCY and not judgement.loses_data)
         if not has_duration:  # a limit of 0 accepts it without accepting any outage
             matches = [match for match in matches if not match.max_downtime_s]

@@ -64,6 +64,7 @@ class Accepted:
     last_day: str = spec(doc="Last day on which the exception applies, such as 2027-01-31")
     failure: str = spec("", doc="Accept only what this kind of failure causes", choices=tuple(map(str, Disruption)))
     max_downtime_s: float | None = spec(None, doc="Accept only downtime up to this duration", ge=0)
+    indirect: bool = spec(False, doc="Accept only outages that a dependency causes, and none of its own pods")
 
     def __post_init__(self) -> None:
         if not self.reason.strip():

@@ -19,6 +19,7 @@ from gxsim.util.units import counted
 EXCEPTIONS_USAGE = """\
 # Each entry accepts a risk until its lastDay. Delete what you would rather fix, and put your own reasons.
 # A node-loss entry without maxDowntime accepts an outage until repair.
+# An indirect entry accepts only the outages that a dependency causes.
 # gxsim ignores this file while its name ends in .proposed. It is not for the cluster.
 """
 
@@ -54,10 +55,12 @@ def exception_instructions(written: WrittenPlan, folder: Path) -> Iterator[str]:
         )
 
 
-def _exception_fields(exception: Accepted) -> dict[str, str]:
-    fields = {"object": exception.object, "rule": exception.rule}
+def _exception_fields(exception: Accepted) -> dict[str, str | bool]:
+    fields: dict[str, str | bool] = {"object": exception.object, "rule": exception.rule}
     if exception.failure:
         fields["failure"] = exception.failure
+    if exception.indirect:
+        fields["indirect"] = True
     if exception.max_downtime_s is not None:
         fields["maxDowntime"] = f"{exception.max_downtime_s / 60:g}m"
     return fields | {"reason": exception.reason, "lastDay": exception.last_day}

@@ -124,6 +124,10 @@ def test_the_diff_and_the_exceptions_reach_ok_until_the_next_regression():
     k8s.write_yaml("db.yaml", database(pod_spec={"nodeSelector": {k8s.HOSTNAME: "a"}}))
     assert rerun().verdict is Verdict.AT_RISK
 
+    k8s.write_yaml("db.yaml", database())
+    k8s.write_yaml("shop.yaml", [*NODES, *served("api"), needs("api", "db")])  # the client loses its second replica
+    assert rerun().verdict is Verdict.AT_RISK
+
 
 @pytest.mark.usefixtures("helm")
 @pytest.mark.parametrize("takes_tolerations", [True, False])

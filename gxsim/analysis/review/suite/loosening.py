@@ -94,6 +94,7 @@ def _includes(exception: Accepted, other: Accepted) -> bool:
         has_rule
         and _is_as_wide(exception.object, other.object)
         and exception.failure in ("", other.failure)
+        and (other.indirect or not exception.indirect)
         and limit_s >= other_s
         and date.fromisoformat(exception.last_day) >= date.fromisoformat(other.last_day)
     )
