@@ -75,6 +75,11 @@ class WorkloadEdit(NamedTuple):
         """True if the input has only the live object."""
         return not self.places and any(omission.obstacle is Obstacle.NO_SOURCE for omission in self.omissions)
 
+    @property
+    def is_harmful(self) -> bool:
+        """True if a simulation of the edited source speaks against it."""
+        return any(omission.obstacle is Obstacle.HARMFUL for omission in self.omissions)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SourceChange:

@@ -35,6 +35,8 @@ class WrittenPlan:
         The plan behind ``patches/``, and its edits of the source.
     plan
         The part of it that the source takes, with the standing before and after. Without a source, that is all of it.
+    by_hand
+        The workloads with a safe fix that only ``patches/`` has. No exception accepts what it ends.
     exceptions, verdict
         What accepts the rest, and the verdict of ``survive`` once all of this is adopted.
     """
@@ -42,6 +44,7 @@ class WrittenPlan:
     full: Plan
     change: SourceChange
     plan: Plan
+    by_hand: tuple[ObjectTarget, ...]
     exceptions: tuple[Accepted, ...]
     verdict: Verdict
 
@@ -67,7 +70,8 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
         suite=result.judge.suite,
     )
     nodes = [fix for fix in full.fixes if fix.target.kind == "Node"]
-    previews = [fix for step, edit in _pair(full, change) if edit.lacks_source for fix in step.fixes]
+    unwritten = [step for step, edit in _pair(full, change) if not (edit.places or edit.is_harmful)]
+    previews = [fix for step in unwritten for fix in step.fixes]
     has_source = not all(edit.lacks_source for edit in change.edits)
     merged, delivered = change.merge(full.case), nodes if has_source else nodes + previews
     after = rerun(apply_fixes(merged, delivered), zones=True) if change.written or delivered else result
@@ -78,9 +82,10 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     )
     if has_source and previews:  # what a patch fixes is not to be accepted
         after = rerun(apply_fixes(merged, nodes + previews))
-    exceptions = propose_exceptions([after, *_rerun_other_seeds(after, merged, nodes, rerun)], plan)
+    exceptions = propose_exceptions([after, *_rerun_other_seeds(after, merged, nodes + previews, rerun)], plan)
     verdict = with_exceptions(after, exceptions).verdict
-    return WrittenPlan(full=full, change=change, plan=plan, exceptions=exceptions, verdict=verdict)
+    by_hand = tuple(step.target for step in unwritten)
+    return WrittenPlan(full=full, change=change, plan=plan, by_hand=by_hand, exceptions=exceptions, verdict=verdict)
 
 
 def _pair(plan: Plan, change: SourceChange) -> Iterator[tuple[Step, WorkloadEdit]]:
@@ -121,10 +126,10 @@ def _as_written(plan: Plan, change: SourceChange) -> Plan:
 
 
 def _rerun_other_seeds(
-    first: Survival, case: Case, nodes: Sequence[Fix], rerun: Callable[[Case], Survival]
+    first: Survival, case: Case, fixes: Sequence[Fix], rerun: Callable[[Case], Survival]
 ) -> Iterator[Survival]:
     """Yield the results for other placements, if the seed places the pods and the work budget covers all nodes."""
     assert first.start is not None
     if not is_deployed(case) and count_affordable_nodes(first.start) >= len(first.nodes):
         for offset in range(1, 1 + OTHER_SEEDS):
-            yield rerun(apply_fixes(case.with_seed(case.scenario.seed + offset), nodes))
+            yield rerun(apply_fixes(case.with_seed(case.scenario.seed + offset), fixes))

@@ -14,7 +14,7 @@ from gxsim.report.common.document import API_VERSION, to_json_types
 from gxsim.report.common.patch_files import EXCEPTIONS, EXCEPTIONS_HEADER
 from gxsim.report.failures.plan import with_plan_summary
 from gxsim.report.failures.source import fix_files
-from gxsim.util.units import counted
+from gxsim.util.units import counted, listed
 
 EXCEPTIONS_USAGE = """\
 # Each entry accepts a risk until its lastDay. Delete what you would rather fix, and put your own reasons.
@@ -49,9 +49,12 @@ def plan_files(written: WrittenPlan) -> dict[str, str]:
 def exception_instructions(written: WrittenPlan, folder: Path) -> Iterator[str]:
     """Yield a sentence on how to adopt the proposed exceptions, if there are any."""
     if written.exceptions:
+        names = [target.name for target in written.by_hand]
+        condition = f", once the patches for {listed(names, 2)} are applied too" if names else ""
         yield (
             f"To accept what remains, review {folder / EXCEPTIONS} ({counted(len(written.exceptions), 'exception')}), "
-            f"remove .proposed from its name and add it with -f. The verdict is then {STATUS_WORDS[written.verdict]}."
+            "remove .proposed from its name and add it with -f. "
+            f"The verdict is then {STATUS_WORDS[written.verdict]}{condition}."
         )
 
 
@@ -83,5 +86,6 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
             {"object": item.name, "cause": item.grounds.cause, "remedy": item.action} for item in plan.decisions
         ],
         "exceptions": [_exception_fields(exception) for exception in written.exceptions],
+        "by_hand": [target.key for target in written.by_hand],
         "verdict_with_exceptions": str(written.verdict),
     }

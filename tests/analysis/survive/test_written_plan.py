@@ -143,5 +143,6 @@ def test_what_a_chart_does_not_take_is_not_promised(takes_tolerations):
     result = gxsim.survive([k8s.write_yaml("nodes.yaml", NODES), "chart"], sizes=1, score=False, max_downtime="2m")
     written = write_plan(result)
     assert kinds(written.plan) == ({"web": [FixKind.FAST_EVICTION]} if takes_tolerations else {})
-    assert ("shop/web" in [exception.object for exception in written.exceptions]) != takes_tolerations
+    assert {target.name for target in written.by_hand} == ({"cron"} if takes_tolerations else {"cron", "web"})
+    assert not written.exceptions
     assert {decision.reason.code for decision in written.plan.decisions} == {ObjectionCode.NOT_WRITTEN}
