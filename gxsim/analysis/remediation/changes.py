@@ -1,6 +1,7 @@
 """State fixes as changes: the object, the field, and its current and new value."""
 
 from collections.abc import Iterable, Iterator
+from math import inf
 from typing import NamedTuple
 
 from gxsim.analysis.remediation.fixes import TOLERATION_S, TOPOLOGY_KEYS, Fix, FixKind
@@ -78,7 +79,10 @@ def _changes_of(cluster: Cluster, workload: Workload, fix: Fix) -> Iterator[Chan
         case FixKind.SPREAD | FixKind.ZONE_SPREAD:
             yield Change(ref, SPREAD_FIELD, *_spread_values(template, TOPOLOGY_KEYS[fix.kind]))
         case FixKind.FAST_EVICTION:
-            yield Change(ref, "tolerationSeconds", _toleration_seconds(template), str(TOLERATION_S))
+            current_s = find_toleration_s(template)
+            yield Change(
+                ref, "tolerationSeconds", f"{current_s:g}" if current_s < inf else "unlimited", str(TOLERATION_S)
+            )
         case FixKind.TOLERATE_TAINT:
             yield Change(ref, f"tolerations[{fix.argument}]", UNSET, "Exists")
         case FixKind.ANY_NODE:
@@ -106,11 +110,12 @@ def _spread_values(template: PodTemplate, key: str) -> tuple[str, str]:
     return f"{domain} (maxSkew {rule.max_skew})", f"{domain} (maxSkew 1)"
 
 
-def _toleration_seconds(template: PodTemplate) -> str:
+def find_toleration_s(template: PodTemplate) -> float:
+    """Return how long the pods of *template* stay on an unreachable node; inf if they are never evicted."""
     for toleration in template.tolerations:
         if toleration.key in ("", UNREACHABLE_KEY) and toleration.effect in ("", "NoExecute"):
-            return "unlimited" if toleration.toleration_s is None else f"{toleration.toleration_s:g}"
-    return f"{DEFAULT_TOLERATION_S:g}"
+            return inf if toleration.toleration_s is None else toleration.toleration_s
+    return DEFAULT_TOLERATION_S
 
 
 def _node_constraints(template: PodTemplate) -> Iterator[tuple[str, str]]:

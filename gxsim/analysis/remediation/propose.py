@@ -22,9 +22,16 @@ from gxsim.analysis.remediation.causes import (
     Unschedulable,
     names_host,
 )
-from gxsim.analysis.remediation.changes import HPA, Change, allow_one_eviction, list_changes, scale_to
+from gxsim.analysis.remediation.changes import (
+    HPA,
+    Change,
+    allow_one_eviction,
+    find_toleration_s,
+    list_changes,
+    scale_to,
+)
 from gxsim.analysis.remediation.decisions import find_grounds
-from gxsim.analysis.remediation.fixes import Fix, Fixes, FixKind, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import TOLERATION_S, Fix, Fixes, FixKind, Objection, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.analysis.remediation.safety import (
     check_edit,
@@ -110,6 +117,25 @@ def propose_fix(cause: Cause, state: ClusterState, model: Model) -> Proposal:
             return _allow_eviction(cause, state)
 
 
+def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s: float) -> Proposal:
+    """Like ``propose_fix``, for an outage that lasts *excess_s* longer than its target allows.
+
+    As in a plan, a shorter toleration takes the place of unsafe redundancy if it is safe and saves enough time.
+    """
+    proposal = propose_fix(cause, state, model)
+    if not (isinstance(cause, TooFewPods) and proposal.is_decision and isfinite(excess_s)):
+        return proposal
+    pod = cause.failed[0]
+    row = pod_top_owner(state, pod)
+    workload = None if row == NO_OWNER else state.owners[row].workload
+    if workload is None or workload.kind == "StatefulSet" or _check_replaceable(state, pod, workload):
+        return proposal
+    fixes = (Fix(FixKind.FAST_EVICTION, _target_of(workload)),)
+    if find_toleration_s(workload.template) - TOLERATION_S < excess_s or check_fixes(state, model, fixes, pod):
+        return proposal
+    return _change(state, workload, fixes)
+
+
 def propose_control_plane(*, is_zonal: bool = False) -> Proposal:
     """Return the fix for a control plane that goes down with one node, or with *is_zonal* one zone."""
     if is_zonal:
@@ -171,7 +197,7 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
         if ready > 1:
             return _decision(state, name, workload, Objection(ObjectionCode.ONE_PRIMARY))
         return Proposal(Remedy.REPAIR_PODS, name)
-    target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
+    target = _target_of(workload)
     spread = Fix(FixKind.ZONE_SPREAD if cause.is_zonal else FixKind.SPREAD, target)
     details = {"domain": "zone" if cause.is_zonal else "node"}
     if workload.replicas < 2 and (hazards := list_single_pod_objections(state, model, pod, is_quorum=cause.is_quorum)):
@@ -189,6 +215,10 @@ def _add_redundancy(cause: TooFewPods, state: ClusterState, model: Model) -> Pro
     if objection:
         return Proposal(Remedy.REBALANCE, name, {**details, "setting": objection.object}, objections=(objection,))
     return _change(state, workload, (spread,))
+
+
+def _target_of(workload: Workload) -> ObjectTarget:
+    return ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
 
 
 def _change(state: ClusterState, workload: Workload, fixes: Fixes) -> Proposal:
@@ -387,7 +417,7 @@ def _allow_eviction(cause: BlockedEviction, state: ClusterState) -> Proposal:
     if owner := check_edit(pdb):
         return _decision(state, f"PDB {pdb.key}", None, owner)
     if workload.replicas < 2:
-        target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
+        target = _target_of(workload)
         scaled = _change(state, workload, (Fix(FixKind.REPLICA, target),))
         return scaled if pdb.min_available == 1 else replace(scaled, changes=scaled.changes + relaxed)
     can_grow = not (objections or workload.template.pod_anti_affinity.required)  # otherwise it may find no node

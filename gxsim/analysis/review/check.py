@@ -65,7 +65,7 @@ from gxsim.analysis.review.findings import (
     worst_verdict,
 )
 from gxsim.analysis.review.suite.acceptance import Acceptance
-from gxsim.analysis.review.suite.expectation_rules import check_expectations
+from gxsim.analysis.review.suite.expectation_rules import check_expectations, with_target_fixes
 from gxsim.analysis.targets.exceptions import USED
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError
@@ -313,7 +313,7 @@ def check(
     unrendered = _unrendered_in(inspection, namespace)
     is_unseen = bool(unrendered) and _is_mostly_unseen(inspection, unrendered, namespace)
     findings += unrendered_findings(unrendered) if is_unseen and not allow_unrendered else ()
-    findings = [*map(acceptance.apply, findings)]
+    findings = [*map(acceptance.apply, with_target_fixes(findings))]
     findings = _limit_to_namespace(findings, scheduled, namespace) if namespace else findings
     findings.sort(key=lambda finding: (SEVERITIES.index(finding.severity), -finding.verdict, _sort_key(finding)))
     user_workloads = {group.workload for group in inspection.groups if not group.is_shipped and is_in_scope(group.name)}

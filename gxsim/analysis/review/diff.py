@@ -82,7 +82,7 @@ from gxsim.analysis.review.source.sides import ChangeInputs, Sides, open_sides
 from gxsim.analysis.review.source.skipped_input import notes_on_ignored
 from gxsim.analysis.review.suite.acceptance import Acceptance
 from gxsim.analysis.review.suite.detection import has_policy, is_suite
-from gxsim.analysis.review.suite.expectation_rules import EXPECTED, compare_expectations
+from gxsim.analysis.review.suite.expectation_rules import EXPECTED, compare_expectations, with_target_fixes
 from gxsim.analysis.review.suite.loosening import loosening_findings
 from gxsim.analysis.targets.exceptions import EXCEPTIONS
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
@@ -433,7 +433,7 @@ def _review(
     if suite:
         is_measured = has_effect or (not change.is_restart and bool(change.edits or change.changes_model))
         broken, expected, suite_notes = compare_expectations(change, acceptance.judge, has_effect=is_measured)
-        findings = [*map(acceptance.apply, (*findings, *broken))]
+        findings = [*map(acceptance.apply, with_target_fixes([*findings, *broken]))]
         notes += [*suite_notes, *suite.notes]
     if old_suite is not None:
         findings += loosening_findings(sides, old_suite, suite, acceptance.excusing)

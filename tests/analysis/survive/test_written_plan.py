@@ -59,6 +59,19 @@ def test_the_target_decides_what_is_changed(target, expected):
     assert kinds(survive(*served("web"), k8s.deployment("shop/mailer"), max_downtime=target).plan) == expected
 
 
+@pytest.mark.parametrize("target", ["2m", "45s"])
+def test_check_and_diff_give_the_changes_of_the_plan(target):
+    plan = survive(*served("web"), *served("cron"), *served("app-registry"), max_downtime=target).plan
+    planned = dict.fromkeys(["shop/cron", "shop/app-registry"], ()) | {
+        step.target.key: step.changes for step in plan.steps
+    }
+    assert not planned["shop/app-registry"]
+    empty = k8s.write_yaml("nodes.yaml", NODES)
+    for result in gxsim.check("all.yaml", max_downtime=target), gxsim.diff(empty, "all.yaml", max_downtime=target):
+        fixes = [finding.fix for finding in result.all_findings if finding.rule in ("node-loss", "expectation")]
+        assert {(fix.name, fix.changes) for fix in fixes} == set(planned.items())
+
+
 def test_faster_eviction_comes_before_a_new_node():
     plan = survive(*served("web", cpu="3"), *served("api", cpu="3"), max_downtime="2m").plan
     assert (plan.new_nodes, plan.after.failing_applications) == ((), ())

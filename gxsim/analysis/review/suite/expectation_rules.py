@@ -1,5 +1,6 @@
 """Report the expectations of a suite that a cluster fails, or that a change breaks or worsens."""
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -10,6 +11,7 @@ from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.headroom.requested_increment import median_pod
 from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.propose import propose_for_target
 from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.failure_causes import NODE_TIMING_TOLERANCE_S, get_causes
@@ -17,6 +19,7 @@ from gxsim.analysis.review.findings import ACCEPTED, CLUSTER, ERROR, EXPECTATION
 from gxsim.analysis.review.suite.acceptance import create_judge
 from gxsim.analysis.review.suite.downtimes import Observation
 from gxsim.analysis.review.suite.expectations import ExpectationEvaluator, badness, rank_observations
+from gxsim.analysis.targets.exceptions import RULE_FAILURES
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.suite import Suite
 from gxsim.model.base.notes import NO_EFFECT, Note
@@ -100,6 +103,20 @@ def compare_expectations(change: Change, judge: Judge, *, has_effect: bool) -> E
         verdict, name, observed = candidates[0]
         rows.append({"expectation": expectation.text, "verdict": verdict, "object": name, "observed": observed.text})
     return ExpectationResults(findings, EXPECTED.table(rows), _notes_on_cases(suite))
+
+
+def with_target_fixes(findings: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield *findings*. One that leaves a workload's outage to a decision gets the change that meets its target."""
+    changes = {
+        (finding.failure, finding.fix.name): finding.fix
+        for finding in findings
+        if finding.rule == EXPECTATION and isinstance(finding.fix, Proposal) and finding.fix.changes
+    }
+    for finding in findings:
+        if finding.rule in RULE_FAILURES and isinstance(finding.fix, Proposal) and finding.fix.is_decision:
+            yield replace(finding, fix=changes.get((RULE_FAILURES[finding.rule], finding.fix.name), finding.fix))
+        else:
+            yield finding
 
 
 def _list_expectations(suite: Suite, sides: Sequence[ExpectationEvaluator]) -> list[Expectation]:
@@ -206,4 +223,7 @@ def _propose_fix(side: ClusterView, judgement: Judgement, failure: FailureKey | 
         return side.propose_fix(impact.details["overload"].cause)
     causes = get_causes(side.sweep.predict(side.failures[failure])) if failure in side.failures else {}
     details = causes.get(impact.vertex)
-    return side.propose_fix(details.cause) if details and details.cause else ""
+    if not (details and details.cause and judgement.target):
+        return ""
+    excess_s = (judgement.downtime_s or math.inf) - judgement.target.limit_s
+    return propose_for_target(details.cause, side.state, side.placed.case.model, excess_s)
