@@ -38,8 +38,8 @@ ACCEPTABLE_GAPS = {
 def propose_exceptions(results: Sequence[Survival], plan: Plan) -> tuple[Accepted, ...]:
     """Return the exceptions that accept all that is open in *results*, which differ only in their seed.
 
-    The decisions of *plan* give the reasons. A host gets an entry only if that of its backend does not cover it. That of
-    a client whose own pods survive every failure is indirect, so that it does not accept their later outage.
+    The decisions of *plan* give the reasons. A host gets an entry only if that of its backend does not cover it. That
+    of a client whose own pods survive every failure is indirect, so that it does not accept their later outage.
     """
     last_day = (date.today() + VALIDITY).isoformat()
     causes = {advice.subject.name: decision.grounds.cause for decision in plan.decisions for advice in decision.outages}
