@@ -26,7 +26,7 @@ from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Scaler
 POLLING_S, VALIDATION_S = 10.0, 15.0  # pollingPeriod and commandValidationDelay in karpenter pkg/controllers/disruption
 # Karpenter can disrupt a busy cluster without end. To bound the work of a replay, each look, trial and eviction uses up
 # simulated time. Once that is more than WORK_ALLOWANCE_S ahead of the clock, only empty nodes are removed.
-LOOK_WORK_S, TRIAL_WORK_S, EVICTION_WORK_S, WORK_ALLOWANCE_S = 10.0, 150.0, 150.0, 12 * 3600.0
+LOOK_WORK_S, TRIAL_WORK_S, EVICTION_WORK_S, WORK_ALLOWANCE_S = 10.0, 150.0, 300.0, 12 * 3600.0
 # These four apply to cluster-autoscaler.
 IDLE_S = 300.0  # assumed: after a look that finds nothing, changes are collected for this long
 MIN_BACK_OFF_S = 900.0  # assumed: a node whose trial fails waits this long, doubled each time until requests fall
