@@ -68,6 +68,7 @@ class DiskContents:
     def __init__(self, state: ClusterState, model: Model):
         self.state, self.holders = state, DataHolders(state, model)
         self._local, self._unlocated = defaultdict[int, set[Member]](set), defaultdict[int, set[Member]](set)
+        self._running = defaultdict[int, list[Member]](list)
         self._remote: list[tuple[Volume, Member]] = []
         for member in self.holders.members:
             self._locate(member)
@@ -80,6 +81,7 @@ class DiskContents:
     def lose(self, nodes: Collection[int]) -> list[Impact]:
         """Return an impact for each store that loses data with the disks of *nodes*, or may do so, worst first."""
         lost = {member for node in nodes for member in self._local[node]}
+        lost |= {member for node in nodes for member in self._running[node] if self._has_directories(member.pods[-1])}
         possible = {member for node in nodes for member in self._unlocated[node]}
         sole_nodes = find_sole_replica_nodes(self.state, [volume for volume, _ in self._remote], nodes)
         for volume, member in self._remote:
@@ -93,8 +95,8 @@ class DiskContents:
     def _locate(self, member: Member) -> None:
         state, pod = self.state, member.pods[-1]
         node = int(state.pod_node[pod])
-        if state.pod_active[pod] and self._has_directories(pod):
-            self._local[node].add(member)
+        if state.pod_active[pod]:
+            self._running[node].append(member)
         for key in member.claims:
             claim = state.storage.claims.get(key)
             volume = state.storage.volumes.get(claim.volume) if claim else None

@@ -49,7 +49,7 @@ def writes_lost_table(run: ObservedRun) -> Table:
     """Build the table ``writes_lost`` from the lost disks, emptied directories, node failures and crashes of *run*."""
     contents, losses_s = DiskContents(run.state, run.case.model), defaultdict[str, list[float | None]](list)
     emptied = {impact.name for impact in detect_lost_files(run)}
-    for member in contents.members:
+    for member in sorted(contents.members):
         losses_s[member.key] += _find_crash_losses_s(run, contents.holders, member)
     recoveries = [impact.details["recovery"] for impact in detect_lost_data(run) if impact.details]
     for recovery in (*recoveries, *contents.holders.plan(item for item in contents.members if item.key in emptied)):

@@ -82,7 +82,7 @@ class DataHolders:
                 claims, name = tuple(template.persistent_claim_keys), state.pod_names[pod]
                 member = Member(template.namespace, owner_name(state, pod) or name, claims, "" if claims else name)
                 members.setdefault(member, member).pods.append(pod)
-        self.members = sorted(members)
+        self.members = list(members)
         self._is_initial = (state.pod_node != PENDING) & ~(state.pod_created_s > 0)
 
     def plan(self, lost: Iterable[Member], empty: Collection[Member] = ()) -> list[Recovery]:

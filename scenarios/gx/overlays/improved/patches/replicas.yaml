@@ -36,7 +36,7 @@ spec:
   template:
     spec:
       topologySpreadConstraints:
-        - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor,
+        - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, nodeTaintsPolicy: Honor,
            matchLabelKeys: [pod-template-hash], labelSelector: {matchLabels: {app: chaincode}}}
       affinity:
         podAffinity:
