@@ -8,12 +8,15 @@ from functools import lru_cache
 from gxsim.model.catalogue.datastores import DATASTORES
 from gxsim.model.catalogue.lookup import find_container_software
 from gxsim.model.catalogue.software import Datastore, Quorum
+from gxsim.model.k8s.cluster import Configurations
 from gxsim.model.k8s.operator_profile import SERVER, StoredData
 from gxsim.model.k8s.pod import Container, PodTemplate
 
 UNKNOWN = Datastore(name="unknown", images=(), source="")
 NO_SAVE = re.compile(r"--save\s+(\"\"|''|(?=--)|$)")  # The redis-server option that disables snapshots.
 APPEND_ONLY = re.compile(r"--appendonly\s+[\"']?yes")
+NO_SAVE_LINE = re.compile(r"^\s*save\s+(\"\"|'')", re.MULTILINE)
+PERSISTENCE = re.compile(r"(^\s*|--)(save\s+[\"']?\d|appendonly\s+[\"']?yes)", re.MULTILINE)
 SHIPPED_WITH_OTHERS = [entry for entry in DATASTORES if isinstance(entry, Datastore) and entry.shipped_with]
 STATELESS = Datastore(
     name="stateless",
@@ -90,7 +93,7 @@ def identify_datastore(template: PodTemplate) -> Datastore:
 def keeps_data(template: PodTemplate) -> bool:
     """Return True if pods of *template* run a known datastore that is configured to persist data."""
     datastore = identify_datastore(template)
-    return datastore is not UNKNOWN and datastore.at_full != "runs" and not is_cache(template)
+    return datastore is not UNKNOWN and datastore.at_full != "runs" and not _has_cache_flags(template)
 
 
 def has_disposable_files(template: PodTemplate) -> bool:
@@ -101,10 +104,23 @@ def has_disposable_files(template: PodTemplate) -> bool:
     return component.volumes is None or component.volumes.layout == SERVER
 
 
-def is_cache(template: PodTemplate) -> bool:
+def _has_cache_flags(template: PodTemplate) -> bool:
     """Return True if Redis persistence is off, as in Argo CD's ``--save "" --appendonly no`` (redis.conf)."""
     command = command_line(template)
     return bool(NO_SAVE.search(command)) and not APPEND_ONLY.search(command)
+
+
+def is_cache(template: PodTemplate, configurations: Configurations) -> bool:
+    """Return True if the flags of a Redis turn persistence off, or if it has no PVC and its redis.conf does."""
+    if _has_cache_flags(template):
+        return True
+    if template.persistent_claims or identify_datastore(template).name != "Redis":
+        return False
+    names = ((volume.get("configMap") or {}).get("name", "") for volume in template.volumes)
+    config_maps = (configurations.get(("ConfigMap", template.namespace, name), {}) for name in names)
+    files = (str(text) for config_map in config_maps for text in (config_map.get("data") or {}).values())
+    settings = "\n".join([command_line(template), *files])
+    return bool(NO_SAVE_LINE.search(settings)) and not PERSISTENCE.search(settings)
 
 
 def saves_on_sigterm(template: PodTemplate) -> bool:

@@ -125,7 +125,7 @@ def data_directories(state: ClusterState, pod: int, volumes: list[str]) -> list[
 def can_restore_data(state: ClusterState, pod: int, surviving: NDArray[np.bool_]) -> bool:
     """Return True if *pod* is a cache or a read replica, or if one in the mask *surviving* has a copy of its data."""
     template, owner = state.templates[state.pod_template[pod]], state.pod_owner[pod]
-    if is_cache(template) or is_read_replica(template):
+    if is_cache(template, state.cluster.configurations) or is_read_replica(template):
         return True
     if owner == NO_OWNER or not shares_data_with_siblings(template):
         return False

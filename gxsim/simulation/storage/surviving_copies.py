@@ -124,7 +124,7 @@ class DataHolders:
         pod, store = member.pods[0], self.find_store(member)
         if store:
             return not store.lacks_data(self.state.pod_names[pod], member.workload)
-        return not is_cache(self.state.templates[self.state.pod_template[pod]])
+        return not is_cache(self.state.templates[self.state.pod_template[pod]], self.state.cluster.configurations)
 
     def _has_replica(self, store: Store, missing: Collection[Member]) -> bool:
         """Return True if a member of *store* keeps its data, and fewer nodes lose theirs than there are copies."""

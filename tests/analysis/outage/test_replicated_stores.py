@@ -101,7 +101,16 @@ def single(*args):
     return b.running(b.deployment("shop/redis", containers=[server(*args)], pod_spec=EMPTY_DIR), "a")
 
 
+def configured(text, *args):
+    volumes = [*EMPTY_DIR["volumes"], {"name": "conf", "configMap": {"name": "conf"}}]
+    workload = b.deployment("shop/redis", containers=[server(*args)], pod_spec=EMPTY_DIR | {"volumes": volumes})
+    return [*b.running(workload, "a"), b.live(b.resource("ConfigMap", "shop/conf", data={"redis.conf": text}))]
+
+
 DATA = {
+    "cache by redis.conf": (configured('save ""\nappendonly no'), False),
+    "append-only file by redis.conf": (configured('save ""\nappendonly yes'), True),
+    "flag overrides redis.conf": (configured('save ""', "--save", "60", "1"), True),
     "one of three copies": (redis(), False),
     "all copies": (redis("aaa"), True),
     "separate servers": (redis(sidecars=()), True),
