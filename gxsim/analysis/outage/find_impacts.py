@@ -11,7 +11,7 @@ from dataclasses import replace
 from gxsim.analysis.core.races import POD_OUTCOMES, SERVICE_OUTCOMES
 from gxsim.analysis.core.service_status import ServiceStatus
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.impact import HOST, WORKLOAD, Effect, Impact, ImpactClass, object_ref, sort_impacts
+from gxsim.analysis.outage.impact import HOST, WORKLOAD, Effect, Impact, ImpactClass, is_route, object_ref, sort_impacts
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
@@ -55,10 +55,14 @@ def find_impacts(observed: Iterable[Impact], classifier: ImpactClassifier, names
     *observed* must hold the outages of all namespaces, because a host goes down with a proxy in another one. The
     verdict of the result is ``worst_verdict``, and ``weigh_impacts`` compares two results.
     """
-    impacts = _without_hidden_overloads(list(observed), classifier)
+    impacts = list(observed)
+    overloads = {impact.vertex: impact for impact in impacts if impact.is_overload and not impact.is_preexisting}
+    impacts = _without_hidden_overloads(impacts, classifier)
     impacts = list(_judge_as_groups(impacts, classifier))
     impacts += _route_impacts(impacts, classifier)
     impacts += _overloaded_hosts(impacts, classifier)
+    if overloads:
+        impacts = [_extend_by_overload(impact, overloads, classifier) for impact in impacts]
     in_scope = filter_impacts(impacts, namespace, classifier.model)
     return sort_impacts(map(classifier.classify_impact, in_scope))
 
@@ -79,28 +83,32 @@ def outage_impacts(outages: Iterable[Outage], health: Health) -> Iterator[Impact
     causes = RootCauseFinder(health)
     idle_paths = {path.name for path in health.model.paths if not path.share}
     for outage in outages:
-        if outage.vertex.kind == PATH and outage.name in idle_paths:
-            continue
-        longest = max(outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
-        # A dependent may lose several dependencies at once. The one that it still lacks halfway is the main cause.
-        time_s = longest.from_s if outage.is_direct else (longest.from_s + longest.to_s) / 2
-        chain = causes.chain(outage.vertex, time_s)
-        if external := causes.external_cause(outage.vertex):
-            chain = [external]  # it outlasts the restart of the pods
-        may_not_end = external and health.external_states[outage.vertex].states[-1] == MAY_FAIL and outage.is_certain
-        needed = [step.vertex for step in chain[1:] if step.vertex.kind in (SERVICE, GROUP, *PROVIDER_NAMES)]
-        has_dependency = needed and any(step.dependency for step in chain)
-        yield Impact(
-            ObjectRef(*outage.vertex),
-            Effect.DOWN if outage.is_certain else Effect.AT_RISK,
-            immediate_reason(chain) if chain else "",
-            downtime_s=outage.downtime_s,
-            downtime_range_s=(outage.downtime_s, math.inf) if may_not_end else (),
-            dependency=ObjectRef(*needed[-1]) if has_dependency else None,
-            is_preexisting=outage.is_preexisting,
-            outage=outage,
-            root_cause=chain[-1] if chain else None,
-        )
+        if outage.vertex.kind != PATH or outage.name not in idle_paths:
+            yield _outage_impact(outage, health, causes)
+
+
+def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder) -> Impact:
+    longest = max(outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
+    # A dependent may lose several dependencies at once. The one that it still lacks halfway is the main cause.
+    time_s = longest.from_s if outage.is_direct else (longest.from_s + longest.to_s) / 2
+    chain = causes.chain(outage.vertex, time_s)
+    if external := causes.external_cause(outage.vertex):
+        chain = [external]  # it outlasts the restart of the pods
+    may_not_end = external and health.external_states[outage.vertex].states[-1] == MAY_FAIL and outage.is_certain
+    needed = [step.vertex for step in chain[1:] if step.vertex.kind in (SERVICE, GROUP, *PROVIDER_NAMES)]
+    has_dependency = needed and any(step.dependency for step in chain)
+    return Impact(
+        ObjectRef(*outage.vertex),
+        Effect.DOWN if outage.is_certain else Effect.AT_RISK,
+        immediate_reason(chain) if chain else "",
+        downtime_s=outage.downtime_s,
+        downtime_range_s=(outage.downtime_s, math.inf) if may_not_end else (),
+        dependency=ObjectRef(*needed[-1]) if has_dependency else None,
+        is_preexisting=outage.is_preexisting,
+        outage=outage,
+        root_cause=chain[-1] if chain else None,
+        extensions=(_outage_impact(outage.risk, health, causes),) if outage.risk else (),
+    )
 
 
 def judge_preexisting(
@@ -220,6 +228,31 @@ def _without_hidden_overloads(impacts: Sequence[Impact], classifier: ImpactClass
         return min(downtimes_s.get(subject, -1.0) for subject in subjects) >= (overload.downtime_s or 0.0)
 
     return [impact for impact in impacts if not (impact.effect is Effect.OVERLOADED and is_hidden(impact))]
+
+
+def _extend_by_overload(impact: Impact, overloads: Mapping[Vertex, Impact], classifier: ImpactClassifier) -> Impact:
+    """Add to the ``extensions`` of an outage the longest of the *overloads* of the workloads that serve its object."""
+    if not impact.is_down or impact.outage is None:
+        return impact
+    services = [impact.vertex]
+    if is_route(impact):
+        host, _, path = impact.object.name.partition("/")
+        routes = classifier.routes_by_host[replace(impact.object, name=host)]
+        routes = [route for route in routes if not path or route.path == f"/{path}"]
+        services = [service for route in routes for service in (route.proxy, route.backend) if service]
+    workloads = (workload for service in services for workload in classifier.graph.backends.get(service, [service]))
+    causes = [overloads[workload] for workload in workloads if workload in overloads]
+    if not causes:
+        return impact
+    longest = max(causes, key=lambda cause: cause.downtime_s or 0.0)
+    overload = longest.details["overload"]
+    overlap_s = sum(
+        max(0.0, min(end_s, down.to_s) - max(start_s, down.from_s))
+        for start_s, end_s in overload.periods_s
+        for down in impact.outage.intervals
+    )
+    extension = replace(longest, downtime_s=overload.duration_s - overlap_s, downtime_range_s=())
+    return replace(impact, extensions=(extension, *impact.extensions))
 
 
 def _overloaded_hosts(impacts: Sequence[Impact], classifier: ImpactClassifier) -> list[Impact]:

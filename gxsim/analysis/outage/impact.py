@@ -169,6 +169,8 @@ class Impact:
         Further values for the wording of ``effect``, such as a number of pods.
     outage, root_cause
         The simulated downtime, and the last step of its causal chain.
+    extensions
+        The overload and the possible downtime that add to this outage. Each lasts only the time that it adds.
     impact_class, is_entry_point
         Set by ``find_impacts``. An entry point is a host, a route without one, or a LoadBalancer Service.
     """
@@ -185,6 +187,7 @@ class Impact:
     severity: Verdict | None = field(default=None, kw_only=True)
     outage: Outage | None = field(default=None, kw_only=True, repr=False, compare=False)
     root_cause: CausalStep | None = field(default=None, kw_only=True, repr=False, compare=False)
+    extensions: tuple["Impact", ...] = field(default=(), kw_only=True, repr=False, compare=False)
     impact_class: ImpactClass = field(default=ImpactClass.ORDINARY, kw_only=True)
     is_entry_point: bool = field(default=False, kw_only=True)
 

@@ -77,6 +77,14 @@ class ImpactClassifier:
         """Return True if a pause of *vertex* goes unnoticed."""
         return self.classify(vertex) is ImpactClass.BACKGROUND
 
+    def is_user_interface(self, workload: Vertex) -> bool:
+        """Return True if people call *workload* although its software is background, and it has no configured class."""
+        software = self._software.get(workload)
+        if software is None or self._configured_class(workload) is not None:
+            return False
+        template = self._template(workload)
+        return template is not None and not template.labels.items().isdisjoint(software.user_interface_pods)
+
     def groups_covering(self, vertex: Vertex) -> list[Vertex]:
         """List the groups that can do without the member behind the Service *vertex*. Empty if a client needs it."""
         groups = self.graph.redundant_members.get(vertex, [])

@@ -114,7 +114,7 @@ LABEL_VALUES = frozenset(  # (key, value) pairs that classify a pod, node, names
         *((f"{PREFIX}{mode}", level) for mode in MODES for level in LEVELS),
         *((f"{PREFIX}{mode}-version", version) for mode in MODES for version in _POLICY_VERSIONS),
         *CONTROL_PLANE_ROLE_VALUES,
-        *(pair for software in CATALOGUE for pair in software.background_pods),
+        *(pair for software in CATALOGUE for pair in software.background_pods + software.user_interface_pods),
         *(pair for mesh in MESH_PROXIES for pair in (*mesh.control_plane, mesh.injector, *mesh.opt_in, *mesh.opt_out)),
         *((MANAGED_BY, name) for name in (MIRRORING, "endpointslice-controller.k8s.io")),
         *(pair for quorum in _QUORUMS for pair in (*quorum.labels, *quorum.other_labels)),

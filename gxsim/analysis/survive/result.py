@@ -275,7 +275,7 @@ class Survival(CommandResult):
         return sort_worst_first(damage for damage in self.damages if damage.kind == kind and damage.down)
 
     def single_points(self, kind: str = ONE_NODE) -> list[Damage]:
-        """Return the ``unsafe`` failures of one *kind* that do more than pause background software.
+        """Return the ``unsafe`` failures of one *kind* that miss a target or do more than pause background software.
 
         A failure of a node or zone does not count if the suite allows all of its outages.
         """
@@ -284,7 +284,16 @@ class Survival(CommandResult):
             for failure in self.assessment.failures
             if failure.judgements and all(item.is_settled for item in failure.judgements if item.impact.is_felt)
         }
-        return [damage for damage in self.unsafe(kind) if damage.felt and damage.failure.key not in allowed]
+        violating = {
+            (failure.kind, failure.name)
+            for failure in self.assessment.failures
+            if any(item.status is Status.VIOLATED and item.downtime_s for item in failure.judgements)
+        }
+        return [
+            damage
+            for damage in self.unsafe(kind)
+            if damage.failure.key in violating or (damage.felt and damage.failure.key not in allowed)
+        ]
 
     def overloading(self, kind: str = ONE_NODE) -> list[Damage]:
         """Return the failures of one *kind* that overload a workload, worst first."""

@@ -58,7 +58,7 @@ class Judgement:
     """The ``status`` of one impact, with the ``target`` and the ``exception`` that decide it.
 
     ``downtime_s`` is what counts against the target: inf if the impact does not end, None if its duration is unknown,
-    and 0 if it is no downtime.
+    and 0 if it is no downtime. If it ``is_extended``, the impact is an outage together with its extensions.
     """
 
     impact: Impact
@@ -69,6 +69,7 @@ class Judgement:
     exception: Accepted | None = None
     downtime_s: float | None = 0.0
     loses_data: bool = False
+    is_extended: bool = False
 
     @property
     def is_settled(self) -> bool:
@@ -140,8 +141,7 @@ class Judge:
         ``--max-downtime`` bounds node failures, and with *is_asked* this failure whatever its kind.
         """
         is_main = is_asked or failure is Disruption.NODE
-        compared = (self._compare(impact, failure, is_main=is_main) for impact in impacts)
-        return tuple(map(self._apply_exceptions, compared))
+        return tuple(self._judge_impact(impact, failure, is_main=is_main) for impact in impacts)
 
     def judge_disk_loss(self, node: int, namespace: str = "") -> tuple[Judgement, ...]:
         """Judge what the stores with a ``writes_lost`` target would lose with the disk of *node*."""
@@ -187,6 +187,17 @@ class Judge:
             if not any(self._matches(target, ref) for ref in self.applications.objects)
         ]
 
+    def unmatched_exceptions(self) -> list[Accepted]:
+        """List the exceptions for outages or lost data whose object is not in the cluster."""
+        names = {name for ref in self.applications.objects for name in self.applications.names(ref)}
+        return [
+            exception
+            for exception in self.suite.exceptions
+            if exception.rule in ("*", DATA_LOSS, ANY_FAILURE_RULE, *RULE_FAILURES)
+            and exception not in self.exceptions.used
+            and not any(exception.names(name) for name in names if is_comparable(exception.object, name))
+        ]
+
     def check_targets(self) -> None:
         """Raise ScenarioError, with file and line, if a target matches nothing."""
         for target in self.unmatched_targets():
@@ -221,6 +232,25 @@ class Judge:
             max_downtime_s=math.ceil(downtime_s) if downtime_s is not None and downtime_s < math.inf else None,
         )
 
+    def _judge_impact(self, impact: Impact, failure: Disruption | None, *, is_main: bool) -> Judgement:
+        """Judge *impact*. An outage that passes alone must also pass together with its extensions."""
+        judgement = self._apply_exceptions(self._compare(impact, failure, is_main=is_main))
+        total_s = judgement.downtime_s
+        for extension in impact.extensions:
+            if not (judgement.is_settled and total_s):
+                break
+            total_s += extension.downtime_s or 0.0
+            whole = replace(extension, object=impact.object, downtime_s=total_s)
+            if is_route(impact):
+                whole = replace(
+                    whole, dependency=impact.dependency, impact_class=impact.impact_class, is_entry_point=True
+                )
+            compared = self._compare(self.classifier.classify_impact(whole), failure, is_main=is_main)
+            extended = replace(self._apply_exceptions(compared), is_extended=True)
+            if extended.status > judgement.status:
+                judgement = extended
+        return judgement
+
     def _compare(self, impact: Impact, failure: Disruption | None, *, is_main: bool) -> Judgement:
         """Compare *impact* with its target. In the failure that *is_main*, objects without one are judged too."""
         if data_target := self._find_data_target(impact):
@@ -232,13 +262,14 @@ class Judge:
         is_named = any(match.pattern not in CATCH_ALL or not match.relaxes for match in matches)
         is_covered = failure is Disruption.NODE or (is_main and self.suite.asks_about(failure))
         is_judged = is_relaxed or (self.suite.relaxes and is_covered)
+        is_unnoticed = impact.is_background and not (is_named or self._stops_user_interface(impact))
         loses_data = self._loses_data(impact)
 
         if impact.is_preexisting and not (impact.is_incident or is_named):
             status = Status.UNTARGETED
         elif is_judged and loses_data:
             status = Status.VIOLATED
-        elif is_judged and (impact.effect in LOST_REDUNDANCY or (impact.is_background and not is_named)):
+        elif is_judged and (impact.effect in LOST_REDUNDANCY or is_unnoticed):
             status, target = Status.MET, None
         elif target is None or not is_downtime(impact):
             status, target = Status.UNTARGETED, None
@@ -334,6 +365,10 @@ class Judge:
         if target.relaxes:
             return self.applications.affected_names(ref)
         return [str(ref)] if ref.kind == SERVICE else []  # a BenchSuite bounds the outages of Services only
+
+    def _stops_user_interface(self, impact: Impact) -> bool:
+        workloads = self.applications.workloads(impact.object)
+        return is_certain(impact) and any(map(self.classifier.is_user_interface, workloads))
 
     def _loses_data(self, impact: Impact) -> bool:
         """Return True if *impact* erases the data of a store. The files of other software may be disposable."""

@@ -58,6 +58,7 @@ def check(
         allow_unrendered=allow_unrendered,
         autoscaling=not no_autoscaling,
     )
+    view = view.with_changes({"--suite": suite or (), "--max-downtime": [max_downtime] if max_downtime else ()})
     show_answer(check_answer(checked), view)
     files.write(checked.findings, checked.beginning.file_names, command="check", fail_on=fail_on)
     raise typer.Exit(exit_code(checked.findings, fail_on) or int(checked.fails))

@@ -28,6 +28,7 @@ _CONTROLLERS = (
         category=Category.GITOPS,
         images=("argocd", "argo-cd"),
         source="argoproj/argo-helm: charts/argo-cd",
+        user_interface_pods=(("app.kubernetes.io/name", "argocd-server"),),
         scaling=(
             Scaling(SecondReplica.SHARD, ARGO_CD_HA, "argocd-application-controller"),
             Scaling(SecondReplica.REDUNDANT, ARGO_CD_HA, "argocd-repo-server"),

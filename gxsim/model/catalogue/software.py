@@ -82,6 +82,8 @@ class Software:
         waits for it.
     background_pods
         Pod labels that mark a background component, where several components share one image.
+    user_interface_pods
+        Pod labels that mark the UI or API of background software. Its downtime counts against every recovery target.
     is_sidecar
         It often runs beside an application, which then determines what the pod is.
     is_self_contained
@@ -114,6 +116,7 @@ class Software:
     source: str
     is_background: bool = False
     background_pods: Pairs = ()
+    user_interface_pods: Pairs = ()
     is_sidecar: bool = False
     is_self_contained: bool = False
     is_scraper: bool = False

@@ -1,5 +1,6 @@
 """The documents ``kind: Suite`` and ``kind: BenchSuite``: recovery targets, other expectations and exceptions."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from datetime import date
@@ -44,6 +45,8 @@ RULE_IDS = frozenset(EXPLICIT_RULES).union(
     topology-key alert preempted held removed node-drift capacity headroom cost baseline disk-full
     """.split()
 )
+# Such as shop/example.com/api. A namespace has no dot, and a kind has one only before its API group.
+HOST_AND_PATH = re.compile(r"([^/.]+/)?[\w*-]+\.(?!apps/|batch/)[^/]+/")
 
 
 class Disruption(StrEnum):
@@ -77,6 +80,8 @@ class Accepted:
     def names(self, name: str) -> bool:
         """Return True if ``object`` matches *name*. It may write ``shop/api`` as ``api`` or as ``shop/deploy/api``."""
         parts = self.object.split("/")
+        if HOST_AND_PATH.match(name) or HOST_AND_PATH.match(self.object):  # a URL path is not the name of an object
+            return fnmatchcase(name, self.object)
         if len(parts) == 1:
             return fnmatchcase(name.rpartition("/")[2], self.object)
         return fnmatchcase(name, self.object) or fnmatchcase(name, f"{parts[0]}/{parts[-1]}")

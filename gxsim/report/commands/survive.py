@@ -275,7 +275,9 @@ def _facts(result: Survival) -> Iterator[str]:
         yield from _resilience(result)
     yield from overload_facts(_overloads(result))
     yield from _unsafe_pairs(result)
-    if paused := background_names(impact for damage in result.unsafe() for impact in damage.down):
+    missed = {judgement.impact.object for judgement in result.assessment.judgements if judgement.fails}
+    down = (impact for damage in result.unsafe() for impact in damage.down)
+    if paused := background_names(impact for impact in down if impact.object not in missed):
         yield f"Only paused (background): {fit_names(paused, MAX_PAUSED_WIDTH)}."
     planned = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
     without_pods = [

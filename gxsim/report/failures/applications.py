@@ -22,6 +22,7 @@ from gxsim.simulation.reasons import Reason
 
 MAX_PINNED_ROWS = 12  # applications that stay down or miss a target are shown even if the screen is full
 FULL_TABLE_WIDTH = 120  # below this, failures without a target may be hidden
+NO_LOSS = "no loss"
 TITLES = {Disruption.NODE: "Node fails", Disruption.ZONE: "Zone fails", Disruption.DRAIN: "Drain", None: "Downtime"}
 EFFECT_CAUSES = {
     Effect.STARTS_EMPTY: "starts empty, without its data",
@@ -63,9 +64,8 @@ def applications_grid(
         if owners:
             impacts = (judgement.impact for outcome in outcomes.values() for judgement in outcome.judgements)
             cells.append(Cell(", ".join(owners(impacts)) or "–"))
-        component, cause = _name_component(assessment, worst), describe_cause(worst)
-        rows.append(row(*cells, f"{component}: {cause}" if component else cause))
-        narrow_rows.append(row(*cells, cause))
+        rows.append(row(*cells, _explain_outcome(assessment, outcomes[worst.failure])))
+        narrow_rows.append(row(*cells, describe_cause(worst)))
         if worst.status is Status.VIOLATED or (assessment.counts(worst) and outcomes[worst.failure].stays_down):
             pinned = len(rows)
     grid = Grid(
@@ -91,9 +91,20 @@ def _outcome_cell(assessment: Assessment, outcome: ApplicationOutcome | None) ->
     tone: Tone = "bad" if worst.status is Status.VIOLATED or outcome.stays_down else "warn"
     if worst.verdict is Verdict.OK or not assessment.counts(worst):
         tone = ""
-    is_lesser = worst.downtime_s == 0 and "recovery" not in worst.impact.details
-    shown = (outcome.outage or worst) if is_lesser else worst  # the cause names what else happens
-    return Cell(describe_harm(shown), tone)
+    return Cell(describe_harm(_find_timed(outcome)), tone)
+
+
+def _find_timed(outcome: ApplicationOutcome) -> Judgement:
+    """Return the worst judgement, or the longest outage if that one has no duration to show."""
+    worst = outcome.worst
+    has_duration = worst.downtime_s != 0 or "recovery" in worst.impact.details
+    return worst if has_duration else outcome.outage or worst
+
+
+def _explain_outcome(assessment: Assessment, outcome: ApplicationOutcome) -> str:
+    """Name the worst component and its cause, after those of the downtime if that belongs to another component."""
+    causes = {_name_component(assessment, item): describe_cause(item) for item in (_find_timed(outcome), outcome.worst)}
+    return "; ".join(f"{component}: {cause}" if component else cause for component, cause in causes.items())
 
 
 def describe_harm(judgement: Judgement) -> str:
@@ -137,7 +148,7 @@ def _target_cell(assessment: Assessment, worst: Judgement) -> Cell:
 def _describe_limit(judgement: Judgement) -> str:
     target = judgement.target
     if target is None or (judgement.loses_data and target.measure == UNAVAILABLE):
-        return "no loss"
+        return NO_LOSS
     return duration(target.limit_s)
 
 
@@ -150,7 +161,8 @@ def _name_component(assessment: Assessment, judgement: Judgement) -> str:
         return ""
     workloads = assessment.judge.applications.workloads(impact.object)
     name = workloads[0].name if len(workloads) == 1 else impact.object.name
-    return "" if name == application else name.rpartition(f"{application}-")[2]
+    component = name.rpartition(f"{application}-")[2]
+    return "" if component == application else component
 
 
 def describe_cause(judgement: Judgement) -> str:
@@ -158,6 +170,8 @@ def describe_cause(judgement: Judgement) -> str:
     impact, reason = judgement.impact, judgement.impact.reason
     if "recovery" in impact.details:
         return f"disk lost, {reason}"
+    if judgement.is_extended and impact.is_overload:
+        return "down, then too little CPU"
     if is_route(impact) and isinstance(reason, Reason) and reason.code in ROUTE_CAUSES:
         return route_cause(impact)
     if impact.dependency and not is_route(impact):
@@ -202,6 +216,8 @@ def suite_facts(assessment: Assessment) -> Iterator[str]:
         expired = [row["object"] for row in assessment.judge.exceptions.table().rows() if row["state"] == EXPIRED]
         remark = f" Exceptions have expired for {listed(expired, 2)}." if expired else ""
         yield f"{plural(len(names), 'Suite', 'Suites')}: {', '.join(names)}.{remark}"
+    if suite.exceptions and assessment.fails and (unmatched := assessment.judge.unmatched_exceptions()):
+        yield f"Exceptions that match no object: {listed([*dict.fromkeys(item.object for item in unmatched)], 2)}."
     is_open = any(item.fails and item.impact.effect is Effect.AT_RISK for item in assessment.judgements)
     if is_open and not assessment.applications_with(Status.VIOLATED):
         yield "Declare or reject each possible dependency under needs in a Model, or add an exception."
@@ -254,18 +270,17 @@ def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
     )
 
 
+def _compare_with_target(judgement: Judgement) -> str:
+    harm, limit = describe_harm(judgement), _describe_limit(judgement)
+    return harm if limit == NO_LOSS else f"{harm}, target {limit}"
+
+
 def _status_facts(assessment: Assessment) -> Iterator[str]:
     """Yield a line on the applications of each status that needs attention."""
     worst = [next(iter(outcomes.values())).worst for outcomes in assessment.outcomes.values()]
     label = assessment.judge.applications.label
     for status, title in ((Status.VIOLATED, "Missed"), (Status.UNDECIDED, "Undecided")):
-        names = [
-            f"{label(item.application)} ({describe_harm(item)}, target {_describe_limit(item)})"
-            if item.target
-            else label(item.application)
-            for item in worst
-            if item.status is status
-        ]
+        names = [f"{label(item.application)} ({_compare_with_target(item)})" for item in worst if item.status is status]
         if names:
             yield f"{title}: {listed(names, 3)}."
     untargeted = [

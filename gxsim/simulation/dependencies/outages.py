@@ -53,6 +53,7 @@ class Outage:
     is_permanent: bool  # still down when the run ends
     is_direct: bool  # it lacks endpoints, pods, data or quorum itself, and not only a dependency
     is_preexisting: bool = False  # also down in the baseline
+    risk: "Outage | None" = None  # the further time in which it may be down, if that was asked for
 
     @property
     def kind(self) -> OutageKind:
@@ -129,6 +130,10 @@ def find_outages(
             outage = _prefer_new(outage, compare(measure=_intrinsic_intervals, state=FAILS))
         if include_at_risk and (outage is None or outage.is_preexisting):
             outage = _prefer_new(outage, compare(measure=_unhealthy_intervals, state=MAY_FAIL))
+        elif include_at_risk and outage:
+            risk = compare(measure=_unhealthy_intervals, state=MAY_FAIL)
+            if risk and not risk.is_preexisting:
+                outage = replace(outage, risk=risk)
         if outage and (include_preexisting or not outage.is_preexisting):
             outages.append(outage)
     return sorted(outages, key=lambda outage: (not outage.is_certain, -outage.downtime_s, outage.vertex))

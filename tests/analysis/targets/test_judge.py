@@ -1,6 +1,7 @@
 """The status of single impacts, and the application of each object."""
 
 import math
+from types import SimpleNamespace
 
 import pytest
 
@@ -14,11 +15,16 @@ from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.model.base.notes import Gap, GapReason
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.spec.suite import Disruption
+from gxsim.model.spec.suite import Accepted, Disruption
+from gxsim.simulation.dependencies.graph import CHANNEL, service_vertex
+from gxsim.simulation.dependencies.health import HealthInterval
+from gxsim.simulation.dependencies.outages import Outage
+from gxsim.simulation.dependencies.propagation import FAILS
 from tests.support import builders as b
 from tests.support.suites import component, exception, suite, well_run
 
 WEB, CART = ObjectRef("Service", "prod", "web"), ObjectRef("Service", "prod", "cart")
+ARGO_CD = b.container(image="quay.io/argoproj/argocd:v3.0.0")
 STORE = ObjectRef("Deployment", "prod", "store")
 
 
@@ -27,6 +33,10 @@ def classifier():
     others = [
         *component("prod/store", "shop", 1, image="postgres:17"),
         b.deployment("prod/plain"),
+        *(
+            b.deployment(f"prod/{name}", labels={"app.kubernetes.io/name": name}, containers=[ARGO_CD])
+            for name in ("argocd-server", "argocd-notifications-controller")
+        ),
         b.deployment("prod/core", labels={"release": "harbor", "chart": "harbor"}),
         b.deployment("prod/canary", labels={"release": "stable"}),
         b.deployment("prod/api", metadata={"labels": {"app.kubernetes.io/part-of": "billing"}}),
@@ -146,3 +156,51 @@ def test_a_gap_is_accepted_only_by_its_own_rule(classifier, rule, remaining):
     judge = Judge(resolve_suite(None, suite(exceptions=[exception("prod/store", rule)])), classifier)
     (gap,) = judge.open_gaps([Gap((STORE, WEB), GapReason.UNKNOWN_QUORUM)])
     assert gap.objects == remaining
+
+
+@pytest.mark.parametrize(("start_s", "expected"), [(90, Status.VIOLATED), (20, Status.MET)])
+def test_an_overload_adds_to_the_outage_of_a_service_and_its_host(status, classifier, start_s, expected):
+    intervals = (HealthInterval(0, 90, FAILS),)
+    outage = Outage(vertex=service_vertex("prod/web"), intervals=intervals, is_permanent=False, is_direct=True)
+    details = {"overload": SimpleNamespace(periods_s=[(start_s, start_s + 80)], duration_s=80)}
+    overload = down(80, ObjectRef("Deployment", "prod", "web"), Effect.OVERLOADED, details=details)
+    host, service = find_impacts([down(90, WEB, outage=outage), overload], classifier)
+    assert status(host, default="2m") is status(service, default="2m") is expected
+    assert status(host, default="1m", exceptions=[exception("prod/web", maxDowntime="3m")]) is Status.ACCEPTED
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"), [("argocd-server", Status.VIOLATED), ("argocd-notifications-controller", Status.MET)]
+)
+def test_the_user_interface_of_a_controller_counts(status, classifier, name, expected):
+    pause = classifier.classify_impact(down(360, ObjectRef("Deployment", "prod", name)))
+    assert pause.is_background
+    assert status(pause, default="2m") is expected
+
+
+@pytest.mark.parametrize(
+    ("pattern", "name", "expected"),
+    [
+        ("monitoring", "prod/shop.example.com/monitoring", False),
+        ("prod/shop.example.com/*", "prod/cart", False),
+        ("prod/shop.example.com/cart", "prod/cart", False),
+        ("prod/shop.example.com/*", "prod/shop.example.com/cart", True),
+        ("prod/deployment.apps/cart", "prod/cart", True),
+        ("*", "prod/shop.example.com/cart", True),
+    ],
+)
+def test_an_exception_does_not_confuse_a_url_path_with_an_object(pattern, name, expected):
+    assert Accepted(object=pattern, rule="*", reason="Known", last_day="2999-01-01").names(name) is expected
+
+
+@pytest.mark.parametrize("pattern", ["monitoring", "monitoring/*", "app:monitoring", "channel:monitoring"])
+def test_only_its_own_exception_accepts_a_channel(status, pattern):
+    stall = down(math.inf, ObjectRef(CHANNEL, "", "monitoring"))
+    expected = Status.ACCEPTED if pattern == "channel:monitoring" else Status.VIOLATED
+    assert status(stall, default="2m", exceptions=[exception(pattern)]) is expected
+
+
+def test_an_exception_for_an_unknown_object_is_found(classifier):
+    accepted = [exception("shop/cart"), exception("prod/cart"), exception("admin", "escalation")]
+    judge = Judge(resolve_suite(None, suite(exceptions=accepted)), classifier)
+    assert [unmatched.object for unmatched in judge.unmatched_exceptions()] == ["shop/cart"]

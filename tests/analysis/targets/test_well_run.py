@@ -11,7 +11,7 @@ from gxsim.analysis.targets.judge import Status
 from gxsim.cli import app
 from tests.support import builders as b
 from tests.support.answers import screen
-from tests.support.suites import component, exception, postgres, suite, tolerating, well_run
+from tests.support.suites import ZONE, component, exception, postgres, suite, tolerating, well_run
 
 DEV = exception("dev/*", maxDowntime="10m")
 QUICK = {"tolerations": tolerating(20)}
@@ -72,6 +72,23 @@ def test_a_shorter_simulation_does_not_meet_a_target(options):
 def test_the_possible_client_of_an_accepted_outage_is_undecided():
     result = survive(well_run(cart=component("prod/cart", "cart", 1)), exceptions=[DEV, exception("prod/cart")])
     assert (result.verdict, names(result, Status.UNDECIDED), result.is_safe) == (Verdict.UNKNOWN, {"shop"}, False)
+
+
+@pytest.mark.slow
+def test_a_short_outage_does_not_hide_a_longer_possible_one():
+    on_a = {"weight": 100, "preference": {"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["a"]}]}}
+    affinity = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [on_a]}}
+    web = component("prod/web", "shop", 1, calls="cart", affinity=affinity, **QUICK)
+    cluster = well_run(web=web, cart=component("prod/cart", "cart", 1, **ON_ONE_NODE), db=[])
+    result = survive(cluster, exceptions=[DEV, exception("prod/cart")])
+    assert (result.verdict, names(result, Status.UNDECIDED)) == (Verdict.UNKNOWN, {"shop"})
+
+
+@pytest.mark.slow
+def test_a_row_names_the_component_that_stays_down_beside_the_one_that_loses_data():
+    wiki = component("prod/sql", "wiki", 1, image="postgres:17") + component("prod/index", "wiki", 1, **ON_ONE_NODE)
+    row = next(line for line in screen(survive(well_run(db=wiki)), width=160).splitlines() if line.startswith("wiki"))
+    assert row.index("until repair") < row.index("index:") < row.index("sql:")
 
 
 @pytest.mark.slow
