@@ -6,6 +6,7 @@ import gxsim
 from tests.support.builders import deployment, resource, service, write_yaml
 
 RBAC = "rbac.authorization.k8s.io/v1"
+RULES = {True: "single-point", False: "node-loss"}  # for a single replica, by whether another workload needs it
 
 
 def problems(tmp_path, *objects):
@@ -20,14 +21,16 @@ def app(name, image="app:1", replicas=1, pod_spec=None, **container):
 
 @pytest.mark.parametrize(("flag", "is_needed"), [("--events-addr", False), ("--store-addr", True)])
 def test_flux_works_without_its_notification_controller(tmp_path, flag, is_needed):
-    caller = app("source", args=[f"{flag}=http://notifications.ops.svc.cluster.local./"])
-    assert bool(problems(tmp_path, *caller, *app("notifications"))) == is_needed
+    caller = app("source", replicas=2, args=[f"{flag}=http://notifications.ops.svc.cluster.local./"])
+    assert problems(tmp_path, *caller, *app("notifications")) == {(RULES[is_needed], "ops/notifications")}
 
 
 @pytest.mark.parametrize(("prefix", "is_needed"), [("BACKEND_URL_", False), ("URL_OF_", True)])
 def test_a_router_outlives_one_of_its_backends(tmp_path, prefix, is_needed):
-    router = app("router", env=[{"name": f"{prefix}{name}", "value": f"http://{name}"} for name in ("blog", "shop")])
-    assert bool(problems(tmp_path, *router, *app("blog"), *app("shop", replicas=2))) == is_needed
+    router = app(
+        "router", replicas=2, env=[{"name": f"{prefix}{name}", "value": f"http://{name}"} for name in ("blog", "shop")]
+    )
+    assert problems(tmp_path, *router, *app("blog"), *app("shop", replicas=2)) == {(RULES[is_needed], "ops/blog")}
 
 
 @pytest.mark.parametrize(("image", "is_reported"), [("ghcr.io/fluxcd/helm-controller:v1.2.0", False), ("app:1", True)])

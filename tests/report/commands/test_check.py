@@ -97,5 +97,10 @@ def test_the_locations_of_a_snapshot_give_way_to_names(check):
 
 @pytest.mark.slow
 def test_a_fix_for_a_node_failure_is_not_repeated_for_a_pod_failure():
-    fixes = [fix.text for fix in render(gxsim.check("gx/improved")).fixes]
-    assert sum("couchdb-peer0-org1" in text for text in fixes) == 1
+    client = builders.container(env=[{"name": "CART_URL", "value": "http://cart"}])
+    objects = [*(builders.node(name, ready=True) for name in "ab"), builders.service("shop/cart")]
+    objects += builders.running(builders.deployment("shop/cart"), "a")
+    objects += builders.running(builders.deployment("shop/web", containers=[client]), "ab")
+    checked = gxsim.check(builders.snapshot(*objects))
+    assert set(checked.findings.columns["rule"]) == {"node-loss", "single-point"}
+    assert sum("shop/cart" in fix.text for fix in render(checked).fixes) == 1

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.core.failures import FailureKey
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.core.work_budget import WorkBudget
@@ -12,7 +13,6 @@ from gxsim.analysis.headroom.requested_increment import median_pod
 from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_target
-from gxsim.analysis.review.base.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.failure_causes import NODE_TIMING_TOLERANCE_S, get_causes
 from gxsim.analysis.review.findings import ACCEPTED, CLUSTER, ERROR, EXPECTATION, Finding
