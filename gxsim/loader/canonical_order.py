@@ -22,11 +22,14 @@ def in_canonical_order(cluster: Cluster, existing: Collection[tuple[str, str, st
 
     What already runs comes before what is new: the objects of a snapshot, and the workloads whose kind, namespace and
     name are in *existing*. DaemonSets come before other new workloads, because their pods start when a node joins.
+    Manifests that an operator manages come last, because it has to start first.
     """
 
-    def workload_position(workload: Workload) -> tuple[bool, bool, str, str, str]:
+    def workload_position(workload: Workload) -> tuple[bool, bool, bool, str, str, str]:
         is_new = not workload.uid and workload.full_key not in existing
-        return is_new, workload.kind != "DaemonSet", workload.namespace, _pad_numbers(workload.name), workload.kind
+        awaits_operator = not workload.uid and workload.template.managed is not None
+        name = workload.namespace, _pad_numbers(workload.name), workload.kind
+        return is_new, workload.kind != "DaemonSet", awaits_operator, *name
 
     by_key = attrgetter("namespace", "name")
     return replace(
