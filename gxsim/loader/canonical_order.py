@@ -24,11 +24,15 @@ def in_canonical_order(cluster: Cluster, existing: Collection[tuple[str, str, st
     name are in *existing*. DaemonSets come before other new workloads, because their pods start when a node joins.
     Manifests that an operator manages come last, because it has to start first.
     """
+    # Any fixed order would do. For manifests, descending namespaces keep the answers that ``tests/released`` pins.
+    namespaces = sorted({workload.namespace for workload in cluster.workloads})
+    ranks = {namespace: rank for rank, namespace in enumerate(namespaces)}
 
-    def workload_position(workload: Workload) -> tuple[bool, bool, bool, str, str, str]:
+    def workload_position(workload: Workload) -> tuple[bool, bool, bool, int, str, str]:
         is_new = not workload.uid and workload.full_key not in existing
         awaits_operator = not workload.uid and workload.template.managed is not None
-        name = workload.namespace, _pad_numbers(workload.name), workload.kind
+        rank = ranks[workload.namespace]
+        name = rank if workload.uid else -rank, _pad_numbers(workload.name), workload.kind
         return is_new, workload.kind != "DaemonSet", awaits_operator, *name
 
     by_key = attrgetter("namespace", "name")
