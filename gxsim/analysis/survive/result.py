@@ -204,6 +204,7 @@ class Survival(CommandResult):
     uncompared: tuple[str, ...] = ()
     lacks_nodes: bool = False
     down_now: Mapping[str, Impact] = field(default_factory=dict, repr=False)  # the impacts behind ``already_down``
+    workloads_down_now: tuple[Impact, ...] = field(default=(), repr=False)  # those without a Service
     drains: JudgedFailure | None = field(default=None, repr=False)  # only if a target asks for them
     _explained: dict[Failure, LossAnswer] = field(default_factory=dict, repr=False, compare=False)
 

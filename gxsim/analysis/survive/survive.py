@@ -377,6 +377,7 @@ def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> S
     return Survival(
         assessment=Assessment(judge, ()),
         down_now=down_now,
+        workloads_down_now=_find_down_workloads(sweep, everywhere),
         matrix=SURVIVAL.table(()),
         asked={},
         possible={},
@@ -427,6 +428,15 @@ def _find_ongoing_outages(sweep: FailureSweep, outages: Iterable[Outage], summar
         elif impact.object.kind in (SERVICE, GROUP) and summary.services.get(impact.name) not in WITHOUT_OUTAGE:
             ongoing[impact.name] = incident
     return ongoing
+
+
+def _find_down_workloads(sweep: FailureSweep, outages: Iterable[Outage]) -> tuple[Impact, ...]:
+    """Return the baseline's permanent *outages* of workloads that have no Service and no ready pod."""
+    down = (
+        outage for outage in outages if outage.kind is OutageKind.WORKLOAD and outage.is_direct and outage.is_permanent
+    )
+    impacts = find_impacts(outage_impacts(down, sweep.baseline), sweep.classifier, sweep.namespace)
+    return tuple(replace(impact, is_preexisting=True, is_incident=True) for impact in impacts)
 
 
 def _explain_down_quorums(baseline: Health, down: Sequence[Outage]) -> Iterator[tuple[str, str]]:

@@ -31,6 +31,8 @@ def _judge_failures(survival: Survival) -> Iterator[JudgedFailure]:
     judge, graph, node = survival.judge, survival.judge.classifier.graph, Disruption.NODE
     if survival.down_now:
         yield JudgedFailure("", node, judge.judge(survival.down_now.values(), node))
+    if targeted := tuple(item for item in judge.judge(survival.workloads_down_now, node) if item.target):
+        yield JudgedFailure("", node, targeted)
     for name in survival.without_pods if judge.suite.relaxes else ():
         # Its pods may be outside the input, but a workload of the same name suggests a wrong selector.
         if graph.workloads_named(name) and not graph.backends.get(service_vertex(name)):

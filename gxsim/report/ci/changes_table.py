@@ -140,9 +140,9 @@ def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
     if limit is None:
         return _complete_rows(findings)
     shown = findings if len(findings) <= limit + 1 else findings[:limit]
-    rows = [
-        row(LEVELS[finding.severity], f"  {_consequence(finding, is_brief=True)}") for finding in edits_first(shown)
-    ]
+    # A Service and its quorum often share a name, and then read the same.
+    lines = dict.fromkeys((finding.severity, _consequence(finding, is_brief=True)) for finding in edits_first(shown))
+    rows = [row(LEVELS[severity], f"  {text}") for severity, text in lines]
     if hidden := findings[len(shown) :]:
         rows.append(row(LEVELS[hidden[0].severity], Cell(f"  … plus {count_severities(hidden)} (-v)", "quiet")))
     return rows

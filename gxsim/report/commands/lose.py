@@ -433,7 +433,9 @@ def _next_command(result: LossAnswer, arguments: Sequence[str], *, is_written: b
         return [*arguments, "--out", "fixes"]
     if result.runs_nothing:
         return []
-    changes = (word for pair in pairwise(arguments) if pair[0] == "--with" for word in pair)
+    changes = (
+        word for pair in pairwise(arguments) if pair[0] in ("--with", "--suite", "--max-downtime") for word in pair
+    )
     return ["survive", *(["-n", result.namespace] if result.namespace else []), *changes]
 
 

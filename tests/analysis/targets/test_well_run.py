@@ -27,6 +27,7 @@ REGRESSIONS = {
     "no standby": ("db", {"db": postgres(1)}),
     "store without a volume": ("wiki", {"new": component("prod/sql", "wiki", 1, image="postgres:17", **QUICK)}),
     "worker without a Service": ("billing", {"new": component("prod/worker", "billing", 1)[:1]}),
+    "worker that cannot start": ("billing", {"new": component("prod/worker", "billing", nodeSelector={"a": "b"})[:1]}),
     "bare pod": ("tunnel", {"new": [b.pod("prod/tunnel")]}),
     "accepted outage grows": ("preview", {"dev": component("dev/preview", "preview", 1, **ON_ONE_NODE)}),
 }
@@ -156,3 +157,13 @@ def test_exit_codes(tmp_path, monkeypatch, command, code):
 @pytest.mark.parametrize(("design", "verdict"), [("gx", Verdict.AT_RISK), ("gx/improved", Verdict.OK)])
 def test_the_bundled_suite_tells_the_designs_apart(design, verdict):
     assert gxsim.survive(design, sizes=1, score=False, suite="gx/suite").verdict is verdict
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["check", "lose a"])
+def test_the_next_command_keeps_the_target(tmp_path, monkeypatch, command):
+    monkeypatch.chdir(tmp_path)
+    database = component("prod/db", "db", 1, image="postgres:17", build=b.stateful_set)
+    b.write_yaml("cluster.yaml", [b.node("a"), b.node("b"), *database])
+    output = CliRunner().invoke(app, [*command.split(), "-f", "cluster.yaml", "--max-downtime", "1m"]).output
+    assert "--max-downtime 1m" in output.partition("Next:")[2]
