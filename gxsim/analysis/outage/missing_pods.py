@@ -72,6 +72,8 @@ def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
     for pods in missing.typed_rows():
         severity = Verdict.UNKNOWN if pods["workload"] in uncertain else None
         yield Impact(object_ref(pods["workload"]), Effect.PODS_MISSING, pods["why"], pods, severity=severity)
+    if not failure.nodes:  # pods that are made to fail wait for no node
+        return
     replicas = [row for row in failure.unrecovered if row["kind"] in SCALABLE_KINDS and _has_stopped(failure, row)]
     first_rows = {row["workload"]: row for row in reversed(replicas)}
     stopped = _count_by_workload([{**row, "pods": row["pods"] - row["never_up"]} for row in replicas])
