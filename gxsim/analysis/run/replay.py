@@ -19,7 +19,6 @@ from gxsim.analysis.placement.cost import is_spot_at_list_price
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.scenario.simulate import LazyRun
 from gxsim.kube.node_pools.scale_up import PROVISION_TIMEOUT_S
-from gxsim.kube.state.node_pools import ScaleDownActivity
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import Action
 from gxsim.model.base.table import SOONEST_S, Table
@@ -47,7 +46,7 @@ class Replay(CommandResult):
     missed_faults : tuple of str
         The faults that hit no node, such as one on a node that its autoscaler had removed.
     is_throttled : bool
-        Whether drains were delayed to bound the work of the replay.
+        Whether drains were delayed to bound the work of the replay. The verdict is then at least UNKNOWN.
     """
 
     case: Case
@@ -76,7 +75,7 @@ class Replay(CommandResult):
         """The worst of ``impacts``, and at least UNKNOWN if part of the load, scaling or faults is not simulated."""
         has_gaps = len(self.tables["usage_gaps"]) > 0
         is_uncertain = bool(has_gaps or self.unfollowed_hpas or self.undecided_pools or self.missed_faults)
-        least = derive_verdict(is_uncertain=is_uncertain, has_warnings=not self.passed)
+        least = derive_verdict(is_uncertain=is_uncertain or self.is_throttled, has_warnings=not self.passed)
         return qualify_verdict(max(worst_verdict(self.impacts), least), self.beginning.gaps)
 
 
@@ -105,7 +104,7 @@ def replay(case: Input, *, seed: int | None = None, namespace: str = "") -> Repl
         undecided_pools=results.undecided_pools,
         missed_faults=results.missed_faults,
         has_spot_nodes=any(map(is_spot_at_list_price, state.nodes)),
-        is_throttled=state.records.read(ScaleDownActivity).was_throttled,
+        is_throttled=results.is_throttled,
     )
 
 

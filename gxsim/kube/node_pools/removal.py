@@ -124,7 +124,7 @@ class NodeRemover:
             activity.back_offs.clear()
         elif self._launches.launch_count > activity.launches_at_drain:
             activity.pause_s = max(2 * activity.pause_s, MIN_PAUSE_S)
-            activity.paused_until_s, activity.was_throttled = now + activity.pause_s, True
+            activity.paused_until_s = now + activity.pause_s
         activity.launches_at_drain = math.inf
 
     def _decide(
@@ -139,6 +139,7 @@ class NodeRemover:
             until_s = max(back_offs[node][0] if node in back_offs else now, self._activity.paused_until_s)
             if until_s > now + TOLERANCE_S and node in occupied:
                 self._wake_at(until_s)
+                self._activity.was_throttled |= self._activity.paused_until_s > now + TOLERANCE_S
             else:
                 due.add(node)
         scope = Scope(due, len(due), self._start_unix_s + now)

@@ -92,14 +92,14 @@ def _describe_unknowns(result: Replay) -> Iterator[str]:
         yield f"{subject} may scale differently: a CPU series or another metric is missing."
     if pools := result.undecided_pools:
         yield f"Pool {listed(pools, 2)} may remove more nodes: a setting or a price is unknown."
+    if result.is_throttled:
+        yield "The autoscaler is too busy to simulate in full. Real cost and evictions may differ."
     if faults := result.missed_faults:
         subject = f"{plural(len(faults), 'Fault', 'Faults')} {listed(faults, 2)}"
         yield f"{subject} hit no node. Autoscalers remove nodes in a replay, so select them by label or with mode: one."
 
 
 def _caveats(result: Replay) -> Iterator[str]:
-    if result.is_throttled:
-        yield "Scale-down was slowed to bound the work, so a real autoscaler may evict more pods."
     if result.totals["cost"] is None:
         yield "The cost is unknown. Give each node a price in one currency, with the annotation gxsim/price."
     elif result.has_spot_nodes:

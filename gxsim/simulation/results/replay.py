@@ -157,6 +157,11 @@ class ReplayResults:
         """The pools that kept a node only because a setting or a price is unknown."""
         return tuple(sorted(self.state.records.read(ScaleDownActivity).undecided))
 
+    @property
+    def is_throttled(self) -> bool:
+        """True if drains were delayed to bound the work."""
+        return self.state.records.read(ScaleDownActivity).was_throttled
+
     @cached_property
     def missed_faults(self) -> tuple[str, ...]:
         """The faults that hit no node, such as one on a node that its autoscaler had removed."""
@@ -179,6 +184,7 @@ class ReplayResults:
             "it has gaps, in which the load is held": {f"usage of {gap['workload']}" for gap in self._gap_rows()},
             "a CPU series or another metric is missing": {f"HPA {key}" for key in self.unfollowed_hpas},
             "it may remove more nodes": {f"node pool {name}" for name in self.undecided_pools},
+            "gxsim delayed it, so real cost and evictions may differ": {"scale-down"} if self.is_throttled else set(),
             "it hit no node": {f"fault {name}" for name in self.missed_faults},
         }
         return tuple(

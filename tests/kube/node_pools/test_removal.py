@@ -1,11 +1,16 @@
 """The back-offs of node removal in a replay."""
 
+import pytest
+
 import gxsim
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.run.replay import replay
+from gxsim.kube.node_pools import removal
 from gxsim.kube.node_pools.removal import MAX_DRAIN_S, MIN_BACK_OFF_S, MIN_PAUSE_S, WORK_ALLOWANCE_S, NodeRemover
 from gxsim.kube.scheduler import DEFAULT_PROFILE
 from gxsim.kube.state.node_pools import PoolActivity, ScaleDownActivity
 from tests.support.node_pools import app, autoscaler_status, eks_node, karpenter_node, node_pool
-from tests.support.replays import ON_DEMAND, write_input
+from tests.support.replays import ON_DEMAND, karpenter_cluster, square_wave, write_input
 
 START_S = 60.0  # after the validation period
 
@@ -82,6 +87,7 @@ def test_pause_after_a_drain_that_led_to_a_new_node_doubles(tmp_path):
         assert autoscaler.remover.due(autoscaler.state, now) == now + length_s
         now += length_s
     assert autoscaler.look(now)
+    assert autoscaler.activity.was_throttled
 
 
 def test_pause_ends_when_requests_fall(tmp_path):
@@ -104,6 +110,14 @@ def test_karpenter_waits_once_its_work_is_used_up(tmp_path):
     assert not autoscaler.look(START_S)
     assert (autoscaler.activity.was_throttled, autoscaler.remover.due(autoscaler.state, START_S)) == (True, 500)
     assert autoscaler.look(500)
+
+
+@pytest.mark.slow
+def test_a_replay_whose_drains_were_delayed_is_unknown(tmp_path, monkeypatch):
+    paths = write_input(tmp_path, karpenter_cluster(), square_wave(high=4.0))
+    assert replay(paths).verdict is Verdict.OK
+    monkeypatch.setattr(removal, "LOOK_WORK_S", 2 * WORK_ALLOWANCE_S)
+    assert replay(paths).verdict is Verdict.UNKNOWN
 
 
 def test_stuck_drain_is_given_up_without_a_pause(tmp_path):
