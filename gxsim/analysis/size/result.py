@@ -172,6 +172,15 @@ class Sizing(CommandResult):
         return {name: node.labels[ARCH] for name, node in added.items() if node.labels.get(ARCH) not in {None, *known}}
 
     @property
+    def last_zone(self) -> str:
+        """The only zone that is left if the plan removes the nodes of all others, or else an empty string."""
+        if self.state is None or not self.is_enough:
+            return ""
+        left = {zone_of(self.state.nodes[row]) for row in np.flatnonzero(self.state.node_exists).tolist()}
+        emptied = {row["zone"] for row in self.rows_of(REMOVED)} - left
+        return left.pop() if len(left) == 1 and any(emptied) else ""
+
+    @property
     def verdict(self) -> Verdict:
         """BLOCKED if no nodes fit all pods, DEGRADED if some cannot start on any, and AT_RISK if nodes are lacking."""
         verdict = derive_verdict(

@@ -6,7 +6,7 @@ pools stand still on both sides, because nodes that come back are no saving.
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 from functools import cached_property
 from typing import NamedTuple
 
@@ -46,6 +46,16 @@ class Situation(StrEnum):
     ZONE = "zone"
     DRAIN = "drain"
     REPLAY = "replay"
+
+
+class Doubt(Enum):
+    """Why a check may have missed a violation."""
+
+    NOT_SIMULATED = auto()
+    NO_ZONES = auto()
+    DRAIN_UNDECIDED = auto()
+    USAGE_GAPS = auto()
+    UNFOLLOWED_HPAS = auto()
 
 
 CHECKS = TableSchema(
@@ -107,6 +117,8 @@ class Check(NamedTuple):
     proven: int = 0
     unknown: int = 0
     error: str = ""  # why the cluster cannot be simulated
+    doubt: Doubt | None = None
+    doubted: Sequence[str] = ()  # the workloads or HPAs that the doubt is about
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -124,13 +136,19 @@ class Verification:
         return sum(check.unknown for check in self.checks)
 
     @property
+    def doubtful(self) -> list[Check]:
+        """The checks that may have missed a violation."""
+        return [check for check in self.checks if check.doubt]
+
+    @property
     def scope(self) -> str:
         """What was checked, such as ``9 node failures and a replay of 7d``."""
         parts = []
         for check in self.checks:
             if check.situation is Situation.REPLAY and self.period:
                 length = human_duration(self.period.duration_s)
-                parts.append(f"a replay of {length}" if self.period.is_whole else f"a replay of the busiest {length}")
+                replay = "an incomplete replay" if check.doubt else "a replay"
+                parts.append(f"{replay} of {length}" if self.period.is_whole else f"{replay} of the busiest {length}")
             elif check.situation in _NOUNS and check.simulated + check.proven:
                 parts.append(counted(check.simulated + check.proven, _NOUNS[check.situation]))
         return listed(parts, len(parts)) if parts else "a run without failures"
@@ -145,7 +163,7 @@ class Verification:
         """AT_RISK if a violation is new or a target is missed, and UNKNOWN if either may be so."""
         return derive_verdict(
             is_at_risk=bool(self.added or self.names_with(Status.VIOLATED)),
-            is_uncertain=bool(self.unknown or self.names_with(Status.UNDECIDED)),
+            is_uncertain=bool(self.unknown or self.doubtful or self.names_with(Status.UNDECIDED)),
         )
 
     @property
@@ -208,7 +226,10 @@ class CheckedCluster:
             is_timed = any(impact.object in timed for impact in damage.impacts)
             return is_timed or (bool(self._suite) and needs_run(self.judge, damage))
 
-        damages = self._sweep.cover(self._list_failures(situation, survive)[:most], self._budget, is_wanted)
+        failures = self._list_failures(situation, survive)
+        if situation is Situation.ZONE and not failures:
+            return Check(situation, (), simulated=0, unknown=1, doubt=Doubt.NO_ZONES)
+        damages = self._sweep.cover(failures[:most], self._budget, is_wanted)
         violations: list[Violation] = []
         for damage in damages:
             impacts = [impact for impact in damage.impacts if damage.is_simulated or impact.object not in timed]
@@ -217,7 +238,8 @@ class CheckedCluster:
                 judgements = tuple(judgement for judgement in judgements if judgement.target)
             violations += _find_violations(situation, judgements, damage.failure.name)
         simulated, proven = sum(d.is_simulated for d in damages), sum(d.is_proven for d in damages)
-        return Check(situation, violations, simulated, proven, len(damages) - simulated - proven)
+        unknown = len(damages) - simulated - proven
+        return Check(situation, violations, simulated, proven, unknown, doubt=Doubt.NOT_SIMULATED if unknown else None)
 
     def _list_failures(self, situation: Situation, survive: FailureTolerance) -> list[Failure]:
         if situation is Situation.ZONE:
@@ -238,14 +260,24 @@ class CheckedCluster:
 
         upgrade = judge_upgrade(self.peak.case, self.judge)
         violations = [*_find_violations(Situation.DRAIN, upgrade.judgements)]
-        return Check(Situation.DRAIN, violations, unknown=int(upgrade.is_incomplete))
+        if upgrade.is_incomplete:
+            return Check(Situation.DRAIN, violations, simulated=0, unknown=1, doubt=Doubt.DRAIN_UNDECIDED)
+        return Check(Situation.DRAIN, violations)
 
     @cached_property
     def _in_replay(self) -> Check:
         from gxsim.analysis.run.replay import replay  # start-up time
 
         case = replace(self.case, scenario=replace(self.case.scenario, faults=(), expect=()))
-        return self._check_impacts(Situation.REPLAY, replay(prepare_replay(case, self._period)).impacts)
+        result = replay(prepare_replay(case, self._period))
+        check = self._check_impacts(Situation.REPLAY, result.impacts)
+        if workloads := sorted({gap["workload"] for gap in result.tables["usage_gaps"].rows()}):
+            return check._replace(doubt=Doubt.USAGE_GAPS, doubted=workloads)
+        replicas = {workload.full_key: workload.replicas for workload in case.cluster.workloads}
+        growable = {hpa.key for hpa in case.cluster.autoscalers if replicas.get(hpa.target, 0) < hpa.max_replicas}
+        if hpas := sorted(growable.intersection(result.unfollowed_hpas)):
+            return check._replace(doubt=Doubt.UNFOLLOWED_HPAS, doubted=hpas)
+        return check
 
     def _check_impacts(self, situation: Situation, impacts: Iterable[Impact]) -> Check:
         return Check(situation, [*_find_violations(situation, self.judge.judge(impacts, None))])

@@ -3,9 +3,10 @@
 from collections.abc import Iterator
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.size.verification import Verification
+from gxsim.analysis.size.verification import Check, Doubt, Verification
 from gxsim.analysis.targets.judge import Status
 from gxsim.report.capacity.names import join_names
+from gxsim.report.common.answer import Fix
 from gxsim.util.units import counted
 
 
@@ -20,10 +21,29 @@ def describe_problems(verification: Verification | None) -> Iterator[str]:
         yield error
     elif names := verification.names_with(Status.VIOLATED):
         yield f"The recovery target of {join_names(names, 36)} is missed already."
-    elif verification.unknown:
-        yield f"The plan is not verified: {counted(verification.unknown, 'outcome')} could not be determined."
+    elif verification.doubtful:
+        yield f"The plan is not verified: {_describe_doubt(verification.doubtful[0])}."
     elif names := verification.names_with(Status.UNDECIDED):
         yield f"The recovery target of {join_names(names, 36)} is undecided."
+
+
+def _describe_doubt(check: Check) -> str:
+    match check.doubt:
+        case Doubt.NO_ZONES:
+            return "a target names zone failures, but no node has a zone"
+        case Doubt.DRAIN_UNDECIDED:
+            return "gxsim drain --all is blocked, or lacks input"
+        case Doubt.USAGE_GAPS:
+            return f"the usage of {join_names(check.doubted, 36)} has gaps"
+        case Doubt.UNFOLLOWED_HPAS:
+            return f"a metric of HPA {join_names(check.doubted, 36)} is missing"
+    return f"{counted(check.unknown, 'failure')} could not be simulated"
+
+
+def verification_fixes(verification: Verification | None) -> Iterator[Fix]:
+    """Yield how to get a verified plan although an HPA cannot be replayed."""
+    if verification and any(check.doubt is Doubt.UNFOLLOWED_HPAS for check in verification.checks):
+        yield Fix("Add --max-replicas to keep capacity for every pod that HPAs can add.")
 
 
 def verification_facts(verification: Verification | None) -> Iterator[str]:

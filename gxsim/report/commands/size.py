@@ -35,7 +35,7 @@ from gxsim.report.capacity.size_changes import (
     right_sizing_fixes,
 )
 from gxsim.report.capacity.size_levels import limit_label, resilience_grid
-from gxsim.report.capacity.verification import describe_problems, verification_facts
+from gxsim.report.capacity.verification import describe_problems, verification_facts, verification_fixes
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.common.document import tables_document
@@ -83,6 +83,7 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
             *overload_fixes(result.overload),
             *cap_fixes(result.replica_caps),
             *right_sizing_fixes(result),
+            *verification_fixes(result.verification),
             *_fixes(result),
         ],
         next_command=_next_command(result, options, is_changed),
@@ -213,6 +214,8 @@ def _facts(result: Sizing) -> Iterator[str]:
     yield from overuse_sentences(result.overuse)
     if result.requests and (removed := result.rows_of(REMOVED)):
         yield f"Nodes to remove: {listed([node['shape'] for node in removed], 6)}."
+    if result.last_zone:
+        yield f"Only zone {result.last_zone} is left. Add --survive zone to keep several."
     yield from verification_facts(result.verification)
     if result.load_factors:
         before, after = result.load_factors

@@ -11,11 +11,13 @@ from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.run.replay import replay
 from gxsim.analysis.size import verification
+from gxsim.analysis.size.verification import Doubt
 from tests.support import sampling
 from tests.support.answers import assert_fits_screen, screen
-from tests.support.builders import container, deployment, hpa, live
+from tests.support.builders import container, deployment, hpa, live, node, pdb, snapshot
 from tests.support.cases.load import NODES, cpu_hpa, load_cluster, web, write_cluster
 from tests.support.replays import START_UNIX_S, STEP_S
+from tests.support.suites import suite
 
 DAY = 86_400 // STEP_S  # samples
 
@@ -39,6 +41,10 @@ def removed(result):
 
 def situations(result):
     return list(result.tables["checks"].columns["situation"])
+
+
+def doubts(result):
+    return [check.doubt for check in result.verification.doubtful]
 
 
 def test_a_node_stays_if_a_failure_would_overload_the_others(tmp_path):
@@ -84,6 +90,51 @@ def test_a_target_that_is_missed_today_is_not_called_ok(tmp_path):
 def test_a_saving_beyond_the_work_budget_is_unknown(tmp_path, monkeypatch):
     monkeypatch.setattr(verification, "WorkBudget", lambda: WorkBudget(0))
     assert gxsim.size(load_cluster(tmp_path, *web(600, request="500m"))).verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.slow
+def test_a_zone_target_keeps_a_second_zone(tmp_path):
+    case = load_cluster(tmp_path, *web(100, on=NODES[:2]), nodes=NODES[:4])
+    assert gxsim.size(case).last_zone == "a"
+    result = gxsim.size(case, suite=suite("unavailable(shop/web, zone) < 10m"))
+    assert (removed(result), result.last_zone, result.verdict) == (["b2", "a2"], "", Verdict.OK)
+
+
+def test_a_zone_target_is_unknown_without_zones():
+    objects = [*snapshot(*(node(name, cpu="4") for name in NODES[:3])), *web(100, on=NODES[:2])]
+    result = gxsim.size(objects, suite=suite("unavailable(shop/web, zone) < 10m"))
+    assert (result.verdict, doubts(result)) == (Verdict.UNKNOWN, [Doubt.NO_ZONES])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("max_unavailable", "count", "verdict"), [(0, 1, Verdict.UNKNOWN), (1, 2, Verdict.OK), (2, 1, Verdict.OK)]
+)
+def test_a_drain_target_keeps_a_third_node_unless_a_pdb_protects_the_pods(tmp_path, max_unavailable, count, verdict):
+    objects = [*web(100, on=NODES[:2]), live(pdb("shop/web", maxUnavailable=max_unavailable))]
+    case = load_cluster(tmp_path, *objects, nodes=NODES[:4])
+    result = gxsim.size(case, suite=suite("unavailable(shop/web, drain) <= 0s"))
+    assert (len(removed(result)), result.verdict) == (count, verdict)
+
+
+@pytest.mark.slow
+def test_a_gap_in_the_usage_may_hide_the_peak(tmp_path):
+    lines = usage_csv(web=wave(100, 200)).splitlines()
+    usage = "\n".join(lines[:6] + lines[22:])
+    result = gxsim.size(load_cluster(tmp_path, *web(None, on=NODES[:2]), nodes=NODES[:3], usage=usage))
+    assert (result.verdict, doubts(result)) == (Verdict.UNKNOWN, [Doubt.USAGE_GAPS])
+    assert_fits_screen(screen(result))
+
+
+@pytest.mark.slow
+def test_an_hpa_that_cannot_be_replayed_is_verified_only_at_its_maximum(tmp_path):
+    queue = {"metric": {"name": "queue"}, "target": {"type": "AverageValue", "averageValue": "5"}}
+    objects = [*web(None, on=NODES[:2]), cpu_hpa(6, 50, {"type": "External", "external": queue}, min_replicas=2)]
+    case = load_cluster(tmp_path, *objects, nodes=NODES[:4], usage=usage_csv(web=wave(100, 200)))
+    result, at_maximum = gxsim.size(case), gxsim.size(case, max_replicas=True)
+    assert (result.verdict, doubts(result)) == (Verdict.UNKNOWN, [Doubt.UNFOLLOWED_HPAS])
+    assert (len(removed(at_maximum)), at_maximum.verdict) == (1, Verdict.OK)
+    assert_fits_screen(screen(result))
 
 
 def test_a_long_series_is_replayed_on_its_busiest_day(tmp_path):
