@@ -63,7 +63,7 @@ CATALOGUE = {
     ),
     "no-quorum": Rule(
         "A consensus group has lost quorum",
-        "Restore a majority of the members of {name}",
+        "Check the events and logs of the members of {name}",
         commands=(CHECK,),
         error="A majority of the members is not up.",
         warning="The members are still starting, or are scaled to zero and nothing depends on them.",

@@ -247,8 +247,6 @@ def _manual_recoveries(result: Availability) -> list[str]:
 
 
 def _fixes(result: Availability) -> Iterator[Fix]:
-    if down := _already_down(result):
-        yield Fix(f"Restore {fit_names(down, 70)} first.")
     savings = list(_saving_fixes(result))
     yield from savings[:1]
     if cut_set := _control_plane_cut_set(result):

@@ -111,12 +111,12 @@ def _summary_grid(groups: Sequence[Group], critical_nodes: Mapping[str, Sequence
 
 
 def _fixes(groups: Sequence[Group]) -> Iterator[Fix]:
-    """Return fixes for consensus *groups* that have members down, have too few, or cannot survive a node failure."""
+    """Return fixes for the complete consensus *groups* that have too few members, or cannot survive a node failure."""
     names = defaultdict(list)
     for group in groups:
         if group["up"] < group["members"]:
-            names["Restore the missing members of {}."].append(group["group"])
-        elif group["members"] < MIN_REDUNDANT_MEMBERS:
+            continue
+        if group["members"] < MIN_REDUNDANT_MEMBERS:
             names[f"Grow {{}} to {MIN_REDUNDANT_MEMBERS} members on separate nodes."].append(group["group"])
         elif group["tolerates_nodes"] == 0:
             names["Spread the members of {} across more nodes."].append(group["group"])

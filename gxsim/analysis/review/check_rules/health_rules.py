@@ -186,7 +186,7 @@ def _explain_outage(
         summary = f"{vertex.key} has lost quorum"
     brief = f"{text} ({brief_why or why})"
     if workloads and not fix:
-        fix = f"Restore the pods of {qualified_name(workloads[0])}"
+        fix = f"Check the replica count and events of {qualified_name(workloads[0])}"
     if affected := describe_impact(inspection.single_points, dependents):
         text += f", which takes down {affected}"
     finding = Finding.on(
