@@ -6,6 +6,7 @@ of its volume statistics, and of node_exporter.
 
 import re
 from collections.abc import Mapping, Sequence
+from typing import Annotated
 
 import msgspec
 import numpy as np
@@ -50,6 +51,8 @@ _BEGIN = re.compile(
     rb'(?:"errorType"|"(?:data|isPartial|warnings)"\s*:.{0,200}?"result(?:Type)?"\s*:)',
     re.DOTALL,
 )
+_EXPORT_BEGIN = re.compile(rb'\s*\{"metric":\{"__name__":')
+_Row = tuple[dict[str, str], NDArray[np.float64]]  # labels, and the (samples, 2) times and values
 _QUERY = "see docs/guides/measured-usage.md for the queries"
 
 
@@ -57,6 +60,14 @@ class _Result(msgspec.Struct):
     metric: dict[str, str]
     values: msgspec.Raw = msgspec.Raw(b"")
     value: msgspec.Raw = msgspec.Raw(b"")
+
+
+class _ExportedSeries(msgspec.Struct):
+    """One line from /api/v1/export of VictoriaMetrics. Timestamps are in milliseconds."""
+
+    metric: dict[str, str]
+    values: list[float | None]
+    timestamps: list[Annotated[float, msgspec.Meta(ge=0, lt=1000 * LAST_UNIX_S)]]
 
 
 class _Data(msgspec.Struct, rename="camel"):
@@ -109,8 +120,8 @@ def cluster_labels(matchers: Sequence[str]) -> list[str]:
 
 
 def is_response(head: bytes) -> bool:
-    """Return True if a file that starts with *head* is a Prometheus query response."""
-    return bool(_BEGIN.match(head))
+    """Return True if a file that starts with *head* is a Prometheus query response or a VictoriaMetrics export."""
+    return bool(_BEGIN.match(head) or _EXPORT_BEGIN.match(head))
 
 
 def read_response(file: str, data: bytes, *, is_live: bool = False) -> UsageFile:
@@ -119,13 +130,7 @@ def read_response(file: str, data: bytes, *, is_live: bool = False) -> UsageFile
     Raises ScenarioError, also for a mix of clusters in calls or if the server *is_live*, where a selector avoids it.
     """
     try:
-        reply = msgspec.json.decode(data, type=Reply)
-        if reply.status != "success" or reply.data is None:
-            raise ScenarioError(file, f"Prometheus rejected the query: {reply.error[:300]}")
-        if reply.data.result_type not in ("matrix", "vector"):
-            raise ScenarioError(file, f"expected series, got a result of type {reply.data.result_type!r}; {_QUERY}")
-        results = msgspec.json.decode(reply.data.result, type=list[_Result] | None) or []
-        rows = [(result.metric, _points(result)) for result in results]
+        reply, rows = _decode_export(data) if _EXPORT_BEGIN.match(data) else _decode_reply(file, data)
     except (msgspec.DecodeError, ValueError, RecursionError) as error:
         raise ScenarioError(file, f"expected one complete Prometheus response: {str(error)[:200]}") from None
     calls = _read_calls(rows)
@@ -154,7 +159,26 @@ def read_response(file: str, data: bytes, *, is_live: bool = False) -> UsageFile
     )
 
 
-def _read_calls(rows: Sequence[tuple[Mapping[str, str], NDArray[np.float64]]]) -> tuple[ObservedCall, ...] | None:
+def _decode_reply(file: str, data: bytes) -> tuple[Reply, list[_Row]]:
+    reply = msgspec.json.decode(data, type=Reply)
+    if reply.status != "success" or reply.data is None:
+        raise ScenarioError(file, f"Prometheus rejected the query: {reply.error[:300]}")
+    if reply.data.result_type not in ("matrix", "vector"):
+        raise ScenarioError(file, f"expected series, got a result of type {reply.data.result_type!r}; {_QUERY}")
+    results = msgspec.json.decode(reply.data.result, type=list[_Result] | None) or []
+    return reply, [(result.metric, _points(result)) for result in results]
+
+
+def _decode_export(data: bytes) -> tuple[Reply, list[_Row]]:
+    rows = []
+    for line in filter(bytes.strip, data.splitlines()):
+        series = msgspec.json.decode(line, type=_ExportedSeries)
+        points = np.column_stack((np.array(series.timestamps) / 1000, np.array(series.values, float)))
+        rows.append((series.metric, points))
+    return Reply(status="success"), rows
+
+
+def _read_calls(rows: Sequence[_Row]) -> tuple[ObservedCall, ...] | None:
     """Return the calls that the series in *rows* have counted at least once, or None if they measure something else."""
     counters = [(metric, labels, points) for labels, points in rows if (metric := find_call_metric(labels))]
     if not counters:

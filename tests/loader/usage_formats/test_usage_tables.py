@@ -99,3 +99,12 @@ def test_parts_of_a_large_table_are_joined(monkeypatch):
     monkeypatch.setattr(csv_table, "PART_CELLS", 7)
     rows = "".join(f"{time},web-{pod},{time + pod}\n" for time in range(10) for pod in (1, 0))
     assert read(f"time,pod,cpu_m\n{rows}") == {CPU: list(range(10))}
+
+
+def test_a_victoriametrics_export_loads():
+    line = '{"metric":{"__name__":"%s","pod":"web-0"},"values":%s,"timestamps":[1773090000000,1773090060000]}\n'
+    usage = read(
+        line % ("container_cpu_usage_seconds_total", "[5,20]")
+        + line % ("container_memory_working_set_bytes", "[1048576,null]")
+    )
+    assert (usage[CPU], usage[MEMORY][0]) == ([250], MI)
