@@ -112,7 +112,7 @@ class StorageForecast(CommandResult):
             verdict = max(growth.verdict, verdict) if find_filling(self.levels) else growth.verdict
         if self.trends and self.has_only_trends:
             verdict = max(verdict, self.trends.verdict) if has_any_date(self.levels) else self.trends.verdict
-        elif self.trends and self.trends.reached:
+        elif self.trends and (self.trends.reached or self.trends.erratic):
             verdict = max(verdict, self.trends.verdict)
         return qualify_verdict(verdict, self.beginning.gaps)
 

@@ -27,6 +27,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
 from gxsim.model.k8s.metrics import WHOLE_POD, CpuSeries, Series
+from gxsim.model.spec.model import Model
 from gxsim.simulation.results.overloads import ShortOfCpu
 from gxsim.simulation.storage.forecast import FULL, Forecast
 from gxsim.simulation.storage.measured_growth import MEASURED_DATA
@@ -36,6 +37,7 @@ from gxsim.util.kernels.trend import Trend, fit_trend
 REACH_PER_DAY = 13
 MAX_OWN_TRENDS = 5  # workloads that grow faster than the rest, and get a search for their own limit
 FASTER_RATIO = 1.25
+FULL_WITHIN_DAYS = 14
 UNDECIDED_SHARE = 0.5  # of a disk, above which too short a history leaves the answer open
 
 TRENDS = TableSchema(
@@ -46,7 +48,7 @@ TRENDS = TableSchema(
         Column("object", str, "The PVC, node or workload that reaches the limit"),
         Column("container", str, "For memory, the container whose limit it is"),
         Column("level", float, "Today's peak: in bytes, or 1 for load"),
-        Column("limit", float, "The limit in the same unit; for memory without one, the largest node"),
+        Column("limit", float, "In the same unit. A node disk: where eviction starts; unlimited memory: a node"),
         Column("per_day", float, "Probable growth per day; empty: the history is too short"),
         Column("history_days", float, "Days of history that the trend is fitted to"),
         Column("earliest_days", float, "Earliest day of the limit, from the last sample; empty: no date"),
@@ -70,6 +72,7 @@ class TrendLimit:
     """A measured ``level`` on its way to a ``limit``. ``trend`` is None if the history is too short.
 
     For load, ``cause`` is what then overloads the workload, and ``notes`` are on HPAs whose scaling is unknown.
+    The limit of a node's disk is its eviction threshold, which leaves ``reserved_bytes`` free.
     """
 
     kind: LimitKind
@@ -77,6 +80,7 @@ class TrendLimit:
     level: float
     limit: float
     trend: Trend | None
+    reserved_bytes: float = 0.0
     container: str = ""
     cause: ShortOfCpu | None = None
     notes: tuple[Note, ...] = ()
@@ -87,8 +91,17 @@ class TrendLimit:
 
     @property
     def reach_days(self) -> float:
-        """How far ahead the trend says anything."""
-        return REACH_PER_DAY * self.trend.history_days if self.trend and not self.is_storage else math.inf
+        """How far ahead the trend says anything. The fluctuation of a disk may hide growth."""
+        if self.trend is None:
+            return math.inf
+        if not self.is_storage:
+            return REACH_PER_DAY * self.trend.history_days
+        return math.inf if self.trend.is_growing else self.trend.days_below(self.limit)
+
+    @property
+    def is_erratic(self) -> bool:
+        """True for a disk without a date that fluctuates enough to reach its limit within two weeks."""
+        return self.is_storage and self.level < self.limit and self.reach_days <= FULL_WITHIN_DAYS
 
     @property
     def days(self) -> tuple[float, float, float]:
@@ -118,6 +131,10 @@ class TrendForecast:
         return [limit for limit in self.limits if limit.trend is None and limit.days[1]]
 
     @property
+    def erratic(self) -> list[TrendLimit]:
+        return [limit for limit in self.limits if limit.is_erratic]
+
+    @property
     def is_undecided(self) -> bool:
         """True if too short a history hides every trend, or that of a disk which is well filled."""
         is_filled = (limit.is_storage and limit.level > UNDECIDED_SHARE * limit.limit for limit in self.too_short)
@@ -125,9 +142,10 @@ class TrendForecast:
 
     @property
     def verdict(self) -> Verdict:
-        """AT_RISK if a limit may be reached within three months, and WARNING for a later one."""
+        """AT_RISK if a limit may be reached within three months, and WARNING for a later one or an erratic disk."""
         is_soon = any(limit.days[0] <= SOON_DAYS for limit in self.reached)
-        return derive_verdict(is_at_risk=is_soon, is_uncertain=self.is_undecided, has_warnings=bool(self.reached))
+        has_warnings = bool(self.reached or self.erratic)
+        return derive_verdict(is_at_risk=is_soon, is_uncertain=self.is_undecided, has_warnings=has_warnings)
 
     @property
     def table(self) -> Table:
@@ -135,7 +153,8 @@ class TrendForecast:
 
     def refine_dates(self, levels: Forecast) -> Forecast:
         """Return *levels*, which count whole days, with the exact dates of the rows that only a trend fills."""
-        dates, days = levels.dates.copy(), {(limit.kind.value, str(limit.object)): limit.days for limit in self.limits}
+        full = (replace(limit, limit=limit.limit + limit.reserved_bytes) for limit in self.limits)
+        dates, days = levels.dates.copy(), {(limit.kind.value, str(limit.object)): limit.days for limit in full}
         for index, row in enumerate(levels.rows):
             if row.holds == (MEASURED_DATA,) and (exact := days.get((row.kind, row.name))):
                 dates[FULL, index] = [day if day <= self.horizon_days else math.inf for day in exact]
@@ -158,7 +177,7 @@ def _to_row(limit: TrendLimit) -> dict[str, Any]:
 
 def forecast_trends(today: Placed, horizon_days: int, namespace: str, *, with_load: bool) -> TrendForecast | None:
     """Fit what is measured in *namespace*, or everywhere. Return None if nothing is measured over time."""
-    limits = [*find_storage_limits(today.state), *_find_memory_limits(today.state)]
+    limits = [*find_storage_limits(today.state, today.case.model), *_find_memory_limits(today.state)]
     if with_load and today.state.cluster.measured.cpu_series:
         limits += _find_load_limits(today, namespace)
     limits = [limit for limit in limits if not namespace or limit.object.namespace in ("", namespace)]
@@ -166,7 +185,7 @@ def forecast_trends(today: Placed, horizon_days: int, namespace: str, *, with_lo
     return TrendForecast(limits=limits, horizon_days=horizon_days) if limits else None
 
 
-def find_storage_limits(state: ClusterState) -> Iterator[TrendLimit]:
+def find_storage_limits(state: ClusterState, model: Model) -> Iterator[TrendLimit]:
     """Yield the trend of each measured PVC and node disk whose size is known."""
     measured = state.cluster.measured
     for key, disk in measured.volumes.items():
@@ -175,7 +194,10 @@ def find_storage_limits(state: ClusterState) -> Iterator[TrendLimit]:
             yield _fit(LimitKind.VOLUME, ref, disk.used, size_bytes)
     for node, node_bytes in zip(state.nodes, disk_bytes(state).tolist(), strict=True):
         if (usage := measured.node_disks.get(node.name)) and (size_bytes := usage.capacity_bytes or node_bytes):
-            yield _fit(LimitKind.NODE_DISK, ObjectRef("Node", "", node.name), usage.used, size_bytes)
+            # Not the threshold of imagefs, which healthy nodes touch before each image garbage collection.
+            reserved_bytes = model.kubelet.nodefs_available * size_bytes
+            limit = _fit(LimitKind.NODE_DISK, ObjectRef("Node", "", node.name), usage.used, size_bytes - reserved_bytes)
+            yield replace(limit, reserved_bytes=reserved_bytes)
 
 
 def _fit(kind: LimitKind, ref: ObjectRef, series: Series, limit: float, container: str = "") -> TrendLimit:
@@ -236,7 +258,7 @@ def _following_series(demand: Demand, namespace: str) -> Iterator[tuple[int, Cpu
 def _fit_load(series: CpuSeries) -> Trend | None:
     """Fit the busy times of *series* as multiples of the busiest, to which load factors refer."""
     means = series.window_means(series.total_milli)
-    trend = fit_trend(series.times_s[: len(means)], means / (means.max() or 1.0))
+    trend = fit_trend(series.times_s[: len(means)], means / (means.max() or 1.0), is_traffic=True)
     return trend._replace(level=1.0, above=max(trend.level + trend.above - 1, 0.0)) if trend else None
 
 

@@ -13,13 +13,13 @@ from gxsim.report.capacity.forecast import format_day, urgency_tone
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.util.kernels.trend import MIN_DAYS
+from gxsim.util.kernels.trend import MIN_DAYS, WEEKLY_DAYS
 from gxsim.util.units import human_bytes, listed
 
 # The row label and the event of each kind of limit.
 TEXTS = {
     LimitKind.VOLUME: ("PVC {}", "The PVC {} is full"),
-    LimitKind.NODE_DISK: ("disk of {}", "The disk of {} is full"),
+    LimitKind.NODE_DISK: ("disk of {}", "The disk of {} reaches its eviction threshold"),
     LimitKind.MEMORY: ("memory of {}", "{} runs out of memory"),
     LimitKind.LOAD: ("load on {}", "{} is overloaded"),
     LimitKind.LOAD_N_MINUS_1: ("load on {} at N-1", "With a node down, {} is overloaded"),
@@ -51,8 +51,14 @@ def trend_headline(trends: TrendForecast, start: date | None) -> str:
         return f"{TEXTS[first.kind][1].format(first.object)} {when}."
     if trends.is_undecided:
         return f"The history of {_names(trends.too_short)} is too short for a date."
+    if trends.erratic:
+        return _describe_erratic(trends)
     days = min(trends.horizon_days, *(limit.reach_days for limit in trends.limits))
     return f"No measured trend reaches a limit within {format_day(days, None)}."
+
+
+def _describe_erratic(trends: TrendForecast) -> str:
+    return f"{_names(trends.erratic)} may fill within two weeks; usage varies too much for a date."
 
 
 def _format_range(days: tuple[float, float, float], start: date | None) -> str:
@@ -89,10 +95,12 @@ def _names(limits: list[TrendLimit]) -> str:
 def _facts(trends: TrendForecast) -> Iterator[str]:
     if days := [limit.trend.history_days for limit in trends.reached[:1] or trends.limits if limit.trend]:
         yield f"Fitted to the peaks of {format_day(max(days), None)}. Times count from the last sample."
+    if trends.erratic and (trends.reached or trends.is_undecided):
+        yield _describe_erratic(trends)
 
 
 def _fixes(trends: TrendForecast) -> Iterator[Fix]:
-    for limit in trends.reached:
+    for limit in (*trends.reached, *trends.erratic):
         if limit.cause:
             yield Fix(f"{propose_for_overload(limit.cause)}.")
         elif limit.is_storage:
@@ -107,6 +115,8 @@ def _fixes(trends: TrendForecast) -> Iterator[Fix]:
 def _caveats(trends: TrendForecast) -> Iterator[str]:
     if trends.too_short and (trends.reached or not trends.is_undecided):
         yield f"No date for {_names(trends.too_short)}: the history is too short."
+    if any(limit.cause and limit.trend and not limit.trend.covers_weekly_cycle for limit in trends.limits):
+        yield f"Load growth is hard to tell from the weekly cycle in under {WEEKLY_DAYS} days; use --since 28d."
     kinds = {limit.kind for limit in trends.limits}
     if missing := [noun for kind, noun in STORAGE_NOUNS.items() if kind not in kinds]:
         yield f"Not measured: {listed(missing)}."

@@ -44,7 +44,7 @@ def forecast_answer(result: StorageForecast, first_day: date | None = None) -> A
     if not result.is_trend_first:
         return (
             replace(configured, facts=[*configured.facts, trend_headline(trends, first_day)])
-            if trends.reached
+            if trends.reached or trends.erratic
             else configured
         )
     answer = trend_answer(trends, configured, first_day)

@@ -21,6 +21,7 @@ STEP_DEVIATIONS = 5.0  # median absolute deviations of the daily change, beyond 
 MIN_SPREAD = 0.15  # of the slope, because even steady growth changes
 SLIGHT_SHARE = 0.1  # of the level; a smaller change needs twice the evidence, as a cluster has hundreds of series
 MAX_PEAKS = 400
+WEEKLY_DAYS, WEEKLY_EVIDENCE = 14, 4.0  # In a shorter history, a weekly cycle calls for this many times the evidence.
 
 
 class Trend(NamedTuple):
@@ -50,12 +51,24 @@ class Trend(NamedTuple):
             return 0.0, 0.0, 0.0
         if not self.is_growing:
             return math.inf, math.inf, math.inf
-        (slow, usual, fast), left = self.per_day, limit - self.level
-        return max(left - self.above, 0.0) / fast, left / usual, left / slow if slow > 0 else math.inf
+        (slow, usual, _), left = self.per_day, limit - self.level
+        return self.days_below(limit), left / usual, left / slow if slow > 0 else math.inf
+
+    def days_below(self, limit: float) -> float:
+        """Return for how long the whole range stays below *limit*, also if growth does not stand out from the noise."""
+        left, fast = limit - self.range_after(0)[1], self.per_day[2]
+        return max(left, 0.0) / fast if fast > 0 else math.inf
+
+    @property
+    def covers_weekly_cycle(self) -> bool:
+        return self.history_days >= WEEKLY_DAYS - SLACK_DAYS
 
 
-def fit_trend(times_s: ArrayLike, values: ArrayLike) -> Trend | None:
-    """Fit the finite *values* at increasing *times_s*. Return None if the history is too short."""
+def fit_trend(times_s: ArrayLike, values: ArrayLike, *, is_traffic: bool = False) -> Trend | None:
+    """Fit the finite *values* at increasing *times_s*. Return None if the history is too short.
+
+    If the series *is_traffic*, it does not accumulate: a few rising days may be the weekly cycle, or just busy days.
+    """
     times, levels = np.asarray(times_s, float), np.array(values, float)
     if len(times) < MIN_DAYS:
         return None
@@ -78,9 +91,10 @@ def fit_trend(times_s: ArrayLike, values: ArrayLike) -> Trend | None:
         return _fit_teeth(trend, days, levels, drops)
     # A few peaks may line up by chance. They are no more exact than one sample is beside its neighbours.
     jitter = float(np.median(np.abs(np.diff(changes)))) / 2
-    trend = _fit_peaks(trend, peak_days, peaks, jitter)
+    evidence = WEEKLY_EVIDENCE if is_traffic and not trend.covers_weekly_cycle else 1.0
+    trend = _fit_peaks(trend, peak_days, peaks, jitter, evidence)
     slow, usual, fast = trend.per_day
-    if (recent := _find_recent_surge(days, levels, peak_days, peaks)) > STEP_DEVIATIONS * jitter:
+    if not is_traffic and (recent := _find_recent_surge(days, levels, peak_days, peaks)) > STEP_DEVIATIONS * jitter:
         usual, fast = max(usual, recent), max(fast, (1 + MIN_SPREAD) * recent)
     if is_reset:  # It may be the first tooth of a sawtooth.
         slow = min(slow, 0.0)
@@ -128,8 +142,11 @@ def _step_threshold(rates: Values) -> float:
     return float(max(STEP_DEVIATIONS * np.median(np.abs(rates - usual)), 2 * abs(usual)))
 
 
-def _fit_peaks(trend: Trend, days: Values, peaks: Values, jitter: float) -> Trend:
-    """Fit the *peaks* of regular periods. Steps that recur, such as weekly imports, are part of the trend."""
+def _fit_peaks(trend: Trend, days: Values, peaks: Values, jitter: float, evidence: float) -> Trend:
+    """Fit the *peaks* of regular periods. Steps that recur, such as weekly imports, are part of the trend.
+
+    A slope is probable if it exceeds *evidence* times its margin of error.
+    """
     gaps = np.diff(days)
     rates = np.diff(peaks) / gaps
     typical = rates if len(rates) > 2 else rates[[np.abs(rates).argmin()]]
@@ -150,7 +167,7 @@ def _fit_peaks(trend: Trend, days: Values, peaks: Values, jitter: float) -> Tren
     halves = [_median_slope(days[half], smooth[half]) for half in (slice(count // 2 + 1), slice(count // 2, None))]
     has_settled = count > 4 and np.ptp(smooth[count // 2 :]) < 0.05 * np.ptp(smooth)  # as a cache does once it is warm
     is_slight = abs(slope) * trend.history_days < SLIGHT_SHARE * abs(trend.level)
-    noise = (2 * error if is_slight else error) + 1e-9 * abs(trend.level)
+    noise = max(evidence, 2 if is_slight else 1) * error + 1e-9 * abs(trend.level)
     usual = slope if abs(slope) > noise and not has_settled else 0.0
     return trend._replace(
         per_day=(min(slope - spread, *halves, usual), usual, max(slope + spread, *halves, usual)),

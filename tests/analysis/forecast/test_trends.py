@@ -90,3 +90,36 @@ def test_a_small_growing_workload_is_not_hidden_by_a_large_one(tmp_path):
     usage = usage_csv(7, web_0=growing, web_1=growing, big_0=lambda day: (3000, 100))
     days = dates(forecast(load_cluster(tmp_path, *objects, usage=usage, cpu="32")))
     assert days == pytest.approx({("load-n-1", "shop/web"): 10, ("load", "shop/web"): 60}, rel=0.05)
+
+
+def daily_series(metric, levels_gib, **labels):
+    values = [[END_S + 86_400 * day, str(gib * GI)] for day, gib in enumerate(levels_gib, 1 - len(levels_gib))]
+    return {"metric": {"__name__": metric, **labels}, "values": values}
+
+
+def filling(case):
+    return [finding.object for finding in gxsim.check(case).all_findings if finding.rule == "disk-full"]
+
+
+@pytest.mark.parametrize(("base_gib", "warns"), [(93, True), (20, False)])
+def test_fluctuation_near_the_limit_is_not_ok(tmp_path, base_gib, warns):
+    levels = [base_gib + extra for extra in (0, 3, 2, 1, 4, 3, 1, 4, 3, 2)]
+    used = daily_series("kubelet_volume_stats_used_bytes", levels, namespace="shop", persistentvolumeclaim="data-db-0")
+    case = load_cluster(tmp_path, *database("a1"), usage=answer(used))
+    result = forecast(case)
+    assert (result.verdict, dates(result)) == (Verdict.WARNING if warns else Verdict.OK, {})
+    assert result.trends.limits[0].reach_days < 400
+    assert filling(case) == ["shop/data-db-0"] * warns
+
+
+def test_a_node_disk_is_limited_by_its_eviction_threshold(tmp_path):
+    usage = answer(
+        daily_series("node_filesystem_size_bytes", [100] * 7, node="a1", mountpoint="/"),
+        daily_series("node_filesystem_avail_bytes", range(26, 19, -1), node="a1", mountpoint="/"),
+    )
+    model = document("Model", "kubelet", kubelet={"nodefsAvailable": 0.1})
+    case = load_cluster(tmp_path, *database("a1"), model, usage=usage)
+    result = forecast(case)
+    assert dates(result) == {("node", "a1"): pytest.approx(10)}
+    assert pytest.approx(20) in [row["p50_full_days"] for row in result.tables["disks"].rows()]
+    assert filling(case) == ["a1"]

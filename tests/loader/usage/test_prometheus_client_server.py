@@ -155,7 +155,7 @@ def test_pvcs_and_node_disks_are_forecast_without_a_model(prometheus, tmp_path):
     case = gxsim.cluster(written(tmp_path, [*cluster(), *database("a")]), prometheus=prometheus).case
     reached = gxsim.forecast(case, paths=100, horizon_days=60).trends.reached
     days = {str(limit.object): limit.days[1] for limit in reached}
-    assert days == pytest.approx({"shop/data-db-0": 2, "a": 10, "b": 30}, rel=0.02)
+    assert days == pytest.approx({"shop/data-db-0": 2, "a": 7.5, "b": 27.5}, rel=0.02)  # Eviction leaves 2.5Gi free.
     assert [f.object for f in gxsim.check(case).all_findings if f.rule == "disk-full"] == ["shop/data-db-0", "a"]
 
 

@@ -80,3 +80,19 @@ def test_the_range_holds_for_most_random_walks():
         low, high = fit_trend(times_s[: 14 * 24], values[: 14 * 24]).range_after(7)
         held += low <= values[-24:].max() <= high
     assert held >= 40
+
+
+@pytest.mark.parametrize(
+    ("peaks", "grows"),
+    [
+        ([60, 62, 80, 92, 100, 104, 103], False),
+        ([100, 101, 99, 100, 101, 120, 140], False),
+        ([100, 105, 111, 115, 120, 126, 130], True),
+    ],
+    ids=["Saturday to Friday", "two busy days", "steady"],
+)
+def test_a_week_of_traffic_grows_only_if_it_rises_steadily(peaks, grows):
+    days = np.arange(7 * 48) / 48
+    values = np.repeat(peaks, 48) * np.sin(np.pi * days) ** 2
+    assert fit_trend(days * DAY_S, values).is_growing
+    assert fit_trend(days * DAY_S, values, is_traffic=True).is_growing == grows

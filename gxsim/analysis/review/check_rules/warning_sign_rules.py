@@ -29,7 +29,6 @@ OOM_KILLED, FLAPPING, DISK_FULL = "oom-killed", "flapping", "disk-full"
 NAMES = OOM_KILLED, MEMORY_LIMIT, FLAPPING, HPA_AT_MAX, DISK_FULL
 
 RECENT_S = 24 * 3600.0
-FULL_WITHIN_DAYS = 14
 MIN_RESTARTS = 5
 START_UP_S = 15 * 60.0  # new pods often restart until their dependencies are up
 SETTLED_INTERVALS = 3  # a pod has settled once it has run for this many of its mean intervals between restarts
@@ -52,22 +51,26 @@ def warning_sign_findings(inspection: Inspection) -> Iterator[Finding]:
         )
         yield from map(inspection.with_cause_location, filter(None, findings))
     if inspection.cluster.measured.volumes or inspection.cluster.measured.node_disks:
-        yield from map(inspection.with_cause_location, _filling_disks(state))
+        yield from map(inspection.with_cause_location, _filling_disks(inspection))
 
 
-def _filling_disks(state: ClusterState) -> Iterator[Finding]:
+def _filling_disks(inspection: Inspection) -> Iterator[Finding]:
     """Warn of the PVCs and node disks that may fill soon, or are nearly full without a history that says otherwise."""
-    from gxsim.analysis.forecast.trends import LimitKind, find_storage_limits  # start-up time
+    from gxsim.analysis.forecast.trends import FULL_WITHIN_DAYS, LimitKind, find_storage_limits  # start-up time
 
-    for limit in find_storage_limits(state):
-        (earliest_days, days, _), share = limit.days, limit.level / limit.limit
+    for limit in find_storage_limits(inspection.state, inspection.side.placed.case.model):
+        (earliest_days, days, _), size_bytes = limit.days, limit.limit + limit.reserved_bytes
+        share, full = limit.level / size_bytes, "at its eviction threshold" if limit.reserved_bytes else "full"
         noun = "PVC" if limit.kind is LimitKind.VOLUME else "disk"
-        why = f"{human_bytes(limit.level)} of {human_bytes(limit.limit)} used"
+        why = f"{human_bytes(limit.level)} of {human_bytes(size_bytes)} used"
         if not days:
-            text = f"{noun} is full"
+            text = f"{noun} is {full}"
         elif limit.trend and earliest_days <= FULL_WITHIN_DAYS and days <= 2 * FULL_WITHIN_DAYS:
             when = counted(round(days), "day") if days >= 2 else counted(math.ceil(24 * days), "hour")
-            text, why = f"{noun} is full in about {when}", f"{why}, growing {human_bytes(limit.trend.per_day[1])} a day"
+            text = f"{noun} is {full} in about {when}"
+            why += f", growing {human_bytes(limit.trend.per_day[1])} a day"
+        elif limit.is_erratic:
+            text, why = f"{noun} may be {full} within two weeks", f"{why}; usage varies too much for a date"
         elif limit.trend is None and share >= NEAR_LIMIT:
             text, why = f"{noun} is {math.floor(100 * share)}% full", f"{why}; the history is too short for a date"
         else:
