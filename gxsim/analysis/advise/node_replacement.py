@@ -10,20 +10,13 @@ from gxsim.analysis.drain.drain_run import find_drain_blockers
 from gxsim.analysis.drain.node_removal import MAX_SIMULATED_DRAINS, describe_removal_caveats
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import describe_drain_side_effect
-from gxsim.analysis.placement.cost import summarise_cost
+from gxsim.analysis.placement.cost import is_spot_at_list_price, summarise_cost
 from gxsim.analysis.size.future_pods import FuturePods
 from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.loader.nodes.prices import checked_price, format_money
 from gxsim.model.k8s.node import ARCH, Node
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted, listed
-
-# Spot labels of EKS, Karpenter and AKS. Their value is "spot", in upper or lower case.
-SPOT_LABELS = (
-    "eks.amazonaws.com/capacityType",
-    "karpenter.sh/capacity-type",
-    "kubernetes.azure.com/scalesetpriority",
-)
 
 
 class NodeReplacement:
@@ -94,8 +87,7 @@ class NodeReplacement:
         old_archs, new_archs = ({node.labels.get(ARCH, "") for node in nodes} - {""} for nodes in (self.old, self.new))
         if new_archs and old_archs - new_archs:
             yield f"all images must be built for {listed(sorted(new_archs))}"
-        spot_prices = (checked_price(node) for node in self.old if _is_spot(node))
-        if spot := sum(bool(price and price.listed) for price in spot_prices):
+        if spot := sum(map(is_spot_at_list_price, self.old)):
             yield f"the saving may be smaller: {counted(spot, 'Spot node')} counted at the on-demand price"
 
     def explain_unknown_saving(self) -> str:
@@ -125,7 +117,3 @@ def _daemon_sets(state: ClusterState, nodes: Sequence[Node]) -> set[str]:
     rows = {state.node_index[node.name] for node in nodes}
     pods = (pod for pod in state.pod_active.nonzero()[0].tolist() if state.pod_node[pod] in rows)
     return {pod_workload_key(state, pod) for pod in pods if pod_workload_kind(state, pod) == "DaemonSet"}
-
-
-def _is_spot(node: Node) -> bool:
-    return node.is_spot or any(node.labels.get(key, "").lower() == "spot" for key in SPOT_LABELS)
