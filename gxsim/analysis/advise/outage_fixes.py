@@ -31,8 +31,10 @@ from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
 
 
 def list_background_pauses(plan: Plan) -> frozenset[str]:
-    """Return the names of the background software that no failure does more to than pause it."""
-    felt = {advice.subject for advice in plan.advice if advice.impact_class is not ImpactClass.BACKGROUND}
+    """Return the names of the background software that failures only pause, and that misses no target."""
+    felt = {
+        advice.subject for advice in plan.advice if advice.goal or advice.impact_class is not ImpactClass.BACKGROUND
+    }
     return frozenset(_display_name(advice.subject) for advice in plan.advice if advice.subject not in felt)
 
 

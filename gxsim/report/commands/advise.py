@@ -34,22 +34,16 @@ def advise_answer(result: Improvements, *, input_options: Sequence[str] = ()) ->
     *input_options* are the CLI words that load the input, such as ``-f DIR``. If they are given, each fix includes a
     command that simulates it.
     """
-    all_gains = list(result.gains.typed_rows())
-    pauses = [gain for gain in all_gains if result.outages and _is_pause(gain, result)]
-    gains = [gain for gain in all_gains if gain not in pauses]
+    gains = list(result.gains.typed_rows())
     return Answer(
         verdict=result.verdict,
         headline=_headline(result, gains),
-        table=_change_grid(gains, "Changes by benefit"),
-        facts=list(_facts(result, pauses)),
+        table=_change_grid(gains),
+        facts=list(_facts(result)),
         fixes=[_fix(gain, input_options) for gain in gains],
         next_command=["advise", "--out", "fixes"] if result.patches else (),
         caveats=list(_caveats(result)),
-        details=lambda: [
-            _change_grid(pauses, "Changes for background workloads"),
-            _outage_grid(all_gains),
-            _rejected_grid(result),
-        ],
+        details=lambda: [_outage_grid(gains), _rejected_grid(result)],
         document=lambda: tables_document(
             "AdviseResult",
             result.tables.values(),
@@ -64,11 +58,6 @@ def advise_answer(result: Improvements, *, input_options: Sequence[str] = ()) ->
         cluster_wide_parts="headroom, nodes and side effects",
         has_own_rows=True,
     )
-
-
-def _is_pause(gain: Row, result: Improvements) -> bool:
-    """Return True if the change *gain* helps only background software."""
-    return gain["goal"] == OUTAGE and result.background.issuperset((gain["object"], *gain["also_helps"]))
 
 
 def _headline(result: Improvements, gains: Sequence[Row]) -> str:
@@ -97,7 +86,7 @@ def _outages_without_fix(result: Improvements) -> list[str]:
     )
 
 
-def _change_grid(gains: Sequence[Row], title: str) -> Grid:
+def _change_grid(gains: Sequence[Row]) -> Grid:
     targets = [shorten(_target(gain), MAX_TARGET_WIDTH) for gain in gains]
     benefits = [_benefit(gain) for gain in gains]
     changes = (short_instruction(gain["change"]) if gain["goal"] == OUTAGE else gain["change"] for gain in gains)
@@ -106,7 +95,7 @@ def _change_grid(gains: Sequence[Row], title: str) -> Grid:
         for target, change, benefit in zip(targets, changes, benefits, strict=True)
     )
     columns = (Heading("Target"), Heading("Change"), Heading("Benefit"))
-    return Grid(name=GAINS.name, title=title, columns=columns, rows=rows)
+    return Grid(name=GAINS.name, title="Changes by benefit", columns=columns, rows=rows)
 
 
 def _target(gain: Row) -> str:
@@ -151,11 +140,11 @@ def _fix(gain: Row, input_options: Sequence[str]) -> Fix:
     return Fix(" ".join(map(as_sentence, clauses)), [command] if input_options else [])
 
 
-def _facts(result: Improvements, pauses: Sequence[Row]) -> Iterator[str]:
+def _facts(result: Improvements) -> Iterator[str]:
     if (unfixed := _outages_without_fix(result)) and len(result.gains):
         yield f"No fix yet for {counted(len(unfixed), 'outage')}: {listed([*map(name_in, unfixed)], 2)}."
-    if pauses:
-        yield f"Only paused (background), with a fix under -v: {listed([*map(_target, pauses)], 2)}."
+    if result.background and result.outages:
+        yield f"Only paused (background): {listed(sorted(map(name_in, result.background)), 2)}."
     if checked := [gain["checked"] for gain in result.gains.rows() if gain["goal"] == PRICE]:
         yield f"The best saving adds no outage or overload in {checked[0]}."
     if result.is_by_usage and result.too_low:

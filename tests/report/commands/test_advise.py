@@ -8,6 +8,7 @@ from gxsim.report.render import render
 from tests.support import builders as k8s
 from tests.support.answers import assert_transcript, screen
 from tests.support.cases.remediation import pinned_app, written
+from tests.support.suites import suite
 
 
 @pytest.mark.parametrize(("name", "replicas"), [("advise-fixes", 1), ("advise-nothing", 2)])
@@ -30,11 +31,11 @@ def test_failures_that_were_not_simulated_leave_the_verdict_unknown(tmp_path):
 
 
 @pytest.mark.slow
-def test_background_software_is_left_to_the_details_while_users_have_outages(tmp_path):
+@pytest.mark.parametrize(("targets", "fixed"), [([], ["web"]), (["unavailable(default/sync) < 2m"], ["sync", "web"])])
+def test_background_software_is_fixed_only_if_it_misses_a_target(tmp_path, targets, fixed):
     background = {"annotations": {"gxsim/impact-class": "background"}}
     apps = [k8s.deployment("web", 1), k8s.deployment("sync", 1, metadata=background)]
-    result = gxsim.advise(k8s.write_yaml(tmp_path / "apps.yaml", apps), node_shapes="count=2,cpu=4,memory=8Gi")
-    assert "default/sync" in result.gains.columns["workload"]
-    answer = render(result)
-    assert [cells[0].text for cells in answer.table.rows] == ["web"]
-    assert [cells[0].text for cells in answer.details()[0].rows] == ["sync"]
+    path = k8s.write_yaml(tmp_path / "apps.yaml", [*apps, *map(suite, targets)])
+    result = gxsim.advise(path, node_shapes="count=2,cpu=4,memory=8Gi")
+    assert sorted(cells[0].text for cells in render(result).table.rows) == fixed
+    assert result.background == (set() if targets else {"default/sync"})
