@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.analysis.advise.cost_changes import find_similar_machine_types, try_cost_changes, worker_nodes
-from gxsim.analysis.advise.outage_fixes import list_background_pauses, list_outage_trials
+from gxsim.analysis.advise.outage_fixes import list_background_pauses, list_outage_trials, list_settled_outages
 from gxsim.analysis.advise.request_changes import try_lower_requests
 from gxsim.analysis.advise.trials import GAINS, HEADROOM, NO_ADVICE, OUTAGE, PRICE, NoAdvice, Recommendation, Trial
 from gxsim.analysis.core.arguments import check_namespace
@@ -63,6 +63,8 @@ class Improvements(CommandResult):
         The nodes that are not Ready.
     background
         The background software that failures only pause.
+    settled
+        What failures take down only as far as a Suite in the input allows.
     patches
         The patches for the changes that edit a manifest.
     plan
@@ -84,16 +86,17 @@ class Improvements(CommandResult):
     price_dates: tuple[str, ...]
     unready: tuple[str, ...]
     background: frozenset[str] = frozenset()
+    settled: frozenset[str] = frozenset()
     patches: tuple[Patch, ...] = ()
     plan: Plan | None = field(default=None, repr=False, compare=False)
 
     @property
     def outages(self) -> list[str]:
-        """The names of all that a failure takes down, with or without a fix, except ``background`` software."""
+        """The names of all that a failure takes down, with or without a fix, except ``background`` and ``settled``."""
         fixed = (gain for gain in self.gains.rows() if gain["goal"] == OUTAGE)
         names = [name for gain in fixed for name in (gain["object"], *gain["also_helps"])]
         names += (trial["object"] for trial in self.no_advice.rows() if trial["goal"] == OUTAGE)
-        return [name for name in dict.fromkeys(names) if name not in self.background]
+        return [name for name in dict.fromkeys(names) if name not in self.background | self.settled]
 
     @property
     def verdict(self) -> Verdict:
@@ -168,7 +171,9 @@ def advise(
     check_namespace(case, namespace)
     original = Revision.first(case)
     state = original.start.state
-    before = Outcomes(original.start, most=most)
+    suite = resolve_suite(case)
+    verifier = SavingsVerifier(case, suite)
+    before = Outcomes(original.start, suite, most=most)
     offered = as_list(shapes) or find_similar_machine_types(state, worker_nodes(original))
     pools, notes = build_pools(offered, case.cluster, needs_zones=False) if offered else ([], [])
     with step(SIMULATE, "node and zone failures"):
@@ -177,7 +182,6 @@ def advise(
     plan = plan_failures(scope, simulates_decisions=True, most=tries or None)
     tries = tries or max(1, WorkBudget(SWEEP_WORK).count_runs(max(1, scope.work), MAX_TRIES))
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
-    verifier = SavingsVerifier(case, resolve_suite(case))
     trials = [
         *list_outage_trials(plan, scope),
         *(try_lower_requests(verifier, original, requests, tries=tries) if usage else ()),
@@ -201,6 +205,7 @@ def advise(
         shapes=tuple(offered),
         price_dates=tuple(sorted({price.listed for price in prices if price} - {""})),
         background=list_background_pauses(plan),
+        settled=list_settled_outages(plan) if suite else frozenset(),
         unready=tuple(node.name for node in state.nodes if not node.ready),
         patches=(
             *plan.patches,

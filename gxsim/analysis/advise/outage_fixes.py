@@ -38,6 +38,13 @@ def list_background_pauses(plan: Plan) -> frozenset[str]:
     return frozenset(_display_name(advice.subject) for advice in plan.advice if advice.subject not in felt)
 
 
+def list_settled_outages(plan: Plan) -> frozenset[str]:
+    """Return the names, other than of background software, whose outages all meet their targets or are accepted."""
+    names = frozenset(_display_name(advice.subject) for advice in plan.advice)
+    unsettled = {_display_name(advice.subject) for advice in plan.advice if not advice.is_left_alone}
+    return names - unsettled - list_background_pauses(plan)
+
+
 def list_outage_trials(plan: Plan, scope: AllFailures) -> Iterator[Trial]:
     """Yield a recommendation for each set of fixes in *plan*, and the reason for each outage that remains."""
     baseline = scope.before.baseline

@@ -67,6 +67,8 @@ def _headline(result: Improvements, gains: Sequence[Row]) -> str:
             parts.append(f"{count if parts else counted(count, 'change')} {plural(count, *verbs)}")
     if parts and result.outages:
         return f"Single failures cause {counted(len(result.outages), 'outage')}; {listed(parts)}."
+    if result.settled and not result.outages:
+        return "; ".join(["The suite allows the outages of single failures", *([listed(parts)] if parts else [])]) + "."
     if result.background and not result.outages:
         return "; ".join(["Single failures only pause background workloads", *([listed(parts)] if parts else [])]) + "."
     if parts:
@@ -81,7 +83,7 @@ def _outages_without_fix(result: Improvements) -> list[str]:
         dict.fromkeys(
             item["object"]
             for item in result.no_advice.rows()
-            if item["goal"] == OUTAGE and item["object"] not in result.background
+            if item["goal"] == OUTAGE and item["object"] not in result.background | result.settled
         )
     )
 

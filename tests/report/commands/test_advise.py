@@ -39,3 +39,10 @@ def test_background_software_is_fixed_only_if_it_misses_a_target(tmp_path, targe
     result = gxsim.advise(path, node_shapes="count=2,cpu=4,memory=8Gi")
     assert sorted(cells[0].text for cells in render(result).table.rows) == fixed
     assert result.background == (set() if targets else {"default/sync"})
+
+
+@pytest.mark.slow
+def test_an_outage_within_its_target_needs_no_fix():
+    objects = [k8s.deployment("web", 1), suite("unavailable(default/web) < 10m")]
+    result = gxsim.advise(objects, node_shapes="count=2,cpu=4,memory=8Gi")
+    assert (result.settled, len(result.gains), render(result).verdict) == ({"default/web"}, 0, Verdict.WARNING)
