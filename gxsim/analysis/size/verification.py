@@ -13,6 +13,7 @@ from typing import NamedTuple
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.core.case import with_settled_hpas, without_autoscaling
 from gxsim.analysis.core.failures import MAX_WARM_UP_S, Failure, zone_failures
+from gxsim.analysis.core.input_summary import summarise_input
 from gxsim.analysis.core.replay_case import ReplayPeriod, choose_replay_period, prepare_replay
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
@@ -22,9 +23,10 @@ from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
 from gxsim.analysis.outage.impact import Effect, Impact
 from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
 from gxsim.analysis.outage.out_of_memory import detect_out_of_memory
 from gxsim.analysis.outage.overloads import overload_impacts
-from gxsim.analysis.targets.assessment import needs_run
+from gxsim.analysis.targets.assessment import judge_disks, needs_run
 from gxsim.analysis.targets.judge import Judge, Judgement, Status, disruption_of
 from gxsim.analysis.targets.suite import Suite
 from gxsim.errors import ScenarioError
@@ -252,7 +254,19 @@ class CheckedCluster:
         run = ObservedRun(self.peak, self._sweep.baseline, 0.0)
         overloads = overload_impacts(run.case, run.timeline, self._sweep.begin_s)
         counted = [replace(impact, is_preexisting=False) for impact in overloads]
-        return self._check_impacts(Situation.PEAK, [*counted, *detect_out_of_memory(run)])
+        judgements = self.judge.judge([*counted, *detect_out_of_memory(run)], None)
+        return Check(Situation.PEAK, [*_find_violations(Situation.PEAK, [*judgements, *self._judge_baseline()])])
+
+    def _judge_baseline(self) -> Iterator[Judgement]:
+        """Judge the targets that need no simulated failure: on lost writes, and on what is down already."""
+        if not self._suite.has_targets:
+            return
+        sweep, summary = self._sweep, summarise_input(self.peak.case, self.peak.state)
+        outages = sweep.find_outages(sweep.baseline, include_preexisting=True)
+        down = [*find_ongoing_outages(sweep, outages, summary).values(), *find_down_workloads(sweep, outages)]
+        yield from (judgement for judgement in self.judge.judge(down, Disruption.NODE) if judgement.target)
+        for disk in judge_disks(self.judge):
+            yield from disk.judgements
 
     @cached_property
     def _in_upgrade(self) -> Check:
@@ -270,7 +284,7 @@ class CheckedCluster:
 
         case = replace(self.case, scenario=replace(self.case.scenario, faults=(), expect=()))
         result = replay(prepare_replay(case, self._period))
-        check = self._check_impacts(Situation.REPLAY, result.impacts)
+        check = Check(Situation.REPLAY, [*_find_violations(Situation.REPLAY, self.judge.judge(result.impacts, None))])
         if workloads := sorted({gap["workload"] for gap in result.tables["usage_gaps"].rows()}):
             return check._replace(doubt=Doubt.USAGE_GAPS, doubted=workloads)
         replicas = {workload.full_key: workload.replicas for workload in case.cluster.workloads}
@@ -278,9 +292,6 @@ class CheckedCluster:
         if hpas := sorted(growable.intersection(result.unfollowed_hpas)):
             return check._replace(doubt=Doubt.UNFOLLOWED_HPAS, doubted=hpas)
         return check
-
-    def _check_impacts(self, situation: Situation, impacts: Iterable[Impact]) -> Check:
-        return Check(situation, [*_find_violations(situation, self.judge.judge(impacts, None))])
 
 
 def _find_violations(situation: Situation, judgements: Iterable[Judgement], failure: str = "") -> Iterator[Violation]:

@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import cached_property, partial
@@ -29,8 +29,8 @@ from gxsim.analysis.outage.damage import (
     sort_worst_first,
 )
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE, find_impacts, outage_impacts
-from gxsim.analysis.outage.impact import Impact, is_behind_proxy
+from gxsim.analysis.outage.impact import is_behind_proxy
+from gxsim.analysis.outage.ongoing_outages import find_down_workloads, find_ongoing_outages
 from gxsim.analysis.outage.service_impact import scored_services
 from gxsim.analysis.placement.restart_tables import (
     build_not_restartable_table,
@@ -71,7 +71,7 @@ from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.denied_dependencies import find_initial_denials
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE
+from gxsim.simulation.dependencies.graph import GROUP, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy
@@ -372,12 +372,12 @@ def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> S
     down = [outage for outage in outages if outage.start_s == sweep.begin_s]
     unstable = {outage.name for outage in outages if outage.kind == OutageKind.SERVICE}
     groups = (*quorum_tolerance(state, case.model), *unconfigured_store_names(state, case.model))
-    down_now = _find_ongoing_outages(sweep, everywhere, summary)
+    down_now = find_ongoing_outages(sweep, everywhere, summary)
     hosts = list(filter(is_behind_proxy, down_now.values()))
     return Survival(
         assessment=Assessment(judge, ()),
         down_now=down_now,
-        workloads_down_now=_find_down_workloads(sweep, everywhere),
+        workloads_down_now=find_down_workloads(sweep, everywhere),
         matrix=SURVIVAL.table(()),
         asked={},
         possible={},
@@ -413,30 +413,6 @@ def _with_restart_checks(survival: Survival, sweep: FailureSweep) -> Survival:
         never_replaced=find_irreplaceable_workloads(case, state, restarts, namespace),
         not_restartable=build_not_restartable_table(case, state, restarts, namespace),
     )
-
-
-def _find_ongoing_outages(sweep: FailureSweep, outages: Iterable[Outage], summary: InputSummary) -> dict[str, Impact]:
-    """Return the baseline's *outages* that are under way when failures begin, named as in ``already_down``."""
-    down = (outage for outage in outages if outage.start_s == sweep.begin_s)
-    ongoing = {}
-    for impact in find_impacts(outage_impacts(down, sweep.baseline), sweep.classifier, sweep.namespace):
-        incident = replace(impact, is_preexisting=True, is_incident=True)
-        if is_behind_proxy(impact):
-            ongoing[impact.object.name] = incident
-        elif impact.vertex == CONTROL_PLANE:
-            ongoing["control plane"] = incident
-        elif impact.object.kind in (SERVICE, GROUP) and summary.services.get(impact.name) not in WITHOUT_OUTAGE:
-            ongoing[impact.name] = incident
-    return ongoing
-
-
-def _find_down_workloads(sweep: FailureSweep, outages: Iterable[Outage]) -> tuple[Impact, ...]:
-    """Return the baseline's permanent *outages* of workloads that have no Service and no ready pod."""
-    down = (
-        outage for outage in outages if outage.kind is OutageKind.WORKLOAD and outage.is_direct and outage.is_permanent
-    )
-    impacts = find_impacts(outage_impacts(down, sweep.baseline), sweep.classifier, sweep.namespace)
-    return tuple(replace(impact, is_preexisting=True, is_incident=True) for impact in impacts)
 
 
 def _explain_down_quorums(baseline: Health, down: Sequence[Outage]) -> Iterator[tuple[str, str]]:

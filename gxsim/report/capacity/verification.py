@@ -51,7 +51,8 @@ def verification_facts(verification: Verification | None) -> Iterator[str]:
     if verification is None or verification.added or verification.checks[-1].error:
         return
     names = sorted({violation.impact.name for check in verification.checks for violation in check.violations})
-    yield f"No {'new ' if names else ''}outage or overload in {verification.scope}."
+    allowance = " beyond the targets" if verification.has_targets else ""
+    yield f"No {'new ' if names else ''}outage or overload{allowance} in {verification.scope}."
     if verification.has_targets and verification.verdict is Verdict.OK:
         yield "All recovery targets hold."
     if names:

@@ -182,6 +182,12 @@ def test_a_suite_judges_the_loss_of_each_disk(objects, statuses):
     assert data_statuses(gxsim.lose(objects, "a", suite=TARGET, advise=False)) == statuses
 
 
+@pytest.mark.slow
+def test_size_reports_a_missed_data_target():
+    verification = gxsim.size(cluster(backups=[DUMP]), suite=TARGET).verification
+    assert verification.names_with(Status.VIOLATED) == ["default/db"]
+
+
 def test_disks_are_judged_only_under_a_data_target():
     assert data_statuses(gxsim.lose(cluster(backups=[DUMP]), "a", max_downtime="2m", advise=False)) == set()
 

@@ -12,6 +12,7 @@ from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.run.replay import replay
 from gxsim.analysis.size import verification
 from gxsim.analysis.size.verification import Doubt
+from gxsim.analysis.targets.judge import Status
 from tests.support import sampling
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import container, deployment, hpa, live, node, pdb, snapshot
@@ -84,6 +85,16 @@ def test_a_target_that_is_missed_today_is_not_called_ok(tmp_path):
     case = load_cluster(tmp_path, *web(100, on=NODES[:1]), nodes=NODES[:3])
     result = gxsim.size(case, max_downtime="1m")
     assert (len(removed(result)), result.verdict) == (1, Verdict.AT_RISK)
+
+
+@pytest.mark.slow
+def test_a_service_that_is_down_already_misses_its_target(tmp_path):
+    objects = web(100, on=NODES[:2])
+    crashing = {"name": "main", "ready": False, "restartCount": 9, "state": {"waiting": {"reason": "CrashLoopBackOff"}}}
+    for pod in (obj for obj in objects if obj["kind"] == "Pod"):
+        pod["status"] |= {"conditions": [{"type": "Ready", "status": "False"}], "containerStatuses": [crashing]}
+    result = gxsim.size(load_cluster(tmp_path, *objects, nodes=NODES[:2]), max_downtime="10m")
+    assert result.verification.names_with(Status.VIOLATED) == ["shop/web"]
 
 
 @pytest.mark.slow
