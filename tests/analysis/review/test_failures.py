@@ -180,3 +180,24 @@ def test_a_larger_pod_preempts_the_last_replica_of_another_team(losses, padding)
         etl["spec"]["strategy"] = {"type": "Recreate"}
     found = losses([old], [new], share)["cart"]
     assert (found["after"], found["severity"]) == ("until repaired", "error")
+
+
+def two_zones(*cpus):
+    """Return two nodes in zone a, and nodes with the given CPUs in zone b."""
+    return [node(number, cpu, **{ZONE: "ab"[number > 1]}) for number, cpu in enumerate((16, 16, *cpus))]
+
+
+@pytest.mark.usefixtures("any_size")
+def test_pods_that_each_fit_after_a_zone_failure_no_longer_fit_together(losses):
+    share = [*two_zones(5), *served("cart", 1, "2"), *served("web", 1, "2")]
+    old, new = ([deployment("own", 1, cpu, **on(2))] for cpu in ("500m", "2"))
+    [finding] = losses(old, new, share).values()
+    assert (finding["rule"], finding["after"], finding["severity"]) == ("zone-loss", "until repaired", "error")
+
+
+@pytest.mark.usefixtures("any_size")
+def test_a_larger_request_that_still_fits_after_a_zone_failure_is_decided(tmp_path):
+    for name, cpu in (("old", "500m"), ("new", "600m")):
+        objects = [*two_zones(5), *served("cart", 1, "2"), *served("web", 3, cpu)]
+        (tmp_path / f"{name}.yaml").write_text("\n---\n".join(map(json.dumps, objects)))
+    assert gxsim.diff(tmp_path / "old.yaml", tmp_path / "new.yaml").verdict == "warning"

@@ -3,7 +3,6 @@
 The restart is the baseline. Damage that it causes too is not blamed on the change.
 """
 
-from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import asdict, dataclass, fields, replace
 from functools import cached_property
@@ -28,12 +27,13 @@ from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.review.base.edits import ObjectEdit, ObjectEdits, at_path
 from gxsim.analysis.review.base.failure_causes import measure_causes
 from gxsim.analysis.review.base.selectable_pods import SelectablePods
+from gxsim.analysis.review.base.shortfalls import Shortfall, find_shortfalls
 from gxsim.analysis.review.findings import Key
 from gxsim.analysis.review.source.sides import ChangeInputs
 from gxsim.kube.apiserver.pod_references import find_absent_references, is_missing
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.state import NO_OWNER, PENDING, Owner, pod_top_owner, pod_top_owners
+from gxsim.kube.state import NO_OWNER, PENDING, Owner, pod_top_owners
 from gxsim.loader.apply.immutable_fields import RejectedUpdate, find_left_out_objects, find_rejected_updates
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.objects.precedence import identity_of
@@ -73,7 +73,7 @@ class ClusterView:
         top_level_owners = (owner for owner in self.state.owners if owner.parent == NO_OWNER and not owner.deleted)
         self.workloads: dict[Key, Owner] = {owner.full_key: owner for owner in top_level_owners}
         self.pending: dict[Nodes, int] = {}
-        self._pending_workloads: dict[Nodes, Counter[Key]] = {}
+        self._shortfalls: dict[Nodes, dict[Key, Shortfall]] = {}
 
     @cached_property
     def classifier(self) -> ImpactClassifier:
@@ -105,15 +105,14 @@ class ClusterView:
         """Reschedule the pods of the failed *nodes* (row indices) on a copy, and record which stay Pending."""
         rescheduling = simulate_rescheduling(self.state, nodes, self.placed.framework.profile)
         self.pending[nodes] = len(rescheduling.pending)
-        owners = (pod_top_owner(rescheduling.state, decision.pod) for decision in rescheduling.pending)
-        self._pending_workloads[nodes] = Counter(self.state.owners[row].full_key for row in owners if row != NO_OWNER)
+        self._shortfalls[nodes] = find_shortfalls(self.state, rescheduling)
         return rescheduling
 
-    def pending_after_failure(self, nodes: Nodes) -> Counter[Key]:
-        """Count the pods of each workload that stay Pending if *nodes* fail."""
-        if nodes not in self._pending_workloads:
+    def shortfalls_after_failure(self, nodes: Nodes) -> Mapping[Key, Shortfall]:
+        """Return the workloads that rescheduling leaves short of pods if *nodes* fail."""
+        if nodes not in self._shortfalls:
             self.fail_nodes(nodes)
-        return self._pending_workloads[nodes]
+        return self._shortfalls[nodes]
 
     @cached_property
     def pods(self) -> dict[Key, list[int]]:

@@ -28,7 +28,7 @@ class Suspicion(IntEnum):
     """The evidence that a change makes a failure worse. Higher values are simulated first."""
 
     NONE = 0  # the failure touches nothing that the change affects
-    NEARBY = 1  # it does, but takes down the same objects as before, which still fit and recover in the same way
+    NEARBY = 1  # it does, but neither the graph nor rescheduling its pods shows more harm than before
     UNDECIDED = 2  # it may overload a workload or take down a new one, or the Model changes
     LONGER_OUTAGE = 3  # an edited workload may recover later, or harm others in ways that the graph does not show
     NEW_OUTAGE = 4  # on the graph, or because replacement pods no longer fit
@@ -87,7 +87,7 @@ class ChangeScope:
         is_leader = failure.key == (NODE, self.leader)
         if is_leader and self._changes_control_plane:
             return Suspicion.NEW_OUTAGE
-        if failure.key in self._tight and is_newly_stranding(change.restarted, change.new, failure.key):
+        if (failure.kind == ZONE or failure.key in self._tight) and self._is_newly_stranding(failure):
             return Suspicion.NEW_OUTAGE
         if not (is_leader or self._usable_nodes[list(nodes)].any()):
             return Suspicion.NONE
@@ -111,7 +111,13 @@ class ChangeScope:
         is_shared = self._affects_all or failure.kind == ZONE or is_leader or failure.name in self._crowded
         if is_shared or (hit and (is_targeted or change.new.sweep.prove(failure).is_unknown)):
             ratings.append(Suspicion.NEARBY)
-        return max(ratings, default=Suspicion.NONE)
+        rating = max(ratings, default=Suspicion.NONE)
+        if rating in (Suspicion.NEARBY, Suspicion.UNDECIDED) and self._is_newly_stranding(failure):
+            return Suspicion.NEW_OUTAGE
+        return rating
+
+    def _is_newly_stranding(self, failure: Failure) -> bool:
+        return is_newly_stranding(self.change.restarted, self.change.new, failure.key, self.related)
 
     def _rate_outage(self, failure: Failure, workload: Key, vertex: Vertex) -> Suspicion:
         """Rate a *failure* that takes down *vertex*, to which the affected *workload* contributes pods."""
@@ -153,7 +159,7 @@ class ChangeScope:
 
     @cached_property
     def _tight(self) -> set[FailureKey]:
-        """The failures whose pods have few places to go, and fewer than before."""
+        """The node failures whose pods have few places to go, and fewer than before."""
         crowded = (FailureKey(NODE, name) for name in self._crowded)
         return {*find_tight_failures(self.change.restarted, self.change.new), *crowded}
 

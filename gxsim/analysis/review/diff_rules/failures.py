@@ -18,6 +18,7 @@ from gxsim.analysis.review.base.failure_causes import NODE_TIMING_TOLERANCE_S, O
 from gxsim.analysis.review.base.side_effects import select_side_effects, side_effect_finding
 from gxsim.analysis.review.diff_rules.control_plane import control_plane_findings, label_with_leader
 from gxsim.analysis.review.diff_rules.failure_domains import NODE, ChangeScope, Suspicion
+from gxsim.analysis.review.diff_rules.stranded_workloads import is_trade_of_victims
 from gxsim.analysis.review.findings import ERROR, SEE_SURVIVE, WARNING, Downtime, Finding, worst_verdict
 from gxsim.analysis.targets.judge import disruption_of
 from gxsim.analysis.targets.suite import Suite
@@ -91,7 +92,7 @@ def _notes_on_skipped(side: ClusterView, skipped: Mapping[FailureKey, Suspicion]
     if others := skipped.keys() - undecided:
         has_zone = any(key.kind != NODE for key in others)
         subject = f"no new outage in {counted(len(others), 'unsimulated failure')}"
-        reason = "compared on the dependency graph only; a target for such failures has them simulated"
+        reason = "dependencies and rescheduling show none; a target for such failures has them simulated"
         yield Note(category=ASSUMED, subject=subject, reason=reason, first=has_zone)
 
 
@@ -155,14 +156,11 @@ class FailureComparison:
         return {*find_unready_services(self.change.old.state)}
 
     def _replaces_victim(self, outage: FailureOutage) -> bool:
-        """Return True if the failure lacked capacity before too, and the scheduling order now picks other victims.
-
-        It is assumed that the order alone can trade one victim for two.
-        """
+        """Return True if the failure lacked capacity before too, and the scheduling order now picks other victims."""
         if not self._is_bystander(outage):
             return False
         before, after = (self._find_victims(side, outage.domain) for side in (self.change.restarted, self.change.new))
-        return 0 < len(after - before) <= 2 * len(before - after)
+        return is_trade_of_victims(before, after)
 
     def _is_bystander(self, outage: FailureOutage) -> bool:
         """Return True if the change edits neither the object nor a dependency that is down with it."""
