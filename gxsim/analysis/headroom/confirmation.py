@@ -27,6 +27,8 @@ from gxsim.analysis.placement.place import Placed
 from gxsim.kube.controllers.hpa.steady_state import find_steady_states
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.state import ClusterState
+from gxsim.model.base.notes import ASSUMED, UNKNOWN, Gap, GapReason, Note
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.results.overloads import Overload
 
 RUNS_PER_FACTOR = 3  # the change of load, the baseline and the failure
@@ -36,8 +38,7 @@ def confirm_load_limits(placed: Placed, load: LoadLimits, budget: WorkBudget | N
     """Simulate the limiting failure of each situation at its factors, as ``lose --load`` does, and keep the lower."""
     if placed.state.cluster.has_placeholder_nodes:
         return load
-    budget = budget or WorkBudget()
-    runs, limits = _LoadedRuns(placed, load.scope, budget), dict(load.limits)
+    runs, limits = _LoadedRuns(placed, load.scope, budget or WorkBudget()), dict(load.limits)
     for situation, limit in load.limits.items():
         if situation == NOW or limit.is_lower_bound:
             continue
@@ -52,13 +53,23 @@ def confirm_load_limits(placed: Placed, load: LoadLimits, budget: WorkBudget | N
             failure=lower.failure,
             recovered=sustained if sustained.factor > lower.factor else None,
         )
-    return replace(load, limits=limits, notes=(*load.notes, *budget.notes[:1]))
+    return replace(load, limits=limits, notes=(*load.notes, *runs.skipped.values()))
 
 
 def _find_largest_failure(state: ClusterState, situation: str) -> Failure:
     if situation == N_MINUS_1:
         return fail_nodes(state, choose_node_sets(state, 1, 1)[0])
     return max(zone_failures(state), key=lambda zone: len(zone.nodes))
+
+
+def _note_unconfirmed(failure: Failure, load: str) -> Note:
+    """Note that a factor is only calculated. That is a gap for a node, whose factor can make the verdict an error."""
+    subject, command = f"the load factor with {failure.name} down", f"gxsim lose {failure.name} --load {load}"
+    reason = f"it is calculated; simulate it with {command}"
+    if failure.kind is FailureKind.ZONE:
+        return Note(category=ASSUMED, subject=subject, reason=reason, first=True)
+    gap = Gap((ObjectRef("Node", "", failure.name),), GapReason.UNCONFIRMED_LOAD, command)
+    return Note(category=UNKNOWN, subject=subject, reason=reason, gap=gap)
 
 
 class _LoadedRuns:
@@ -68,6 +79,7 @@ class _LoadedRuns:
         self._placed, self._scope, self._budget = placed, scope, budget
         self._demand = get_demand(placed.state, placed.case.model.usage)
         self._sweeps: dict[int, FailureSweep] = {}
+        self.skipped: dict[FailureKind, Note] = {}
         doubled = scope.times(2.0)
         self._following = {
             entry.workload.key
@@ -80,9 +92,8 @@ class _LoadedRuns:
         index = FACTORS.index(limit.factor)
         if not index or limit.is_lower_bound:
             return limit
-        if not self._budget.can_afford(self._estimate_work(index, failure)):
-            remedy = f"it is calculated; simulate it with gxsim lose {failure.name} --load {self._load_text(index)}"
-            self._budget.note_skipped(f"the load factor with {failure.name} down", remedy)
+        if self._estimate_work(index, failure) > self._budget.remaining_for_verdict:
+            self.skipped.setdefault(failure.kind, _note_unconfirmed(failure, self._load_text(index)))
             return limit
         while index and (overloads := self._find_overloads(index, failure, is_sustained=is_sustained)):
             # Next, try the load that the same pods would just carry, but at least half.

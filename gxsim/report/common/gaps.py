@@ -84,6 +84,9 @@ TEXTS = {
         "The failure of {names} is neither simulated nor proven harmless.",
         "Simulate one with gxsim lose, or more with gxsim survive --max-losses N.",
     ),
+    GapReason.UNCONFIRMED_LOAD: GapText(
+        "The load factor with {names} down is calculated, and may be lower.", "Simulate it with {cause}."
+    ),
     GapReason.MISSING_NODES: GapText("The input lacks Nodes, so it is unknown whether pods can be rescheduled.", ""),
     GapReason.MISSING_PODS: GapText("The input lacks the pods of other namespaces, which use the same nodes.", ""),
     GapReason.MISSING_PDBS: GapText("The input lacks the PDBs that could block an eviction.", ""),

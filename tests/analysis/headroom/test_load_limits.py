@@ -56,6 +56,14 @@ def test_a_factor_that_the_simulation_contradicts_is_lowered(tmp_path):
     assert (unconfirmed.limits[N_MINUS_1].factor, len(unconfirmed.notes)) == (2.4, len(load.notes) + 1)
 
 
+def test_a_factor_beyond_the_budget_is_unknown(tmp_path, monkeypatch):
+    monkeypatch.setattr("gxsim.analysis.headroom.confirmation.WorkBudget", lambda: WorkBudget(0))
+    result = gxsim.headroom(load_cluster(tmp_path, *web(400, pod_spec=EVICTABLE)))
+    assert result.verdict is Verdict.UNKNOWN
+    assert [gap.reason.value for gap in result.beginning.gaps] == ["unconfirmed-load"]
+    assert "--load 2.05x" in screen(result)
+
+
 @pytest.mark.parametrize(
     ("max_replicas", "quota", "expected"),
     [(12, None, (4.0, Bottleneck.MAX_REPLICAS)), (99, None, (8.0, Bottleneck.NODES)), (99, 9, (3.0, Bottleneck.QUOTA))],
