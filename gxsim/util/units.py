@@ -422,10 +422,10 @@ def approximate_duration(seconds: float, endless: str = UNTIL_REPAIR) -> str:
         return "none"
     if seconds < 1:
         return "<1s"
-    if seconds < 87.5:
+    if seconds < 117.5:
         return f"~{round(seconds) if seconds < 20 else 5 * round(seconds / 5)}s"
     if seconds < 57.5 * 60:
-        return f"~{max(2, round(seconds / 60))}m"
+        return f"~{round(seconds / 60)}m"
     if seconds < 47.5 * 3600:
         return f"~{max(1, seconds / 3600):.2g}h"
     return f"~{seconds / DAY_S:.0f}d"

@@ -90,8 +90,7 @@ def test_the_case_study_quotes_the_downtime() -> None:
     assert channel.downtime_s == pytest.approx(result.ledgers[0].longest_pause(STALLED).duration_s, abs=0.5)
     assert f"fail for {approximate_duration(requests.downtime_s)}; channel mainnet stalls" in screen(result)
     assert_quoted("**Downtime** of requests", "until repair", f"{5 * round(requests.downtime_s / 5)} s")
-    stall = f"up to {channel.downtime_s:.0f} s (printed as {approximate_duration(channel.downtime_s)})"
-    assert_quoted("Downtime of the ledger", "until repair", stall)
+    assert_quoted("Downtime of the ledger", "until repair", f"up to {5 * round(channel.downtime_s / 5)} s")
 
 
 @pytest.mark.slow

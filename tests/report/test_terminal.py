@@ -61,7 +61,17 @@ def test_markdown_stays_below_the_size_at_which_github_drops_it():
 
 @pytest.mark.parametrize(
     ("seconds", "text"),
-    [(0, "none"), (0.4, "<1s"), (47, "~45s"), (351, "~6m"), (3550, "~1h"), (5400, "~1.5h"), (math.inf, "until repair")],
+    [
+        (0, "none"),
+        (0.4, "<1s"),
+        (47, "~45s"),
+        (88, "~90s"),
+        (118, "~2m"),
+        (351, "~6m"),
+        (3550, "~1h"),
+        (5400, "~1.5h"),
+        (math.inf, "until repair"),
+    ],
 )
 def test_durations_are_rounded(seconds, text):
     assert approximate_duration(seconds) == text
