@@ -11,6 +11,7 @@ from gxsim.analysis.outage.detectors import detect_lost_files
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
+from gxsim.kube.datastores.catalog import identify_datastore
 from gxsim.kube.state import ClusterState
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -25,7 +26,7 @@ WRITES_LOST = TableSchema(
     "The most acknowledged writes that each store can lose in the run. Only built if an expectation reads it",
     (
         Column("workload", str, "Namespace and name of the workload"),
-        Column("writes_lost_s", float, "How far back writes are lost; inf for all, empty if no copy is declared"),
+        Column("writes_lost_s", float, "How far back writes are lost; inf for all, empty if unknown"),
     ),
 )
 
@@ -49,12 +50,14 @@ def writes_lost_table(run: ObservedRun) -> Table:
     """Build the table ``writes_lost`` from the lost disks, emptied directories, node failures and crashes of *run*."""
     contents, losses_s = DiskContents(run.state, run.case.model), defaultdict[str, list[float | None]](list)
     emptied = {impact.name for impact in detect_lost_files(run)}
-    for member in sorted(contents.members):
-        losses_s[member.key] += _find_crash_losses_s(run, contents.holders, member)
     recoveries = [impact.details["recovery"] for impact in detect_lost_data(run) if impact.details]
     for recovery in (*recoveries, *contents.holders.plan(item for item in contents.members if item.key in emptied)):
         losses_s[recovery.workload].append(recovery.lost_s)
-    return WRITES_LOST.table({"workload": name, "writes_lost_s": _worst_s(each_s)} for name, each_s in losses_s.items())
+    restored = set(losses_s)  # the age of their backup also bounds an undeclared loss in a crash
+    for member in contents.members:
+        if member.key not in restored or contents.holders.find_store(member):
+            losses_s[member.key] += _find_crash_losses_s(run, contents.holders, member)
+    return WRITES_LOST.table({"workload": name, "writes_lost_s": _worst_s(losses_s[name])} for name in sorted(losses_s))
 
 
 def _worst_s(losses_s: Sequence[float | None]) -> float | None:
@@ -63,17 +66,27 @@ def _worst_s(losses_s: Sequence[float | None]) -> float | None:
 
 
 def _find_crash_losses_s(run: ObservedRun, holders: DataHolders, member: Member) -> Iterator[float | None]:
-    """Yield what *member* loses each time that it stops without a graceful shutdown, if the Model describes it."""
+    """Yield what *member* loses each time that it stops without a graceful shutdown; None if that is unknown."""
     store, timeline = holders.find_store(member), run.timeline
-    if store is None:
-        return
     for pod in member.pods:
         times_s, is_serving = timeline.changes("pod_serving").for_row(pod)
         for time_s in times_s[is_serving == 0].tolist():
             has_lost_node = bool(timeline.at("node_down", time_s)[run.state.pod_node[pod]])
             is_graceful = run.state.pod_deleted_s[pod] <= time_s and run.state.pod_grace_s[pod] > 0
-            if has_lost_node or not is_graceful:
+            if is_graceful and not has_lost_node:
+                continue
+            if store:
                 yield evaluate_crash(run.case.model, store, holders.find_backups(member), has_lost_node=has_lost_node)
+            elif _may_lose_writes(holders, member):
+                yield None
+
+
+def _may_lose_writes(holders: DataHolders, member: Member) -> bool:
+    """Return True if a replica of unknown lag may take over, or if *member* is a Redis, which saves periodically."""
+    template = holders.state.templates[holders.state.pod_template[member.pods[0]]]
+    is_redis = identify_datastore(template).name == "Redis"
+    has_siblings = any(other.key == member.key and other.claims != member.claims for other in holders.members)
+    return any(is_redis or has_siblings or recovery.is_automatic for recovery in holders.plan([member]))
 
 
 def find_pods_on_failed_nodes(result: Result) -> set[int]:

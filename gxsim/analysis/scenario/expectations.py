@@ -466,7 +466,9 @@ def _writes_lost_s(tables: Tables, expectation: Expectation) -> float:
     rows = _matching_rows(tables["writes_lost"], "workload", expectation, noun="workload with data")
     worst_s = float(max(row["writes_lost_s"] or 0.0 for row in rows))
     if worst_s < math.inf and (unknown := [row["workload"] for row in rows if row["writes_lost_s"] is None]):
-        raise NotMeasurable(f"no copy of {listed(unknown, 3)} is declared; add backups or stores to the Model")
+        raise NotMeasurable(
+            f"the durability of {listed(unknown, 3)} is not declared; add stores or backups to the Model"
+        )
     return worst_s
 
 

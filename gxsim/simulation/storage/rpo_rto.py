@@ -370,8 +370,9 @@ class _ExposureCalculator:
         return never_s, never_s, np.fmax(restored, empty_s), f"all data is lost: {why}"
 
     def find_backup(self, *, beside: bool = False) -> Backup | None:
-        """Return the first backup that survives, or else the first. With *beside*, those on the same node survive."""
-        return next((backup for backup in self.backups if backup.off_node or beside), self.backup)
+        """Return the surviving backup with the lowest RPO, or else the first. With *beside*, local ones survive."""
+        surviving = (backup for backup in self.backups if backup.off_node or beside)
+        return min(surviving, key=lambda backup: backup.every_s + backup.copy_s[1], default=self.backup)
 
     def find_copy(self, *, beside: bool) -> Copy:
         """Return the best copy that survives, other than a replica."""

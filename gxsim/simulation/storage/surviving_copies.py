@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from gxsim.kube.datastores.catalog import is_cache, keeps_data
+from gxsim.kube.datastores.catalog import has_disposable_files, is_cache, keeps_data
 from gxsim.kube.kubelet.node_local_data import WITHOUT_OWN_DATA, can_restore_data
 from gxsim.kube.state import PENDING, ClusterState, owner_name, pod_workload_kind
 from gxsim.model.spec.model import Model
@@ -124,7 +124,10 @@ class DataHolders:
         pod, store = member.pods[0], self.find_store(member)
         if store:
             return not store.lacks_data(self.state.pod_names[pod], member.workload)
-        return not is_cache(self.state.templates[self.state.pod_template[pod]], self.state.cluster.configurations)
+        template = self.state.templates[self.state.pod_template[pod]]
+        if not member.claims and has_disposable_files(template):
+            return False
+        return not is_cache(template, self.state.cluster.configurations)
 
     def _has_replica(self, store: Store, missing: Collection[Member]) -> bool:
         """Return True if a member of *store* keeps its data, and fewer nodes lose theirs than there are copies."""

@@ -33,7 +33,7 @@ def reinstall(*nodes, at="10m"):
     }
 
 
-def cluster(replicas=1, provisioner="rancher.io/local-path", **model):
+def cluster(replicas=1, provisioner="rancher.io/local-path", image="postgres:16", **model):
     """PostgreSQL on node a, and its second replica on b. Without a *provisioner* it has no volume."""
     host = "kubernetes.io/hostname"
     apart = [{"topologyKey": host, "labelSelector": {"matchLabels": {"app": "db"}}}]
@@ -41,7 +41,7 @@ def cluster(replicas=1, provisioner="rancher.io/local-path", **model):
     workload, service = app(
         "db", replicas, kind="StatefulSet", **place if replicas > 1 else {"nodeSelector": {host: "a"}}
     )
-    workload["spec"]["template"]["spec"]["containers"][0]["image"] = "postgres:16"
+    workload["spec"]["template"]["spec"]["containers"][0]["image"] = image
     objects = [node("a"), node("b"), workload, service, *app("web"), builders.document("Model", "small", **model)]
     if provisioner:
         claim = {
@@ -79,6 +79,7 @@ def downtime_s(result):
         (cluster(stores=[DB | {"name": "bare", "noBackup": True}]), ("none", math.inf, math.inf)),
         (cluster(backups=[DUMP]), ("none", math.inf, math.inf)),
         (cluster(backups=[DUMP, OFFSITE]), ("backup", 24 * HOUR_S, 1200)),
+        (cluster(backups=[OFFSITE, DUMP | {"offNode": True}]), ("backup", 6 * HOUR_S, 600)),
         (cluster(backups=[DUMP], stores=[ARCHIVE]), ("log archive", 60, 600)),
         (cluster(2, backups=[DUMP], stores=[STANDBY]), ("replica", 5, 600)),
         (cluster(1, backups=[DUMP], stores=[STANDBY]), ("none", math.inf, math.inf)),
@@ -88,6 +89,14 @@ def test_run_and_lose_name_the_copy_that_survives(objects, answer):
     result = run(objects, reinstall("a"))
     assert answers(result) == answers(gxsim.lose(objects, "a", advise=False)) == [answer]
     assert (result.verdict is Verdict.DATA_LOSS) == (answer[0] != "replica")
+
+
+@pytest.mark.parametrize(("name", "has_data"), [("rook-ceph-mgr", False), ("uploads", True)])
+def test_the_logs_of_an_operator_are_not_data(name, has_data):
+    volumes = [{"name": "files", "hostPath": {"path": "/var/lib/rook/files"}}]
+    workload = builders.deployment(name, labels={"app": name}, pod_spec={"volumes": volumes})
+    objects = builders.snapshot(*map(builders.node, "ab"), *builders.running(workload, ["a"]))
+    assert bool(answers(run(objects, reinstall("a")))) == has_data
 
 
 def test_without_a_model_no_backup_is_declared():
@@ -145,6 +154,10 @@ SNAPSHOTS = cluster(backups=[DUMP], stores=[DB | {"name": "rdb", "persistence": 
         (cluster(backups=[DUMP]), reinstall("a"), math.inf),
         (cluster(stores=[ARCHIVE]), reinstall("a"), 60),
         (cluster(2, stores=[STANDBY]), reinstall("a") | {"action": "node-stop"}, 5),
+        (cluster(2, image="ghcr.io/zalando/spilo-16:3.2"), reinstall("a") | {"action": "node-stop"}, "unknown"),
+        (cluster(image="redis:7"), CRASH, "unknown"),
+        (cluster(image="redis:7", backups=[OFFSITE]), reinstall("a"), 24 * HOUR_S),
+        (cluster(), CRASH, 0),
         (SNAPSHOTS, CRASH, 6 * HOUR_S),
         (SNAPSHOTS, CRASH | {"action": "pod-kill"}, 0),
         (cluster(provisioner=""), CRASH | {"action": "pod-kill"}, "unknown"),
