@@ -32,7 +32,7 @@ class PodInfo:
 
 @dataclass(frozen=True, slots=True)
 class NodeColumns:
-    """The nodes that a ``Policy`` is asked about. Every array has one entry per node.
+    """The nodes that a ``Policy`` is asked about. Every array has one entry per node. Failed nodes may be missing.
 
     Attributes
     ----------

@@ -77,6 +77,16 @@ def test_replacement_pods_obey_the_filter(scheduler, verdict):
     assert ("permanent-outage" in cluster.survive().impacts.query("failure == 'a'").verdict.tolist()) == bool(scheduler)
 
 
+def test_a_failed_node_does_not_make_a_score_divide_by_zero():
+    def relative_fullness(pod, nodes):
+        shares = (nodes.requested["cpu"] + pod.requests["cpu"]) / nodes.allocatable["cpu"]
+        return 100 * shares / shares.max()
+
+    with np.errstate(all="raise"):
+        cluster = three_nodes(app("web", 3), scheduler=gxsim.Policy(score=relative_fullness))
+        assert cluster.headroom("shop/web").verdict == "ok"
+
+
 def test_preemption_frees_what_the_filter_needs():
     cluster = three_nodes(app("web", 6), builders.priority_class("high", 1000), scheduler=HALF)
     workloads = cluster.apply(app("urgent", 1, "2", pod_spec={"priorityClassName": "high"})).workloads.set_index(

@@ -27,11 +27,20 @@ class UserPolicy(PodFilter, PodScore):
         self.forget()
 
     def forget(self) -> None:
-        self._rows = np.flatnonzero(self._state.node_exists)
+        self._rows = self._find_rows()
         nodes = [self._state.nodes[row] for row in self._rows]
         keys = sorted({key for node in nodes for key in node.labels})
         self._names = _read_only([node.name for node in nodes])
         self._labels = {key: _read_only([node.labels.get(key, "") for node in nodes]) for key in keys}
+
+    def _find_rows(self) -> NDArray[np.intp]:
+        # Trials take all resources from a failed node. A function that computes shares would divide by zero.
+        return np.flatnonzero(self._state.node_exists & self._state.allocatable.any(axis=1))
+
+    def _refresh_rows(self) -> NDArray[np.intp]:
+        if not np.array_equal(self._rows, self._find_rows()):
+            self.forget()
+        return self._rows
 
     def prepare(self, demand: Demand) -> PodInfo:
         template = demand.template
@@ -39,7 +48,7 @@ class UserPolicy(PodFilter, PodScore):
         return PodInfo(template.namespace, dict(template.labels), template.priority, requests)
 
     def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
-        if (function := self._policy.filter) is None or not len(self._rows):
+        if (function := self._policy.filter) is None or not len(self._refresh_rows()):
             return None
         passes = self._call(function, demand, situation.requested)
         if passes.dtype != bool:
@@ -48,7 +57,7 @@ class UserPolicy(PodFilter, PodScore):
         return FilterVerdict((~passes[rows]).view(np.int8), (rejection,))
 
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
-        if (function := self._policy.score) is None or not feasible.any():
+        if (function := self._policy.score) is None or not feasible[self._refresh_rows()].any():
             return None
         values = self._call(function, demand, self._state.requested)
         if values.dtype.kind not in "iuf":
@@ -62,7 +71,7 @@ class UserPolicy(PodFilter, PodScore):
         return scores.astype(np.int64)
 
     def _call(self, function: PolicyFunction, demand: Demand, requested: NDArray[np.int64]) -> NDArray:
-        """Call *function* with the nodes that exist, and return a value for every node row."""
+        """Call *function* with the nodes that have resources, and return a value for every node row."""
         labels = defaultdict(partial(np.full, len(self._rows), ""), self._labels)
         nodes = NodeColumns(
             self._names, labels, self._by_resource(self._state.allocatable), self._by_resource(requested)
