@@ -11,6 +11,7 @@ from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_nodes
 from gxsim.report.common.scheduler_reasons import constraint_label, resource_label, short_refusal
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.util.units import counted
 
 Level = Mapping[str, Any]
 FAILURES = {"none": "no failure", "node": "1 node down", "node=2": "2 nodes down", "zone": "1 zone down"}
@@ -64,10 +65,14 @@ def format_cost_change(level: Level) -> str:
 
 def describe_plan(result: Sizing, level: Level) -> str:
     """Say which nodes to add or remove to survive the failure in the row *level*."""
+    sizing = result.levels[level["survive"]]
     if level["nodes_added"] > 0:
-        return f"add {level['mix']}" if result.present else str(level["mix"])
-    nodes = [node["shape"] for node in result.levels[level["survive"]].rows_of(REMOVED)]
-    return f"remove {join_nodes(nodes, 36)}" if nodes else "keep the nodes"
+        plan = f"add {level['mix']}" if result.present else str(level["mix"])
+    else:
+        nodes = [node["shape"] for node in sizing.rows_of(REMOVED)]
+        plan = f"remove {join_nodes(nodes, 36)}" if nodes else "keep the nodes"
+    pinned = sizing.waiting_pods if sizing.is_loss_asked else []
+    return f"{plan} ({counted(len(pinned), 'pod')} cannot move)" if pinned else plan
 
 
 def explain_unreachable(result: Sizing, level: Level) -> str:

@@ -7,6 +7,7 @@ import gxsim
 from gxsim.analysis.size.mix_search import MixSearch
 from gxsim.cli import app
 from gxsim.report.render import render
+from tests.support import builders
 from tests.support.answers import grid_rows
 from tests.support.cases.capacity import FOUR, constrained_deployment, write_apps
 
@@ -47,6 +48,13 @@ def test_a_level_that_nothing_reaches_says_why(web):
     assert answer.resilience.columns["nodes"] == [2, 3, None, None]
     assert "within max" in grid_rows(render(answer).table)[2]["Plan"]
     assert "zone" in answer.resilience.columns["why_not"][3]
+
+
+def test_a_level_counts_the_pods_that_its_plan_does_not_save():
+    objects = [*(builders.node(name, cpu="4", memory="8Gi") for name in "abc"), builders.pod("shop/bare", "a", cpu="1")]
+    objects.append(builders.deployment("shop/web", 2, containers=[builders.container(cpu="1")]))
+    rows = grid_rows(render(gxsim.size(objects, resilience=True)).table)
+    assert ["1 pod cannot move" in row["Plan"] for row in rows[:2]] == [False, True]
 
 
 def test_ctrl_c_keeps_the_rows_so_far(web, monkeypatch):
