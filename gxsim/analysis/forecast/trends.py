@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
@@ -80,6 +80,7 @@ class TrendLimit:
     level: float
     limit: float
     trend: Trend | None
+    history: Series | None = field(default=None, repr=False, compare=False)  # of storage and memory
     reserved_bytes: float = 0.0
     container: str = ""
     cause: ShortOfCpu | None = None
@@ -203,7 +204,9 @@ def find_storage_limits(state: ClusterState, model: Model) -> Iterator[TrendLimi
 def _fit(kind: LimitKind, ref: ObjectRef, series: Series, limit: float, container: str = "") -> TrendLimit:
     trend = fit_trend(*series)
     level = trend.level if trend else float(series.values[-1])
-    return TrendLimit(kind=kind, object=ref, level=level, limit=float(limit), trend=trend, container=container)
+    return TrendLimit(
+        kind=kind, object=ref, level=level, limit=float(limit), trend=trend, history=series, container=container
+    )
 
 
 def _find_memory_limits(state: ClusterState) -> Iterator[TrendLimit]:

@@ -45,7 +45,7 @@ def forecast(
     paths: Annotated[int, typer.Option(min=100, help="Number of Monte Carlo samples.")] = 10_000,
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed (default: that of the scenario).")] = None,
     plot: Annotated[
-        Path | None, typer.Option("--plot", help="Draw disk usage to this .svg, .png or .pdf file.")
+        Path | None, typer.Option("--plot", help="Draw disk usage or trends to this .svg, .png or .pdf file.")
     ] = None,
     out: PageFolder = None,
     node_shape: Shapes = None,
@@ -83,5 +83,5 @@ def forecast(
     if plot is not None:
         from gxsim.report.capacity.forecast_plot import draw
 
-        draw(result.levels, plot, first_day)
+        draw(result, plot, first_day)
     show_capacity(result, forecast_answer(result, first_day), case, out, view)

@@ -7,8 +7,11 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from gxsim.analysis.forecast.forecast import StorageForecast
 from gxsim.errors import ScenarioError
 from gxsim.report.capacity.forecast import group_identical_volumes, group_name
+from gxsim.report.capacity.trend_plot import draw_trends
+from gxsim.report.capacity.trends import trend_headline
 from gxsim.report.charts.canvas import Canvas, draw_chart, use_dates
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.picture_file import write_picture
@@ -25,9 +28,13 @@ PANEL_LINES = 8
 DAYS_PER_YEAR = 365.25
 
 
-def draw(forecast: Forecast, file: Path, start: date | None = None) -> None:
-    """Write the figure to *file*. Raises ScenarioError if there is nothing to draw."""
-    write_picture(lambda: figure(forecast, start), file)
+def draw(result: StorageForecast, file: Path, start: date | None = None) -> None:
+    """Write the measured trends to *file* if they lead, and otherwise the fan charts. Raises ScenarioError."""
+    if (trends := result.trends) and result.is_trend_first:
+        chart = partial(draw_trends, trends, start=start)
+        write_picture(partial(draw_chart, chart, trend_headline(trends, start)), file)
+    else:
+        write_picture(partial(figure, result.levels, start), file)
 
 
 def figure(forecast: Forecast, start: date | None = None) -> "Figure":
@@ -114,6 +121,7 @@ def _draw_fan(ax: "Axes", forecast: Forecast, row: int, start: date | None) -> N
         ax.axhline(size / scale, color=LIGHT["bad"], label="full")
     else:
         ax.axhline(size / scale, color=LIGHT["down"], linestyle=":", label="size of a local PVC, not enforced")
-    ax.set(xlim=(times[0], times[-1]), ylim=(0, (np.fmax(1.08 * size, 1.05 * filled) or scale) / scale), ylabel=unit)
+    ax.set(xlim=(times[0], times[-1]), ylabel=unit)
+    ax.set_ylim(0, (np.fmax(1.08 * size, 1.05 * filled) or scale) / scale, auto=None)
     if forecast.rows[row].is_growth_unknown:
         ax.text(0.5, 0.5, "unknown", transform=ax.transAxes, ha="center")

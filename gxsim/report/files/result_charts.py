@@ -1,4 +1,4 @@
-"""Choose the chart of a result. Notebooks, ``--plot`` and pages show the same one."""
+"""Choose the chart of a result. Notebooks and pages show the same one."""
 
 from datetime import date
 
@@ -21,6 +21,7 @@ from gxsim.report.capacity.node_blocks import draw_nodes
 from gxsim.report.capacity.node_contents import collect_contents, contents_before_and_after
 from gxsim.report.capacity.replay_plot import draw_replay
 from gxsim.report.capacity.size_plot import draw_sizing
+from gxsim.report.capacity.trend_plot import draw_trends
 from gxsim.report.charts.canvas import Canvas
 from gxsim.report.failures.downtime_plot import draw_downtimes
 from gxsim.report.failures.endpoints_over_time import course_of_loss, course_of_run, draw_course
@@ -35,7 +36,9 @@ def draw_result(result: CommandResult, canvas: Canvas, first_day: date | None = 
         case Headroom():
             draw_headroom(result, canvas)
         case StorageForecast():
-            if result.pod_growth or result.load_growth or canvas.is_single_panel or not result.levels.rows:
+            if result.trends and result.is_trend_first:
+                draw_trends(result.trends, canvas, first_day)
+            elif result.pod_growth or result.load_growth or canvas.is_single_panel or not result.levels.rows:
                 draw_limits(result, canvas)
             else:
                 draw_levels(result.levels, canvas, first_day)

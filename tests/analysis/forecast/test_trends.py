@@ -2,6 +2,7 @@
 
 import math
 
+import numpy as np
 import pytest
 
 import gxsim
@@ -10,6 +11,7 @@ from tests.support.answers import screen
 from tests.support.builders import container, document
 from tests.support.cases.load import END_S, load_cluster, usage_csv, web
 from tests.support.cases.usage import GI, answer, database
+from tests.support.figures import plotted_lines
 
 
 def volume_case(folder, *objects, now_gib, per_day_gib=1, days=4, pvc="data-db-0"):
@@ -80,6 +82,10 @@ def test_a_leak_leads_the_forecast(tmp_path, options):
     )
     assert dates(result) == {("memory", "shop/web"): pytest.approx(4)}
     assert (result.verdict, result.is_trend_first) == (Verdict.AT_RISK, True)
+    lines = plotted_lines(result.plot())
+    days, peaks_gib = lines["probable peak"].get_data()
+    assert np.interp(lines["limit"].get_ydata()[0], peaks_gib, days) == pytest.approx(4)
+    assert lines["measured"].get_ydata()[-1] == pytest.approx(760 / 1024, rel=0.01)
 
 
 def test_a_small_growing_workload_is_not_hidden_by_a_large_one(tmp_path):
