@@ -133,6 +133,26 @@ def test_given_axes_hold_the_data_and_stay_adjustable(shop):
     assert ax.get_xlim()[1] >= 20
 
 
+@pytest.mark.slow
+def test_a_log_scale_has_powers_of_ten_and_a_useful_range(shop):
+    figure = shop.lose("n0", advise=False).plot()
+    ax = figure.axes[0]
+    assert ax.get_xlim() == (0, 10)
+    ax.set_xscale("log")
+    figure.savefig(io.BytesIO(), format="svg")
+    assert 0.001 < ax.get_xlim()[0] < 1
+    assert all(label.get_parse_math() for label in ax.get_xticklabels())
+    assert not any(label.get_parse_math() for label in ax.get_yticklabels())
+
+
+@pytest.mark.slow
+def test_a_permanent_outage_is_an_arrow_without_a_duration(shop):
+    ax = shop.drain("n0", "n1", "n2").plot().axes[1]
+    corners = ax.collections[0].get_paths()[0].vertices
+    assert corners[corners[:, 0].argmax(), 1] == 0
+    assert not len(ax.get_xticks())
+
+
 def test_headroom_shows_how_full_the_nodes_are(shop):
     cpu, _memory = shop.headroom().plot().axes[1].containers
     assert sorted(cpu.datavalues) == [25, 25, 37.5]
@@ -240,7 +260,7 @@ def test_the_texts_of_every_answer_fit(shop: Any) -> None:
 
 
 def test_a_long_title_keeps_its_leading_sentences():
-    assert wrap_title(f"Two nodes fail. {'Many words ' * 20}follow.", 40) == ["Two nodes fail."]
+    assert wrap_title(f"Two nodes fail. {'shop/web and ' * 20}follow.", 40) == ["Two nodes fail."]
 
 
 @pytest.mark.slow

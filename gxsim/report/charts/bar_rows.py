@@ -14,6 +14,7 @@ from gxsim.report.text.formatting import DAY_S
 from gxsim.report.text.printable import printable_line
 
 BAR_HEIGHT = 0.7  # rows are one unit apart
+TIP_SHARE = 0.05  # of the length of an open bar
 FEW_ROWS = 12  # up to this many rows are two lines of text high
 UNITS_S = {"days": DAY_S, "hours": 3600, "minutes": 60}
 
@@ -27,12 +28,13 @@ class Key(NamedTuple):
 
 
 class Bar(NamedTuple):
-    """An interval on the x axis. ``height`` is a share of the full height."""
+    """An interval on the x axis. ``height`` is a share of the full height. One that ``is_open`` has no real end."""
 
     start: float
     end: float
     key: Key
     height: float = 1.0
+    is_open: bool = False
 
 
 class BarRow(NamedTuple):
@@ -66,12 +68,12 @@ def draw_bar_chart(canvas: Canvas, rows: Sequence[BarRow], xlabel: str, *, unit:
 def draw_rows(canvas: Canvas, ax: Axes, rows: Sequence[BarRow], xlabel: str, *, unit: float = 1, **style: Any) -> None:
     """Draw *rows* on *ax* at y = 0, 1, … from the top, in multiples of *unit*. *style* applies to every bar."""
     polygons = defaultdict[Key, list[list[Point]]](list)
-    letters, max_lines = canvas.count_letters(0.36, "small"), 2 if len(rows) <= FEW_ROWS else 1
+    letters = canvas.count_letters(0.36, "small")
+    max_lines = 2 if len(rows) <= FEW_ROWS and canvas.can_fit_lines(ax, 2 * len(rows)) else 1
     for y, row in enumerate(rows):
-        base = y + BAR_HEIGHT / 2
-        for start, end, key, height in row.bars:
-            if end > start:
-                polygons[key].append(rectangle(start / unit, end / unit, base, base - height * BAR_HEIGHT))
+        for bar in row.bars:
+            if bar.end > bar.start:
+                polygons[bar.key].append(_compute_corners(bar, y, unit))
         if text := textwrap.fill(printable_line(row.text), letters, max_lines=max_lines, placeholder="…"):
             ax.annotate(text, (1, y), (5, 0), ("axes fraction", "data"), "offset points", va="center", size="small")
     for key, corners in polygons.items():
@@ -83,7 +85,8 @@ def draw_rows(canvas: Canvas, ax: Axes, rows: Sequence[BarRow], xlabel: str, *, 
             bars.set(hatch="..", edgecolor=get_colour("ink"), zorder=1.5)
         bars.sticky_edges.x.append(0)
         ax.add_collection(bars)
-    ax.update_datalim([(0, 0), (0 if polygons else 1, 0)])
+    # A log scale starts at the smallest positive value. Let the shortest bar span two decades.
+    ax.update_datalim([(0, 0), (ax.dataLim.minposx / 100 if polygons else 1, 0)])
     ax.autoscale_view()
     ax.set_yticks(range(len(rows)), canvas.shorten([row.label for row in rows], 0.3))
     ax.set(xlabel=xlabel, ylim=(max(len(rows), 1) - 0.5, -0.5))
@@ -91,3 +94,19 @@ def draw_rows(canvas: Canvas, ax: Axes, rows: Sequence[BarRow], xlabel: str, *, 
     ax.grid(axis="x", alpha=0.4)
     if ax.get_xscale() == "linear":
         ax.locator_params(axis="x", integer=True, steps=[1, 2, 5, 10])
+
+
+def end_axis_at(ax: Axes, end: float) -> None:
+    """Let the x axis run from 0 to *end*. Unlike with ``set_xlim``, it still adapts to a log scale or to more data."""
+    ax.dataLim.update_from_data_x([0, min(ax.dataLim.minposx, end), end], ignore=True)
+    ax.margins(x=0)
+
+
+def _compute_corners(bar: Bar, y: int, unit: float) -> list[Point]:
+    """Return a rectangle in row *y*, or an arrow if the bar is open."""
+    start, end, base = bar.start / unit, bar.end / unit, y + BAR_HEIGHT / 2
+    top = base - bar.height * BAR_HEIGHT
+    if not bar.is_open:
+        return rectangle(start, end, base, top)
+    neck = end - TIP_SHARE * (end - start)
+    return [(start, base), (start, top), (neck, top), (end, y), (neck, base)]

@@ -13,6 +13,7 @@ from matplotlib.axes import Axes
 from matplotlib.dates import AutoDateLocator, ConciseDateFormatter
 from matplotlib.figure import Figure
 from matplotlib.font_manager import FontProperties
+from matplotlib.ticker import FixedLocator
 from matplotlib.transforms import offset_copy
 
 from gxsim.report.charts.palette import LIGHT
@@ -36,7 +37,8 @@ class ShownFigure(Figure):
         suffix = Path(fname).suffix if isinstance(fname, str | PathLike) else ""
         kind = f".{options['format']}" if options.get("format") else suffix
         dates: dict[str, Any] = {"metadata": WITHOUT_DATE[kind.lower()]} if kind.lower() in WITHOUT_DATE else {}
-        with matplotlib_style({"svg.hashsalt": "gxsim"}):
+        # Drawing creates the remaining ticks, which need math on a log scale.
+        with matplotlib_style({"svg.hashsalt": "gxsim", "text.parse_math": rcParams["text.parse_math"]}):
             super().savefig(fname, **(dates | options))
 
     def _repr_png_(self) -> tuple[bytes, dict[str, Any]]:
@@ -82,6 +84,12 @@ class Canvas:
         """Return about how many characters fit in a *share* of the width."""
         return max(12, int(share * self._width_pt / (LETTER_WIDTH_EM * _to_points(font_size))))
 
+    def can_fit_lines(self, ax: Axes, lines: int) -> bool:
+        """Return True if *ax* is high enough for so many *lines* of small text, or grows with its content."""
+        if self._fits_content and not self.is_single_panel:
+            return True
+        return ax.bbox.height * 72 / self.figure.dpi >= lines * rcParams["font.size"]
+
     def shorten(self, labels: Sequence[str], share: float) -> list[str]:
         """Shorten the names in *labels* to a *share* of the width, keeping the parts that tell them apart."""
         return shorten_labels([*map(printable_line, labels)], self.count_letters(share))
@@ -90,6 +98,8 @@ class Canvas:
         """Add the title, and below the panels the notes and one legend for those that have none."""
         if not self._panels:
             self.add_panels([1])[0].set_axis_off()
+        for ax in self._panels:
+            _allow_math_ticks(ax)
         title = wrap_title(self.title, self.count_letters(0.97, rcParams["figure.titlesize"]))
         letters = self.count_letters(0.97, "small")
         notes = textwrap.wrap(printable_line(" ".join(self.notes)), letters, break_on_hyphens=False)
@@ -145,12 +155,20 @@ def use_dates(ax: Axes, max_ticks: int = 8) -> None:
 
 def wrap_title(title: str, letters: int) -> list[str]:
     """Wrap the leading sentences of *title* that fit ``MAX_TITLE_LINES`` lines of *letters* characters."""
-    sentences = re.split(r"(?<=\.) (?=[A-Z0-9])", printable_line(title))
+    sentences = re.split(r"(?<=\.) ", printable_line(title))
     wrapper = textwrap.TextWrapper(letters, break_on_hyphens=False, placeholder="…")
     while len(sentences) > 1 and len(wrapper.wrap(" ".join(sentences))) > MAX_TITLE_LINES:
         sentences.pop()
     wrapper.max_lines = MAX_TITLE_LINES
     return wrapper.wrap(" ".join(sentences))
+
+
+def _allow_math_ticks(ax: Axes) -> None:
+    """Let numeric ticks show powers of ten. Ticks at fixed positions hold names, which stay literal."""
+    for axis in (ax.xaxis, ax.yaxis):
+        if not isinstance(axis.get_major_locator(), FixedLocator):
+            for tick in (*axis.majorTicks, *axis.minorTicks):
+                tick.label1.set_parse_math(True)
 
 
 def _to_points(font_size: str | float) -> float:

@@ -25,7 +25,7 @@ def matplotlib_style(style: Mapping[Any, Any] | None = None) -> Iterator[None]:
     """Apply *style*, draw dollar signs literally, and silence warnings about missing glyphs."""
     from matplotlib import rc_context
 
-    with rc_context({**(style or {}), "text.parse_math": False}), warnings.catch_warnings():
+    with rc_context({"text.parse_math": False, **(style or {})}), warnings.catch_warnings():
         warnings.filterwarnings("ignore", r"Glyph .* missing from (current )?font")
         yield
 

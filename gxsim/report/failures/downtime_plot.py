@@ -7,9 +7,9 @@ from typing import Any
 
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Status
-from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows
+from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows, end_axis_at
 from gxsim.report.charts.canvas import Canvas, get_colour
-from gxsim.util.units import counted, human_duration
+from gxsim.util.units import human_duration
 
 Row = Mapping[str, Any]
 KEYS = {
@@ -26,8 +26,8 @@ OPEN_END = 1.3  # a permanent outage is drawn this many times longer than any fi
 def draw_downtimes(assessment: Assessment, canvas: Canvas) -> None:
     """Draw a panel per kind of failure with a row per application, worst first."""
     shown = assessment.applications[: canvas.max_rows]
-    if omitted := len(assessment.applications) - len(shown):
-        canvas.notes.append(f"Not shown: {counted(omitted, 'application')} with less damage.")
+    if len(shown) < len(assessment.applications):
+        canvas.notes.append(f"Showing the worst {len(shown)} of {len(assessment.applications)} applications.")
     rows_by_failure = defaultdict[str, list[Row]](list)
     for row in assessment.tables()[0].typed_rows():
         if len(rows_by_failure[row["failure"]]) < len(shown):
@@ -44,7 +44,7 @@ def draw_downtimes(assessment: Assessment, canvas: Canvas) -> None:
         draw_rows(canvas, ax, bar_rows, f"downtime ({unit})", unit=unit_s)
         if targets := {y: row["target_s"] / unit_s for y, row in enumerate(rows) if row["target_s"] is not None}:
             ax.plot([*targets.values()], [*targets], "|", color=get_colour("ink"), ms=12, mew=2, label="target")
-        ax.set_xlim(0, end_s / unit_s)
+        end_axis_at(ax, end_s / unit_s)
         ax.set_title(TITLES[failure], loc="left", fontsize="medium")
 
 
@@ -61,4 +61,5 @@ def _build_row(label: str, row: Row, end_s: float) -> BarRow:
     elif not row["certain"]:
         text = f"maybe {text}"
     key = KEYS.get(row["status"], STAYS_DOWN if longest_s == math.inf else RECOVERS)
-    return BarRow(label, [Bar(0, min(longest_s, end_s), key)], f"{text}, data lost" if row["data_lost"] else text)
+    bar = Bar(0, min(longest_s, end_s), key, is_open=longest_s == math.inf)
+    return BarRow(label, [bar], f"{text}, data lost" if row["data_lost"] else text)

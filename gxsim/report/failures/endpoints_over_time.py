@@ -9,7 +9,7 @@ from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.impact import HOST, Impact
 from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state.selection import workloads_without_service
-from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows
+from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows, end_axis_at
 from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.charts.time_axis import CLOSE_S, all_marks, first_failure_s
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since, service_series
@@ -97,7 +97,7 @@ def draw_course(course: Course, canvas: Canvas) -> None:
         for (name, after_s), dashes in zip(first_marks_s.items(), MARK_DASHES, strict=False):
             label = f"{name} {human_duration(after_s)}"
             ax.axvline(after_s / unit_s, color=get_colour("ink"), linestyle=dashes, linewidth=1, label=label)
-        ax.set_xlim(0, length_s / unit_s)
+        end_axis_at(ax, length_s / unit_s)
 
 
 def _downtime_s(series: ServiceSeries, course: Course) -> float:

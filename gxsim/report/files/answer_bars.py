@@ -130,13 +130,15 @@ def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
         unit, unit_s = choose_time_unit(longest_s)
         outage_rows = [_outage_row(impact, 1.25 * longest_s) for impact in shown]
         draw_rows(canvas, panels[1], outage_rows, f"downtime ({unit})", unit=unit_s)
+        if all(impact.is_permanent for impact in shown):
+            panels[1].set(xticks=[], xlabel="downtime")
     if len(shown) < len(outages):
         canvas.notes.append(f"Showing the worst {len(shown)} of {len(outages)} outages.")
 
 
 def _outage_row(impact: Impact, open_end_s: float) -> BarRow:
     if impact.is_permanent:
-        return BarRow(impact.name, [Bar(0, open_end_s, PERMANENT)], PERMANENT.label)
+        return BarRow(impact.name, [Bar(0, open_end_s, PERMANENT, is_open=True)], PERMANENT.label)
     if impact.downtime_s is None:
         return BarRow(impact.name, (), UNKNOWN)
     return BarRow(impact.name, [Bar(0, impact.downtime_s, TEMPORARY)], human_duration(impact.downtime_s))
@@ -158,7 +160,7 @@ def _drain_row(node: Mapping[str, Any], open_end_s: float) -> BarRow:
     if start_s is None:
         return BarRow(node["node"], (), "not started")
     if end_s is None:
-        return BarRow(node["node"], [Bar(start_s, open_end_s, BLOCKED)], "blocked")
+        return BarRow(node["node"], [Bar(start_s, open_end_s, BLOCKED, is_open=True)], "blocked")
     text = f"{human_duration(end_s - start_s)}, {counted(node['evicted'], 'pod')} evicted"
     return BarRow(node["node"], [Bar(start_s, end_s, DRAIN)], text)
 
