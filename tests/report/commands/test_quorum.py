@@ -5,6 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.report.render import render
+from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.paths import SHARED
 
@@ -23,7 +24,9 @@ def test_groups_that_survive_any_node_failure_are_ok(request):
 
 @pytest.mark.slow
 def test_a_missing_member_degrades_its_group(request):
-    answer = render(gxsim.quorum("gx/testnet-devnet"))
+    containers, apart = [builders.container(image="zookeeper:3.9")], {"affinity": builders.anti_affinity("zk")}
+    zookeeper = builders.stateful_set("data/zk", 3, containers=containers, pod_spec=apart)
+    answer = render(gxsim.quorum([builders.node("a"), builders.node("b"), zookeeper]))
     assert answer.verdict is Verdict.DEGRADED
     assert_transcript(request, "quorum_degraded", screen(answer))
 
