@@ -97,8 +97,8 @@ class Endorsers:
             endorsed_s = np.maximum.reduce(answers_s)
         else:
             endorsed_s = np.sort(answers_s, axis=0)[channel.endorsements - 1]
-        read_s = np.minimum.reduce(reads_s)
-        is_repeated = endorsed_s > read_s + channel.ledger.patience.gateway_timeout_s  # the first attempt timed out
+        read_s: NDArray = np.minimum.reduce(reads_s)
+        is_repeated: NDArray = endorsed_s > read_s + channel.ledger.patience.gateway_timeout_s  # the attempt timed out
         return np.where(is_repeated, endorsed_s, read_s), endorsed_s
 
     def _call(self, name: str, route: str, sent_s: NDArray) -> tuple[NDArray, NDArray]:

@@ -374,10 +374,14 @@ def test_a_change_that_leaves_a_longer_path_is_not_proposed(tmp_path):
     assert gxsim.check(written(tmp_path, objects)).best_cut.advice.endswith("token in Deployment ops/admin")
 
 
+def beside_single_replicas(answer):
+    return [row for row in answer.findings.rows() if row["rule"] != "single-point"]
+
+
 def test_a_power_is_found_at_its_rule_with_scope_and_workloads(tmp_path):
     rules = ("get configmaps", "get secrets own", "list secrets")
     answer = gxsim.check(written(tmp_path, [deployment("shop/web"), *granted("shop/web", "shop", *rules)]))
-    (row,) = answer.findings.rows()
+    (row,) = beside_single_replicas(answer)
     assert (row["object"], row["rule"], row["cause"]) == ("shop/web", "power", "RoleBinding shop/web-of-web")
     assert {(power["scope"], power["workloads"]) for power in answer.powers.rows()} >= {("in shop", "shop/web")}
     assert "- list" in (tmp_path / "all.yaml").read_text().splitlines()[row["line"] + 4]
@@ -403,7 +407,7 @@ def test_what_is_shipped_is_no_finding_but_a_path_through_it_is(tmp_path):
     shipped = [deployment("kube-system/coredns"), binding("kube-system/coredns", "edit")]
     objects = [*shipped, deployment("shop/web"), *granted("shop/web", "kube-system", "create pods/exec")]
     answer = gxsim.check(written(tmp_path, objects))
-    assert set(answer.findings.columns["object"]) == {"shop/web"}
+    assert {row["object"] for row in beside_single_replicas(answer)} == {"shop/web"}
     assert findings(answer, "escalation")
 
 
@@ -413,7 +417,7 @@ def test_what_is_shipped_is_no_finding_but_a_path_through_it_is(tmp_path):
 )
 def test_a_violation_is_an_error_where_its_level_is_enforced(tmp_path, level, container, severities):
     answer = gxsim.check(written(tmp_path, [namespace("shop", level), deployment("shop/web", container)]))
-    assert list(answer.findings.columns["severity"]) == severities
+    assert [row["severity"] for row in beside_single_replicas(answer)] == severities
     assert "restricted" in answer.pod_security.columns["level"]
 
 

@@ -107,7 +107,7 @@ def test_node_failure_and_the_screen_of_survive_agree(tmp_path, objects, expecte
 
 
 def test_pods_that_move_to_excluded_nodes_are_the_cause(tmp_path):
-    path = b.write_list(tmp_path / "cluster.json", b.snapshot(*NODES[::2], *proxy(), *speaker()))
+    path = b.write_list(tmp_path / "cluster.json", b.snapshot(*NODES[:2], *proxy(), *speaker()))
     for result in (gxsim.lose(path, "edge", advise=False), gxsim.drain(path, "edge", advise=False, with_range=False)):
         (impact,) = (impact for impact in result.impacts if impact.name == "web/proxy")
         assert (impact.reason.code, impact.downtime_s) == (ReasonCode.NO_ELIGIBLE_ENDPOINT, math.inf)
