@@ -33,6 +33,7 @@ from gxsim.model.base.table import Table
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import ConsensusGroup, Model
+from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.engine.routine_jobs import RoutineJobs, has_only_node_faults
 from gxsim.simulation.engine.setup import Setup
@@ -51,12 +52,19 @@ HALF_EQUATOR_KM = 20_038  # WGS 84: no two regions are farther apart
 class RunSpec:
     """The faults to inject into one run, and the simulated time at which the run ends.
 
-    ``routine_jobs_until_s`` is that of ``Setup``.
+    ``routine_jobs_until_s`` is that of ``Setup``. With ``awaits_restore``, a database that loses its emptyDir is down
+    until it is restored, and not only until it restarts.
     """
 
     faults: tuple[Fault, ...]
     horizon_s: float
     routine_jobs_until_s: float = math.inf
+    awaits_restore: bool = False
+
+    @classmethod
+    def from_scenario(cls, scenario: Scenario, *, awaits_restore: bool = True) -> "RunSpec":
+        """Return the run that *scenario* describes."""
+        return cls(faults=scenario.faults, horizon_s=scenario.horizon_s, awaits_restore=awaits_restore)
 
 
 def node_stop_fault(nodes: Sequence[str], at_s: float, duration_s: float | None) -> Fault:
@@ -254,6 +262,10 @@ def simulate_failures(
         timeline = run.run(spec.horizon_s, progress)
         run.close()
         _simulate_elections(start, timeline)
+        if spec.awaits_restore:
+            from gxsim.simulation.storage.data_losses import record_cleared_databases  # only Scenarios need it
+
+            record_cleared_databases(timeline, start.case.model)
         if state.records.read(LostDisks).has_losses:
             from gxsim.simulation.storage.data_losses import record_empty_pods  # most runs lose no data
 

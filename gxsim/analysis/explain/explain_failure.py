@@ -110,11 +110,7 @@ def explain_failure(case: Case, name: str, at: str | float = "") -> ExplainedFai
     start, scenario = SimulationStart(case), case.scenario
     at_s = None if at == "" else _parse_time_s(case, at)
     with case.located():
-        timeline = next(
-            simulate_failures(
-                start, (), [RunSpec(faults=scenario.faults, horizon_s=scenario.horizon_s)], every_job=True
-            )
-        ).timeline
+        timeline = next(simulate_failures(start, (), [RunSpec.from_scenario(scenario)], every_job=True)).timeline
     health = Health(timeline, case.model)
     vertex = _find_vertex(health, name)
     if at_s is None:

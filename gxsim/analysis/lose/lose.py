@@ -244,11 +244,11 @@ def failure_start_s(case: Case, at: str) -> float:
 
 def rerun_as_scenario(result: LossAnswer | ImmediateImpact) -> Result:
     """Repeat the failure as a full run, which has the tables for the HTML report, and keep *result*'s advice."""
-    from gxsim.analysis.scenario.simulate import simulate  # deferred for a faster start-up
+    from gxsim.analysis.scenario.simulate import simulate_case  # deferred for a faster start-up
 
     if isinstance(result, ImmediateImpact):
         raise ScenarioError("lose", "a report needs the Nodes; add the output of kubectl get nodes -o json")
-    run = simulate(build_failure_case(result), runs=result.runs)
+    run = simulate_case(build_failure_case(result), runs=result.runs, awaits_restore=False)
     # ChainMap expects mutable mappings, but this one is only read.
     return replace(run, advice=result.advice, tables=ChainMap(result.advice, run.tables))  # type: ignore[arg-type]
 

@@ -88,7 +88,7 @@ def _find_scenario_races(result: Result) -> Table:
     scenario, events = result.case.scenario, result.timeline.fault_events
     if result.start is None or not 0 < len(events) <= MAX_FAULT_EVENTS or has_random_faults(scenario.faults):
         return RACES.table(())
-    spec = RunSpec(faults=scenario.faults, horizon_s=scenario.horizon_s)
+    spec = RunSpec.from_scenario(scenario)
     return find_races(
         result.start,
         result.timeline,
@@ -109,7 +109,7 @@ def scenario_advice(
     return AdviceTables(
         case=case,
         made=fixes,
-        loss=RunSpec(faults=scenario.faults, horizon_s=scenario.horizon_s),
+        loss=RunSpec.from_scenario(scenario),
         health=health,
         from_s=min((event.time_s for event in health.timeline.fault_events), default=0.0),
         advise=advise,

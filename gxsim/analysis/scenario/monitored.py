@@ -17,7 +17,7 @@ from gxsim.monitoring.config.monitoring_setup import is_read_for_alerts
 def simulate_for_monitoring(start: Case | SimulationStart, spec: RunSpec | None = None) -> MonitoredRun:
     """Simulate *spec*, or else the Scenario's own faults, including the data plane, for monitoring to scrape."""
     case = start.case if isinstance(start, SimulationStart) else start
-    spec = spec or RunSpec(faults=case.scenario.faults, horizon_s=case.scenario.horizon_s)
+    spec = spec or RunSpec.from_scenario(case.scenario)
     run = next(simulate_failures(start, (), [spec], every_job=True))
     tables = RunTables(case, run.timeline)
     return build_monitored_run(

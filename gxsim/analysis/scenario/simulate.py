@@ -108,12 +108,25 @@ def simulate(
     """
     check_runs(runs)
     case = load(case, autoscaling=autoscaling).with_seed(seed)
+    return simulate_case(case, runs=runs, progress=progress, namespace=namespace)
+
+
+def simulate_case(
+    case: Case,
+    *,
+    runs: int,
+    progress: Callable[[float], None] | None = None,
+    namespace: str = "",
+    awaits_restore: bool = True,
+) -> Result:
+    """Do the work of ``simulate`` for a loaded *case*. *awaits_restore* is that of ``RunSpec``."""
     case = prepare_replay(case) if case.scenario.replay else case
     case.check_names(*case.scenario.data_plane)
     scope = resolve_scope(case, namespace)
-    with start_extra_runs(partial(_measure_seed, case, scope), case.scenario.seed, runs) as extra_runs:
+    measure = partial(_measure_seed, case, scope, awaits_restore=awaits_restore)
+    with start_extra_runs(measure, case.scenario.seed, runs) as extra_runs:
         with case.located():
-            result = _simulate_scenario(case, case.scenario.seed, progress, scope=scope)
+            result = _simulate_scenario(case, case.scenario.seed, progress, scope=scope, awaits_restore=awaits_restore)
         by_seed = (
             {result.seed: _RunSummary.from_run(result.tables, result.verdicts, result.timeline)} if runs > 1 else {}
         )
@@ -150,11 +163,11 @@ class LazyRun(Mapping[str, Table]):
     It reuses the initial state of an *earlier* run with the same seed, if the cases differ only in faults and horizon.
     """
 
-    def __init__(self, case: Case, earlier: SimulationStart | None = None):
+    def __init__(self, case: Case, earlier: SimulationStart | None = None, *, awaits_restore: bool = True):
         case = prepare_replay(case) if case.scenario.replay else case
         self.start = earlier.with_faults_of(case) if earlier else SimulationStart(case)
         self.case = self.start.case
-        self.run = _simulate_faults(self.start, None)
+        self.run = _simulate_faults(self.start, None, awaits_restore=awaits_restore)
         self.cluster_tables = RunTables(self.case, self.run.timeline)
         self.notes: tuple[Note, ...] = (
             self.replay_results.notes if case.scenario.replay else ()
@@ -197,11 +210,11 @@ class LazyRun(Mapping[str, Table]):
         return len(self.cluster_tables) + len(self._data_plane_tables)
 
 
-def _measure_seed(case: Case, scope: NamespaceScope, seed: int) -> _RunSummary:
+def _measure_seed(case: Case, scope: NamespaceScope, seed: int, *, awaits_restore: bool) -> _RunSummary:
     """Summarise an extra run with *seed*. Requests and ledgers are simulated only if an expectation needs them."""
     case = case.with_seed(seed)
     with case.located():
-        run = LazyRun(case)
+        run = LazyRun(case, awaits_restore=awaits_restore)
         timeline = run.run.timeline
         if case.scenario.expect:
             return _RunSummary.from_run(run, evaluate_expectations(case.scenario.expect, run, scope), timeline)
@@ -224,19 +237,14 @@ def _with_ranges(first: Result, by_seed: Mapping[int, _RunSummary]) -> Result:
     )
 
 
-def _simulate_faults(start: SimulationStart, progress: Callable[[float], None] | None) -> CompletedRun:
+def _simulate_faults(
+    start: SimulationStart, progress: Callable[[float], None] | None, *, awaits_restore: bool
+) -> CompletedRun:
     """Simulate the Scenario's own faults from *start*."""
     scenario = start.case.scenario
     check_restores(scenario.faults, start.state, start.case.model)
-    return next(
-        simulate_failures(
-            start,
-            (),
-            [RunSpec(faults=scenario.faults, horizon_s=scenario.horizon_s)],
-            progress=progress,
-            every_job=True,
-        )
-    )
+    spec = RunSpec.from_scenario(scenario, awaits_restore=awaits_restore)
+    return next(simulate_failures(start, (), [spec], progress=progress, every_job=True))
 
 
 def _add_alert_tables(
@@ -294,7 +302,7 @@ def _add_denied_connections(tables: RunTables, results: data_plane.DataPlaneResu
 
 
 def _simulate_scenario(
-    case: Case, seed: int, progress: Callable[[float], None] | None, *, scope: NamespaceScope
+    case: Case, seed: int, progress: Callable[[float], None] | None, *, scope: NamespaceScope, awaits_restore: bool
 ) -> Result:
     """Simulate the cluster and then the data plane, build all tables, and evaluate the expectations."""
     start = SimulationStart(case, seed)
@@ -302,7 +310,7 @@ def _simulate_scenario(
     if case.placement is not None:
         scheduled, _ = build_initial_state(case, None, tie_breaker(case, Streams(seed)))
         initial_tables.append(placement_table(start.state, scheduled))
-    scenario, run = case.scenario, _simulate_faults(start, progress)
+    scenario, run = case.scenario, _simulate_faults(start, progress, awaits_restore=awaits_restore)
     run_tables = RunTables(case, run.timeline)
     results = _add_alert_tables(start, run_tables, data_plane.simulate_data_plane(case, run_tables.health, run.streams))
     results = _add_denied_connections(run_tables, _add_scrape_targets(run_tables, results))

@@ -16,7 +16,7 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Application, Applications, is_comparable
 from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker
 from gxsim.analysis.targets.suite import CATCH_ALL, Suite, Target
-from gxsim.kube.datastores.catalog import keeps_data
+from gxsim.kube.datastores.catalog import has_store_files
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.objects.ingresses import find_backends
 from gxsim.model.base.notes import Gap
@@ -375,7 +375,7 @@ class Judge:
         if impact.effect not in LOST_FILES:
             return False
         workload = self.applications.find_workload(impact.vertex)
-        return impact.effect is Effect.DATA_LOST or (workload is not None and keeps_data(workload.template))
+        return impact.effect is Effect.DATA_LOST or (workload is not None and has_store_files(workload.template))
 
     def _accepts_gap(self, gap: Gap, ref: ObjectRef) -> bool:
         if not self.suite.exceptions or gap.reason.value not in EXPLICIT_RULES:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import lru_cache
 
 from gxsim.model.catalogue.datastores import DATASTORES
-from gxsim.model.catalogue.lookup import find_container_software
+from gxsim.model.catalogue.lookup import find_container_software, guess_datastore
 from gxsim.model.catalogue.software import Datastore, Quorum
 from gxsim.model.k8s.cluster import Configurations
 from gxsim.model.k8s.operator_profile import SERVER, StoredData
@@ -94,6 +94,12 @@ def keeps_data(template: PodTemplate) -> bool:
     """Return True if pods of *template* run a known datastore that is configured to persist data."""
     datastore = identify_datastore(template)
     return datastore is not UNKNOWN and datastore.at_full != "runs" and not _has_cache_flags(template)
+
+
+def has_store_files(template: PodTemplate) -> bool:
+    """Return True if a data directory of *template* is a datastore's. A custom image is recognised by its port."""
+    is_custom_store = isinstance(guess_datastore(template), Datastore) and not _has_cache_flags(template)
+    return is_custom_store or keeps_data(template)
 
 
 def has_disposable_files(template: PodTemplate) -> bool:

@@ -43,12 +43,14 @@ class LostDisks:
     reinstalls: Counter[int] = field(default_factory=Counter)  # Number of reinstalls by node row.
     replaced_claims: list[tuple[str, float]] = field(default_factory=list)  # PVC keys, with the time.
     restores: list[Restore] = field(default_factory=list)
+    # When each pod of a database loses its emptyDir, by pod row. It is filled in after the run of a Scenario.
+    cleared_s: dict[int, list[float]] = field(default_factory=dict)
     # When each pod of a store lacks its data, by pod row. It is filled in after the run.
     empty_pods: dict[int, list[tuple[float, float]]] = field(default_factory=dict)
 
     @property
     def has_losses(self) -> bool:
-        return bool(self.volumes or self.reinstalls or self.replaced_claims or self.restores)
+        return bool(self.volumes or self.reinstalls or self.replaced_claims or self.restores or self.cleared_s)
 
     def replace_claim(self, key: str, now: float) -> None:
         """Record that the PVC *key* was deleted and recreated."""

@@ -7,9 +7,13 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
+from gxsim.kube.datastores.catalog import has_store_files, identify_datastore
+from gxsim.kube.kubelet.node_local_data import could_restore_data, data_directories, empty_dirs
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST, LostDisks, Restore
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.catalogue.lookup import find_software
+from gxsim.model.catalogue.software import Category
 from gxsim.model.spec.model import Model
 from gxsim.simulation.storage.rpo_rto import Copy
 from gxsim.simulation.storage.surviving_copies import DataHolders, Member, Recovery
@@ -69,11 +73,53 @@ def find_data_losses(timeline: Timeline, model: Model) -> list[DataLoss]:
 def record_empty_pods(timeline: Timeline, model: Model) -> None:
     """Record when the pods of each store lack their data. ``Health`` then does not count them as serving."""
     empty = defaultdict[int, list[tuple[float, float]]](list)
+    disks = timeline.state.records.get_or_create(LostDisks)
     for loss in find_data_losses(timeline, model):
-        for member in loss.recovery.members if loss.recovery.is_store else ():
-            for pod in member.pods:
+        pods = [pod for member in loss.recovery.members for pod in member.pods]
+        if loss.recovery.is_store or not disks.cleared_s.keys().isdisjoint(pods):
+            for pod in pods:
                 empty[pod].append((loss.from_s, loss.to_s))
-    timeline.state.records.get_or_create(LostDisks).empty_pods = dict(empty)
+    disks.empty_pods = dict(empty)
+
+
+def record_cleared_databases(timeline: Timeline, model: Model) -> None:
+    """Record the databases that restart without the data in their emptyDir, unless they always resync by themselves.
+
+    This is for Scenarios, which can restore them. Other commands report the lost data beside the time to restart.
+    """
+    holders, by_workload = DataHolders(timeline.state, model), defaultdict[str, dict[int, list[float]]](dict)
+    for member in holders.members:
+        for pod in member.pods if not member.claims and _is_database(holders, member) else ():
+            if times_s := _find_cleared_s(timeline, holders, member, pod):
+                by_workload[member.key][pod] = times_s
+    lost = [pods for pods in by_workload.values() if not all(could_restore_data(timeline, pod) for pod in pods)]
+    if lost:
+        disks = timeline.state.records.get_or_create(LostDisks)
+        disks.cleared_s = {pod: times_s for pods in lost for pod, times_s in pods.items()}
+
+
+def _is_database(holders: DataHolders, member: Member) -> bool:
+    """Return True if *member* is useless without its data. Monitoring works without its history."""
+    template = holders.state.templates[holders.state.pod_template[member.pods[0]]]
+    software = find_software(template) or identify_datastore(template)
+    if software.category is Category.MONITORING:
+        return False
+    return has_store_files(template) or bool(holders.find_store(member) or holders.find_backups(member))
+
+
+def _find_cleared_s(timeline: Timeline, holders: DataHolders, member: Member, pod: int) -> list[float]:
+    """Return when *pod* loses data in an emptyDir: when it is replaced, and for a tmpfs also when its node stops."""
+    state = timeline.state
+    if not any(data_directories(state, pod, empty_dirs(state, pod))):
+        return []
+    times_s, is_serving = timeline.changes("pod_serving").for_row(pod)
+    stops_s, cleared_s = times_s[1:][is_serving[1:] < is_serving[:-1]].tolist(), list[float]()
+    if any(data_directories(state, pod, empty_dirs(state, pod, in_memory=True))):
+        cleared_s += [time_s for time_s in stops_s if timeline.at("node_down", time_s)[state.pod_node[pod]]]
+    has_ended = not (state.pod_active[pod] and np.isnan(state.pod_deleted_s[pod]))
+    if has_ended and holders.find_replacements(member, pod):
+        cleared_s += stops_s[-1:]
+    return cleared_s
 
 
 def data_recovery_table(losses: Iterable[DataLoss]) -> Table:
@@ -101,6 +147,11 @@ def _find_erased_members(timeline: Timeline, holders: DataHolders) -> defaultdic
     for claim, time_s in (*((lost.claim, lost.lost_s) for lost in disks.volumes.values()), *disks.replaced_claims):
         erased[time_s].update(member for member in holders.members if claim in member.claims)
     by_pod = {state.pod_key(pod): member for member in holders.members for pod in member.pods}
+    for pod, times_s in disks.cleared_s.items():
+        member = by_pod[state.pod_key(pod)]
+        member = replace(member, pods=sorted({*member.pods, *holders.find_replacements(member, pod)}))
+        for time_s in times_s:
+            erased[time_s].add(member)
     for event in timeline.events:
         if event.reason == DIRECTORY_LOST and event.name in by_pod:
             erased[event.time_s].add(by_pod[event.name])

@@ -120,6 +120,13 @@ class DataHolders:
         """Return the entry of the Model's stores that applies to *member*, if any."""
         return find_deployed_store(self.model.stores, member.namespace, member.workload)
 
+    def find_replacements(self, member: Member, pod: int) -> list[int]:
+        """Return the later pods that take the place of *pod*, which belongs to a *member* without PVCs."""
+        if self.state.pod_ordinal[pod] >= 0:
+            return [other for other in member.pods if other > pod]
+        pods = (other for sibling in self.members if sibling.key == member.key for other in sibling.pods)
+        return [other for other in pods if other > pod and not self._is_initial[other]]
+
     def _has_data(self, member: Member) -> bool:
         pod, store = member.pods[0], self.find_store(member)
         if store:

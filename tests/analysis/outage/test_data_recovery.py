@@ -6,6 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.lose.lose import rerun_as_scenario
 from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.targets.judge import Status
 from gxsim.errors import ScenarioError
@@ -166,6 +167,64 @@ SNAPSHOTS = cluster(backups=[DUMP], stores=[DB | {"name": "rdb", "persistence": 
 def test_a_scenario_measures_the_writes_that_its_faults_lose(objects, fault, observed):
     (verdict,) = run(objects, fault, expect=["writes_lost(default/db) < 1h"]).verdicts
     assert (verdict.observed, verdict.holds) == (observed, observed in (0, 5, 60))
+
+
+KILL = CRASH | {"action": "pod-kill", "at": "10m"}
+REBOOT = reinstall("a", "b") | {"action": "node-stop", "duration": "30s"}
+CUSTOM = {"image": "example.com/ledger:1", "ports": [{"containerPort": 5432}]}
+ETCD = {"image": "quay.io/coreos/etcd:v3.5.0", "replicas": 3}
+
+
+def on_empty_dir(kind="StatefulSet", replicas=1, medium="", backups=(), **container):
+    workload, service = app("db", replicas, kind=kind)
+    pod = workload["spec"]["template"]["spec"]
+    pod["volumes"] = [{"name": "data", "emptyDir": {"medium": medium}}]
+    pod["containers"][0] |= {"image": "postgres:16", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+    pod["containers"][0] |= container
+    return [node("a"), node("b"), workload, service, builders.document("Model", "small", backups=list(backups))]
+
+
+@pytest.mark.parametrize(
+    ("options", "fault", "recovers"),
+    [
+        ({}, KILL, False),
+        ({}, KILL | {"at": "0s"}, False),
+        ({"kind": "Deployment"}, KILL, False),
+        ({"kind": "Deployment"}, KILL | {"at": "0s"}, False),
+        ({"kind": "Deployment"}, RESTORE | {"action": "rollout-restart"}, False),
+        (CUSTOM, KILL, False),
+        ({"medium": "Memory"}, REBOOT, False),
+        (ETCD, KILL | {"mode": "all"}, False),
+        (ETCD, KILL | {"mode": "one"}, True),
+        ({}, REBOOT, True),
+        ({}, CRASH, True),
+        ({"image": "redis:7", "args": ["--save", ""]}, KILL, True),
+        ({"image": "redis:7", "args": ["--replicaof", "primary", "6379"]}, KILL, True),
+        ({"image": "prom/prometheus:v2.48.0"}, KILL, True),
+        ({"image": "prom/alertmanager:v0.26.0", "backups": [OFFSITE]}, KILL, True),
+        ({"image": "nginx:1"}, KILL, True),
+    ],
+)
+def test_a_database_that_loses_its_empty_dir_has_not_recovered(options, fault, recovers):
+    result = run(on_empty_dir(**options), fault, expect=["unavailable(default/db) < 2h"])
+    assert result.verdicts[0].holds == recovers
+
+
+@pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
+def test_a_restore_fills_an_empty_dir(kind):
+    assert downtime_s(run(on_empty_dir(kind, backups=[OFFSITE]), KILL, RESTORE)) == 2400
+
+
+def test_lose_and_its_report_give_the_time_until_an_empty_database_restarts():
+    result = gxsim.lose(on_empty_dir("Deployment"), "a", advise=False)
+    assert downtime_s(rerun_as_scenario(result)) == downtime_s(result) < math.inf
+
+
+@pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
+@pytest.mark.parametrize(("port", "is_store"), [(5432, True), (11211, False), (8080, False)])
+def test_check_finds_the_lost_data_of_a_custom_database_image(kind, port, is_store):
+    result = gxsim.check(on_empty_dir(kind, **CUSTOM | {"ports": [{"containerPort": port}]}))
+    assert ("data-loss" in result.findings.columns["rule"]) == is_store
 
 
 TARGET = suite("writes_lost(default/db) < 1h")
