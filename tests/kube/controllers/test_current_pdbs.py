@@ -29,7 +29,7 @@ def test_the_statuses_follow_failed_pods_and_scaled_workloads(tmp_path):
     for time_s in range(0, 900, 10):
         simulation.at(time_s, compare)
     simulation.run(900)
-    assert {(3, 1), (1, 0), (4, 1)} <= seen
+    assert {(1, 3), (0, 1), (1, 4)} <= seen  # of db and web
 
 
 def test_percentages_round_up(tmp_path):
