@@ -128,3 +128,8 @@ def test_an_error_names_the_function(role, body, problem):
 def test_a_bare_function_is_answered_with_the_class_to_use():
     with pytest.raises(gxsim.ScenarioError, match=r"gxsim\.Policy"):
         three_nodes(app("web", 1), scheduler=most_allocated)
+
+
+def test_a_score_may_exceed_100_on_a_node_that_is_too_full():
+    cluster = three_nodes(app("web", 1, "4", "16Gi"), scheduler=gxsim.Policy(score=most_allocated))
+    assert cluster.headroom("shop/web").table("headroom").fits[0] == 2

@@ -64,7 +64,10 @@ class UserPolicy(PodFilter, PodScore):
             raise _policy_error(
                 function, f"returned {values.dtype} values; return a number from 0 to 100 for each node"
             )
-        scores = np.where(feasible, values, 0)
+        # Some trials turn the resource filter off. A function need not score a node that is too full.
+        is_short = (demand.requests > 0) & (self._state.requested + demand.requests > self._state.allocatable)
+        is_clipped = is_short.any(axis=1)
+        scores = np.where(feasible, np.where(is_clipped, np.nan_to_num(values).clip(0, MAX_SCORE), values), 0)
         if len(invalid := np.flatnonzero(~((scores >= 0) & (scores < MAX_SCORE + 1)))):
             node = self._state.nodes[invalid[0]].name
             raise _policy_error(function, f"returned {scores[invalid[0]]:g} for {node}; scale its scores to 0 to 100")
