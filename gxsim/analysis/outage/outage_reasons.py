@@ -291,12 +291,15 @@ class OutageReasons:
     def _describe_placement(self, pods: Sequence[int], members: Sequence[int]) -> Reason:
         """State that the affected *pods*, out of all *members*, ran at the location of the failure."""
         state, before = self.state, self.failure.start.state
-        at_start = np.isin(np.arange(len(before.pod_names)), members) & before.pod_active
-        # the same workload's pods outside this Service
-        other_roles = before.pod_active & np.isin(pod_top_owners(before), pod_top_owners(state)[list(pods)]) & ~at_start
+        is_active, owners_before = before.pod_active, pod_top_owners(before)
+        at_start = {pod for pod in members if pod < len(is_active) and is_active[pod]}
+        has_other_roles = any(  # the same workload has pods outside this Service
+            not at_start.issuperset(np.flatnonzero(is_active & (owners_before == owner)).tolist())
+            for owner in set(pod_top_owners(state)[list(pods)].tolist())
+        )
         are_replicas = {pod_workload_kind(state, pod) for pod in pods} <= {"Deployment", "StatefulSet", "ReplicaSet"}
-        noun = "replica" if are_replicas and not other_roles.any() else "pod"
-        ready = "ready " if np.count_nonzero(at_start) > len(pods) else ""
+        noun = "replica" if are_replicas and not has_other_roles else "pod"
+        ready = "ready " if len(at_start) > len(pods) else ""
         code = {1: ReasonCode.ONLY_POD_AFFECTED, 2: ReasonCode.BOTH_PODS_AFFECTED}.get(len(pods))
         details = {"count": len(pods), "noun": f"{ready}{noun}", "place": self.failure.location_phrase}
         return Reason(code or ReasonCode.ALL_PODS_AFFECTED, details=details)

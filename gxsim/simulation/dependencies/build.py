@@ -117,7 +117,7 @@ def get_graph(state: ClusterState, model: Model) -> Graph:
         workloads = index_workloads(state)
         observed = ObservedDependencies(state.cluster, workloads)
         inferred = observed.merge(list(inferred_dependencies(state.cluster, workloads)))
-        cached.ever_inferred = cached.ever_inferred.union(map(_normalize, inferred))
+        cached.ever_inferred = cached.ever_inferred.union(inferred)
         build = partial(_build, state, model, workloads, inferred=inferred, ever_inferred=cached.ever_inferred)
         earlier = cached.graph if cached.model is model else None
         cached.graph = _build_with_policies(state, model, workloads, build=build, earlier=earlier)
@@ -198,7 +198,8 @@ def _build(
     path_edges = list(path_dependencies(model, workloads.backends, dns))
     paths = list(dict.fromkeys(d.source for d in path_edges if d.source.kind == PATH))
     data_plane_edges = [*path_edges, *entry_dependencies(model, state.cluster, paths), *channels]
-    declared.dependencies = list(_sync_with_manifests(declared.dependencies, inferred, ever_inferred))
+    if declared.dependencies:
+        declared.dependencies = list(_sync_with_manifests(declared.dependencies, inferred, ever_inferred))
     app_edges = list(_add_manifest_details(_merge_by_precedence(declared, data_plane_edges, inferred), inferred))
     app_edges = list(redirect_to_wrong_addresses(app_edges, inferred))
     app_edges = [
@@ -272,8 +273,9 @@ def _sync_with_manifests(
     present = defaultdict[Dependency, list[Dependency]](list)
     for dependency in inferred:
         present[_normalize(dependency)].append(dependency)
+    ever_present = set(map(_normalize, ever_inferred))
     for entry in entries:
-        yield from present[_normalize(entry)] if _normalize(entry) in ever_inferred else [entry]
+        yield from present[_normalize(entry)] if _normalize(entry) in ever_present else [entry]
 
 
 def _merge_by_precedence(
@@ -307,7 +309,7 @@ def _add_manifest_details(edges: Iterable[Dependency], inferred: Sequence[Depend
         call, wait = calls.get(_pair(dependency)), waits.get(_pair(dependency))
         if wait and dependency.kind == START:
             yield replace(dependency, pods=wait.pods, name_only=wait.name_only and dependency.origin == INFERRED)
-        elif call and (call.pods or call.port):
+        elif call and call is not dependency and (call.pods or call.port):
             yield replace(dependency, pods=dependency.pods or call.pods, port=dependency.port or call.port)
         else:
             yield dependency

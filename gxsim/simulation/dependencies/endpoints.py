@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from itertools import accumulate
 
 import numpy as np
 from numpy.typing import NDArray
@@ -234,6 +235,15 @@ class PodCounter:
         points = [point for pod in pods for point in range(self._first[pod], self._first[pod + 1])]
         return count(self._times_s[points], self._step[points])
 
+    def net_steps(self, pods: Sequence[int]) -> dict[float, int]:
+        """Return the change of the count for *pods* at each time at which one of them changes."""
+        by_time: dict[float, int] = {}
+        for pod in pods:
+            for point in range(self._first[pod], self._first[pod + 1]):
+                time_s = self._times_s.item(point)
+                by_time[time_s] = by_time.get(time_s, 0) + self._step.item(point)
+        return by_time
+
 
 def _count_endpoints(
     name: str, periods: MemberPeriods, believed_pods: PodCounter, answering_pods: PodCounter
@@ -246,6 +256,8 @@ def _count_endpoints(
     if len(periods) == 1 and believed_pods.changing.isdisjoint(pods) and answering_pods.changing.isdisjoint(pods):
         ready, serving = believed_pods.at_start.intersection(pods), answering_pods.at_start.intersection(pods)
         return _constant_series(name, from_s, len(ready), len(serving))
+    if len(periods) == 1 and from_s == 0:
+        return _count_fixed_members(name, believed_pods.net_steps(pods), answering_pods.net_steps(pods))
     counts = [[counted.count_over_time(pods) for _, pods in periods] for counted in (believed_pods, answering_pods)]
     begins_s = np.array([from_s for from_s, _ in periods])
     changes = (times for period_counts in counts for times, _ in period_counts)
@@ -257,6 +269,21 @@ def _count_endpoints(
     )
     return ServiceSeries(
         name=name, answering_at_start=int(answering[0]), times_s=grid, believed=believed, answering=answering
+    )
+
+
+def _count_fixed_members(name: str, *net_steps: Mapping[float, int]) -> ServiceSeries:
+    """Build a series from the *net_steps* of its listed and its serving pods. They are too few for numpy to pay."""
+    times_s = sorted({0.0}.union(*net_steps))
+    believed, answering = (
+        np.array([*accumulate(by_time.get(time_s, 0) for time_s in times_s)], np.int64) for by_time in net_steps
+    )
+    return ServiceSeries(
+        name=name,
+        answering_at_start=int(answering[0]),
+        times_s=np.array(times_s),
+        believed=believed,
+        answering=answering,
     )
 
 

@@ -152,6 +152,8 @@ class Health:
 
     def find_block(self, dependency: Dependency, time_s: float) -> BlockedDependency | None:
         """Return the partition or policy restriction that most severely blocks *dependency* at *time_s*, or None."""
+        if not self._blocks:
+            return None
         active = (block for block in self._blocks.get(dependency, ()) if block.steps.at(time_s))
         return max(active, key=lambda block: int(block.steps.at(time_s)), default=None)
 

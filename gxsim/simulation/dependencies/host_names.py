@@ -100,6 +100,7 @@ def extract_hosts(text: str, setting: str = "") -> list[HostMention]:
     return list(hosts.values())
 
 
+@lru_cache(maxsize=4096)
 def _is_ignored(words: str) -> bool:
     """Return True if the normalised setting name *words* marks a value that is not a host to call.
 

@@ -156,7 +156,7 @@ def called_or_dependent(health: Health) -> Iterator[Vertex]:
     for vertex in filterfalse(health.graph.internal.__contains__, health.graph.vertices):
         is_unselected = vertex in health.graph.workloads and not health.graph.services_selecting(vertex)
         if vertex.kind in CALLED_KINDS or (
-            is_unselected and health.states.from_dependencies(vertex).states.max() >= MAY_FAIL
+            is_unselected and health.states.from_dependencies(vertex).worst_state >= MAY_FAIL
         ):
             yield vertex
 

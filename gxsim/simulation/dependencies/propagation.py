@@ -62,7 +62,12 @@ class StateSeries(NamedTuple):
         return float(self.times_s[self.times_s[1:].searchsorted(time_s, "right")])
 
     def equals(self, other: "StateSeries") -> bool:
-        return np.array_equal(self.times_s, other.times_s) and np.array_equal(self.states, other.states)
+        return bool(self.states.tolist() == other.states.tolist() and self.times_s.tolist() == other.times_s.tolist())
+
+    @property
+    def worst_state(self) -> int:
+        """The worst state at any time."""
+        return int(self.states[self.states.argmax()])  # faster than ``max`` for small arrays
 
 
 WORKING, FAILING = StateSeries.always(WORKS), StateSeries.always(FAILS)
@@ -83,6 +88,10 @@ def worst(*series: StateSeries) -> StateSeries:
         return unhealthy[0] if unhealthy else WORKING
     times_s, states = align_series(unhealthy)
     return StateSeries.from_changes(times_s, states.max(axis=0))
+
+
+def _content_key(series: Iterable[StateSeries]) -> Hashable:
+    return tuple([(steps.times_s.tobytes(), steps.states.tobytes()) for steps in series])
 
 
 class _Wiring:
@@ -106,6 +115,7 @@ class _Wiring:
 
 
 _WIRINGS = WeakKeyDictionary[Graph, _Wiring]()  # all runs of a cluster share its graph
+_STEADY_STATE_CACHES = WeakKeyDictionary[Graph, dict[Hashable, StateSeries]]()  # small: these series have two steps
 
 
 class PropagatedStates:
@@ -113,7 +123,7 @@ class PropagatedStates:
 
     Only *dependencies* are followed (default: all). *cuts* say when the source of a dependency cannot reach its target,
     and are DEGRADED while only some calls are affected. *caps* limit how bad a vertex can get through its dependencies.
-    A cycle does not fail by itself.
+    A cycle does not fail by itself. Solvers that combine the same series can share a *cache*.
     """
 
     def __init__(
@@ -123,6 +133,8 @@ class PropagatedStates:
         dependencies: Iterable[Dependency] | None = None,
         cuts: Mapping[Dependency, StateSeries] | None = None,
         caps: Mapping[Vertex, StateSeries] | None = None,
+        *,
+        cache: dict[Hashable, StateSeries] | None = None,
     ):
         self.graph, self.intrinsic, self.cuts, self.caps = graph, intrinsic, cuts or {}, caps or {}
         if dependencies is None and graph not in _WIRINGS:
@@ -131,7 +143,8 @@ class PropagatedStates:
         self._edges = self._wiring.edges
         self._from_dependencies: dict[Vertex, StateSeries] = {}
         self._combined: dict[Vertex, StateSeries] = {}
-        self._effects: dict[Hashable, StateSeries] = {}
+        self._cache = {} if cache is None else cache
+        self._group_effects: dict[Vertex, list[tuple[list[Dependency], StateSeries]]] = {}
         self._solve()
 
     @property
@@ -143,7 +156,7 @@ class PropagatedStates:
         """Return the state of *vertex*: the worse of its intrinsic state and that caused by its dependencies."""
         if vertex not in self._combined:
             intrinsic, inherited = self.intrinsic(vertex), self._from_dependencies.get(vertex)
-            self._combined[vertex] = intrinsic if inherited is None else worst(intrinsic, inherited)
+            self._combined[vertex] = intrinsic if inherited is None else self._worst_cached((intrinsic, inherited))
         return self._combined[vertex]
 
     @property
@@ -157,32 +170,52 @@ class PropagatedStates:
 
     def target_state(self, dependency: Dependency) -> StateSeries:
         """Return the state of the target of *dependency* as its source sees it, including network cuts."""
-        return worst(self.overall(dependency.target), self.cuts.get(dependency, WORKING))
+        steps = self.overall(dependency.target)
+        return worst(steps, self.cuts.get(dependency, WORKING)) if self.cuts else steps
 
     def groups(self, vertex: Vertex) -> Iterable[list[Dependency]]:
         """Return the propagating dependencies of *vertex*, split into k-of-n groups."""
         return split_into_groups(self._edges.get(vertex, ()))
+
+    def group_effects(self, vertex: Vertex) -> list[tuple[list[Dependency], StateSeries]]:
+        """Return each of the ``groups`` of *vertex* with its ``effect``."""
+        if vertex not in self._group_effects:
+            self._group_effects[vertex] = [(group, self.effect(group)) for group in self.groups(vertex)]
+        return self._group_effects[vertex]
 
     def effect(self, group: Sequence[Dependency]) -> StateSeries:
         """Return the state that one *group* of dependencies causes in their source."""
         if is_selector(group[0]):
             return self._backend_effect([dependency.target for dependency in group])
         targets = [self.target_state(dependency) for dependency in group]
-        cuts = (self.cuts[dependency] for dependency in group if dependency in self.cuts) if self.cuts else ()
-        partly = worst(
-            *(StateSeries.from_changes(cut.times_s, cut.states == DEGRADED) for cut in cuts if DEGRADED in cut.states)
-        )
-        if all(steps is WORKING or steps.states.max() < MAY_FAIL for steps in targets):
+        partly = self._partial_cut_effect(group) if self.cuts else WORKING
+        if all(steps is WORKING or steps.worst_state < MAY_FAIL for steps in targets):
             return partly
         return worst(partly, self._propagate_cached(group, targets))
+
+    def _partial_cut_effect(self, group: Sequence[Dependency]) -> StateSeries:
+        """Return a series that is DEGRADED while a cut affects only some calls of *group*."""
+        cuts = (self.cuts[dependency] for dependency in group if dependency in self.cuts)
+        return worst(
+            *(StateSeries.from_changes(cut.times_s, cut.states == DEGRADED) for cut in cuts if DEGRADED in cut.states)
+        )
+
+    def _worst_cached(self, series: Iterable[StateSeries]) -> StateSeries:
+        """Return ``worst(*series)``, cached because one failure gives many vertices the same series."""
+        unhealthy = [steps for steps in series if steps is not WORKING]
+        if len(unhealthy) < 2:
+            return worst(*unhealthy)
+        if (key := _content_key(unhealthy)) not in self._cache:
+            self._cache[key] = worst(*unhealthy)
+        return self._cache[key]
 
     def _propagate_cached(self, group: Sequence[Dependency], targets: Sequence[StateSeries]) -> StateSeries:
         """Return ``_propagate(group, targets)``, cached because many sources depend on the same targets."""
         signature = tuple((edge.kind, edge.origin, edge.is_certain, bool(edge.group), edge.enough) for edge in group)
-        key = signature, tuple((steps.times_s.tobytes(), steps.states.tobytes()) for steps in targets)
-        if key not in self._effects:
-            self._effects[key] = self._propagate(group, targets)
-        return self._effects[key]
+        key = signature, _content_key(targets)
+        if key not in self._cache:
+            self._cache[key] = self._propagate(group, targets)
+        return self._cache[key]
 
     @staticmethod
     def _propagate(group: Sequence[Dependency], targets: Sequence[StateSeries]) -> StateSeries:
@@ -223,7 +256,7 @@ class PropagatedStates:
         reached = {dependency.source for dependency, cut in self.cuts.items() if cut is not WORKING}
         for target, callers in self._wiring.callers.items():
             steps = self.intrinsic(target)
-            if steps is not WORKING and steps.states.max() >= MAY_FAIL:
+            if steps is not WORKING and steps.worst_state >= MAY_FAIL:
                 reached.update(callers)
         return reached
 
@@ -236,7 +269,7 @@ class PropagatedStates:
             vertex = waiting.popleft()
             queued.remove(vertex)
             visits[vertex] += 1
-            steps = worst(*map(self.effect, self.groups(vertex)))
+            steps = self._worst_cached(map(self.effect, self.groups(vertex)))
             if vertex in self.caps:
                 times_s, states = align_series([steps, self.caps[vertex]])
                 steps = StateSeries.from_changes(times_s, states.min(axis=0))
@@ -318,5 +351,5 @@ def _solve_steady_state(
             return FAILING
         return fails_later if vertex in failed else WORKING
 
-    states = PropagatedStates(graph, intrinsic_state, edges, cuts)
+    states = PropagatedStates(graph, intrinsic_state, edges, cuts, cache=_STEADY_STATE_CACHES.setdefault(graph, {}))
     return {vertex: state for vertex in concerned if (state := int(states.overall(vertex).states[-1])) != WORKS}

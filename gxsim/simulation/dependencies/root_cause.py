@@ -110,7 +110,8 @@ class RootCauseFinder:
         return list(known[vertex, time_s])
 
     def _find_chain(self, vertex: Vertex, time_s: float) -> list[CausalStep]:
-        if self.health.missing_data(vertex).at(time_s) > self.states.overall(vertex).at(time_s):
+        missing_data = self.health.missing_data(vertex)
+        if missing_data is not WORKING and missing_data.at(time_s) > self.states.overall(vertex).at(time_s):
             return self._missing_data_chain(vertex, time_s)
         if step := self._external_step(vertex, time_s):
             return [step]
@@ -123,7 +124,7 @@ class RootCauseFinder:
 
     def _external_step(self, service: Vertex, time_s: float) -> CausalStep | None:
         external = self.health.external_states.get(service, WORKING)
-        if (state := int(external.at(time_s))) <= self.states.overall(service).at(time_s):
+        if external is WORKING or (state := int(external.at(time_s))) <= self.states.overall(service).at(time_s):
             return None
         code = ReasonCode.NO_ELIGIBLE_NODE
         if self.intrinsic.services[service.key].external_traffic_policy == "Local":
@@ -239,8 +240,8 @@ class RootCauseFinder:
     def _dependency_causes(self, vertex: Vertex, time_s: float, state: int) -> Iterator[_Cause]:
         """Yield a cause for each dependency that puts *vertex* in *state*, worst and earliest failure first."""
         states, failing = self.states, list[Dependency]()
-        for group in states.groups(vertex):
-            if states.effect(group).at(time_s) < state:
+        for group, effect in states.group_effects(vertex):
+            if effect.at(time_s) < state:
                 continue
             if is_selector(group[0]):
                 having_pods = [d for d in group if self.intrinsic(d.target).at(time_s) != FAILS] or group
@@ -251,7 +252,9 @@ class RootCauseFinder:
                     for d in group
                     if states.target_state(d).at(time_s) >= MAY_FAIL or self.health.find_block(d, time_s)
                 ]
-        for dependency in sorted(failing, key=lambda d: self._rank(d, time_s)):
+        if len(failing) > 1:
+            failing.sort(key=lambda dependency: self._rank(dependency, time_s))
+        for dependency in failing:
             is_capped = vertex in states.caps and states.target_state(dependency).at(time_s) > state
             reason = _dependency_reason(dependency)
             if is_capped:

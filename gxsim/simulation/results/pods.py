@@ -333,8 +333,10 @@ def _bound_s(timeline: Timeline, pod: int) -> float | None:
 def _first_change_s(changes: Changes, row: int, value: int, after_s: float) -> float | None:
     """Return the first time from *after_s* on at which *row* changes to *value* in *changes*; None if it never does."""
     times, values = changes.for_row(row)
-    matching_s = times[(times >= after_s) & (values == value)]
-    return float(matching_s[0]) if len(matching_s) else None
+    for index in range(times.searchsorted(after_s), len(times)):
+        if values.item(index) == value:
+            return float(times[index])
+    return None
 
 
 def _next_ready_s(timeline: Timeline, row: int, after_s: float) -> float | None:

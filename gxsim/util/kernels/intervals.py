@@ -73,7 +73,7 @@ def look_up(times_s: NDArray, levels: NDArray, when_s: NDArray | float) -> NDArr
         first, last = np.searchsorted(times_s, (low_s, high_s), side="right")
         if first == last:
             return np.full(when_s.shape, levels[first])
-    return levels[np.searchsorted(times_s, when_s, side="right")]
+    return levels[np.asarray(times_s).searchsorted(when_s, "right")]
 
 
 def running_max(values: NDArray) -> NDArray:
