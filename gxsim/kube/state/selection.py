@@ -238,9 +238,12 @@ def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
     These pods use capacity, but on nodes that gxsim picked. DaemonSet pods and pods with a node-local volume are
     excluded because their nodes can be inferred.
     """
+    is_placed: NDArray[np.bool_] = state.pod_origin == ORIGIN_SCHEDULER
+    if not is_placed.any():
+        return is_placed
     shown = namespaces_with_known_pods(state.cluster)
     is_partial = shown or state.cluster.lacks("Pod")
-    placed = np.unique(pod_top_owners(state)[state.pod_origin == ORIGIN_SCHEDULER]) if is_partial else ()
+    placed = np.unique(pod_top_owners(state)[is_placed]) if is_partial else ()
     unknown = [
         owner
         for owner in np.asarray(placed, int).tolist()

@@ -157,7 +157,8 @@ class CurrentPDBs:
             stale.update(pdb.key for pdb in _pdbs_in_namespace(state, namespace))
         for key in stale:
             status = compute_pdb_status(state, self._pdbs[key])
-            self._pdbs[key] = replace(self._pdbs[key], disruptions_allowed=status.disruptions_allowed)
+            if status.disruptions_allowed != self._pdbs[key].disruptions_allowed:
+                self._pdbs[key] = replace(self._pdbs[key], disruptions_allowed=status.disruptions_allowed)
         return list(self._pdbs.values())
 
 
