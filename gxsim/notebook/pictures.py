@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 from gxsim.analysis.core.result import CommandResult as Result
 from gxsim.analysis.core.result import Size
-from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.placement.place import Placed
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.fields import suggest_name
@@ -26,6 +25,8 @@ if TYPE_CHECKING:
 
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
+
+    from gxsim.analysis.lose.result import LossAnswer
 
 
 def draw_figure(

@@ -1,14 +1,16 @@
 """The data behind the figure of nodes: each node's allocatable resources and its pods."""
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.lose.result import LossAnswer
 from gxsim.kube.state import CPU, MEMORY, PENDING, PHASE_RUNNING, READY, ClusterState, pod_workload_kind
 from gxsim.report.capacity.devices import DeviceTotals, count_gpus_by_node
 from gxsim.simulation.results.pods import pod_key_in_row
+
+if TYPE_CHECKING:
+    from gxsim.analysis.lose.result import LossAnswer
 
 LOST, NOT_READY, CORDONED, BACK, ADDED, REMOVED = "down", "NotReady", "cordoned", "recovered", "added", "removed"
 NOT_YET = "not added yet"
@@ -87,7 +89,7 @@ def _condition(state: ClusterState, node: int, conditions: Mapping[str, str]) ->
     return CORDONED if state.unschedulable[node] else given
 
 
-def contents_after(answer: LossAnswer) -> Contents:
+def contents_after(answer: "LossAnswer") -> Contents:
     """Collect the nodes at the end of the simulated failure.
 
     An evicted pod stays Terminating on a node that is down. It is left out, unless a StatefulSet waits for it to go.
