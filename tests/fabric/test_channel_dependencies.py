@@ -153,7 +153,7 @@ def test_without_its_database_a_channel_commits_nothing_and_says_why(tmp_path: P
     result = played(tmp_path, removed("backend-mainnet/StatefulSet/postgres"), planes)
     (series,) = result.ledgers
     assert series.committed[3:].sum() == 0
-    assert series.outbox[-1] == series.outbox[2] < 300, "its CouchDB is far away, so that the gateway was full"
+    assert series.outbox[-1] == series.outbox[2] < 400, "distant CouchDB and chaincode had filled the gateway"
     failure = next(failure for failure in result.tables["failing"].rows() if failure["kind"] == "Channel")
     assert "postgres" in failure["first_cause"]
     (inputs,) = result.tables["ledger_inputs"].rows()

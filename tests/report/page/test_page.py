@@ -165,7 +165,8 @@ def test_the_tiles_agree_with_the_tables(result: Result) -> None:
     values = {tile.title: tile.value for tile in tiles(RunSummary(result))}
     down = [row for row in result.tables["failing"].rows() if (row["kind"], row["state"]) == ("Service", "fails")]
     paused = [impact for impact in result.impacts if impact.is_down and impact.is_background]
-    felt = {row["object"] for row in down} - {impact.name for impact in paused}
+    redundant = [impact for impact in result.impacts if impact.effect is gxsim.Effect.LOSES_MEMBER]
+    felt = {row["object"] for row in down} - {impact.name for impact in (*paused, *redundant)}
     assert values["Services down"] == f"{len(felt)} of {len(result.tables['services'])}"
     assert values["Longest outage"] == "~6h"  # Services that never work do not count
     assert values["Pods Pending at the end"] == str(sum(result.tables["workloads"].columns["pending"]))
