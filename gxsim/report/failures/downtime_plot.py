@@ -42,10 +42,15 @@ def draw_downtimes(assessment: Assessment, canvas: Canvas) -> None:
     for ax, (failure, rows) in zip(panels, rows_by_failure.items(), strict=False):
         bar_rows = [_build_row(label, row, end_s) for label, row in zip(labels, rows, strict=True)]
         draw_rows(canvas, ax, bar_rows, f"downtime ({unit})", unit=unit_s)
-        if targets := {y: row["target_s"] / unit_s for y, row in enumerate(rows) if row["target_s"] is not None}:
+        if targets := {y: row["target_s"] / unit_s for y, row in enumerate(rows) if _has_downtime_target(row)}:
             ax.plot([*targets.values()], [*targets], "|", color=get_colour("ink"), ms=12, mew=2, label="target")
         end_axis_at(ax, end_s / unit_s)
         ax.set_title(TITLES[failure], loc="left", fontsize="medium")
+
+
+def _has_downtime_target(row: Row) -> bool:
+    """Return False also for lost data, whose target may be one for lost writes."""
+    return row["target_s"] is not None and not row["data_lost"]
 
 
 def _build_row(label: str, row: Row, end_s: float) -> BarRow:
@@ -61,5 +66,7 @@ def _build_row(label: str, row: Row, end_s: float) -> BarRow:
     elif not row["certain"]:
         text = f"maybe {text}"
     key = KEYS.get(row["status"], STAYS_DOWN if longest_s == math.inf else RECOVERS)
+    if row["status"] == Status.MET and row["target_s"] is None:  # a pause of background software
+        key = RECOVERS
     bar = Bar(0, min(longest_s, end_s), key, is_open=longest_s == math.inf)
     return BarRow(label, [bar], f"{text}, data lost" if row["data_lost"] else text)
