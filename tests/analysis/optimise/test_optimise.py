@@ -147,12 +147,12 @@ def test_pods_whose_budget_allows_no_eviction_stay(tmp_path):
 
 def test_a_workload_whose_successor_fails_on_the_clock_stays_and_another_moves(tmp_path):
     objects = [constrained_deployment(name, 1, 1) for name in "ab"]
-    objects[1]["metadata"]["namespace"] = "full"
-    quota = QUOTA | {"metadata": {"name": "q", "namespace": "full"}, "spec": {"hard": {"pods": "0"}}}
+    objects[1]["metadata"]["namespace"] = "capped"
+    quota = QUOTA | {"metadata": {"name": "q", "namespace": "capped"}, "spec": {"hard": {"pods": "0"}}}
     (tmp_path / "quota.json").write_text(json.dumps(quota))
     first = gxsim.cluster(write_apps(tmp_path, *objects), node_shapes=nodes(2)).apply(tmp_path / "quota.json")
     answer = first.optimise(goal="nodes").answer
-    assert [pod.partition("/")[0] for pod in answer.staying.columns["pod"]] == ["full"]
+    assert [pod.partition("/")[0] for pod in answer.staying.columns["pod"]] == ["capped"]
     assert set(answer.planned_moves.columns["workload"]) == {"default/a"}
 
 

@@ -375,7 +375,7 @@ def test_a_change_that_leaves_a_longer_path_is_not_proposed(tmp_path):
 
 
 def beside_single_replicas(answer):
-    return [row for row in answer.findings.rows() if row["rule"] != "single-point"]
+    return [row for row in answer.findings.rows() if row["rule"] != "node-loss"]
 
 
 def test_a_power_is_found_at_its_rule_with_scope_and_workloads(tmp_path):
