@@ -29,7 +29,7 @@ def test_members_lists_every_combination_of_failed_members():
     printed = CliRunner().invoke(app, ["quorum", "gx/testnet-devnet", "--members", "-v"], env={"COLUMNS": "160"})
     assert printed.exit_code == 0, printed.output
     assert "FAILED MEMBERS" in printed.stdout.splitlines()[2]
-    assert " 2/3 " in printed.stdout, "a quota rejects the third orderer of the testnet"
+    assert " 0/3 " in printed.stdout, "a quota rejects the PVCs of the orderers of the testnet"
 
 
 @pytest.mark.slow

@@ -178,16 +178,16 @@ def test_a_drain_names_the_database_as_the_cause_of_failed_requests(worker_drain
 
 
 @pytest.mark.slow
-def test_a_quorum_on_one_node_is_told_to_move_a_member(worker_drained) -> None:
+def test_a_quorum_on_one_node_is_a_decision_with_its_cause(worker_drained) -> None:
     (fix,) = (fix for fix in render(worker_drained).fixes if "testnet-orderers" in fix.text)
-    assert "recreate one of its pods" in fix.text
+    assert "volumes of its pods are in one place" in fix.text
 
 
 @pytest.mark.slow
 def test_advice_begins_with_the_database_whose_other_pods_lack_its_data(worker_drained) -> None:
     first = next(row for row in worker_drained.tables["advice"].rows() if row["is_tried"])
     assert (first["object"], first["change"]) == ("backend-mainnet/postgres-primary", "")
-    assert "replication" in first["caveat"]
+    assert any(fix.text.startswith("Decide on") and "postgres" in fix.text for fix in render(worker_drained).fixes)
 
 
 @pytest.mark.slow
