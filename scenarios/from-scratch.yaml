@@ -26,5 +26,5 @@ spec:
     - pending == 0
     - missing == 0
     - volumes_lost == 0
-    - unavailable(backend-mainnet/svc-*) == 0s                  # one replica per control-plane node, but only by preference
+    - unavailable(backend-mainnet/svc-*) == 0s                  # spread by preference; another seed may put their database on this node
     - unavailable(backend-mainnet/postgres-primary) <= 6h1m     # 0 if postgres-0 happens to run on another node

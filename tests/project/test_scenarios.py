@@ -18,6 +18,7 @@ NAMES = [name for name in scenario_names() if name not in incident_names()]  # i
 
 QUICK = ("gx/node-loss", "gx/from-scratch", "gx/pod-crash", "gx/region-cut")
 WITHOUT_PHASES = ("gx/nodes-loss-", "gx/slow-network")  # pairs repeat the single losses; no node is silent
+PLACED_BY_SEED = "gx/from-scratch"  # another seed may put the database on the node that fails
 MEASURED_ON_TRAFFIC = {"p99", "answered", "attempts"}
 MEASURED_ON_LEDGERS = {"stood_still", "outbox", "projector_lag", "commit_p99", "applied_twice"}
 
@@ -78,7 +79,7 @@ def test_the_replay_of_an_incident_fits_the_screen(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in NAMES if not name.startswith(WITHOUT_PHASES)])
+@pytest.mark.parametrize("name", [name for name in NAMES if not name.startswith((*WITHOUT_PHASES, PLACED_BY_SEED))])
 def test_expectations_do_not_hang_on_the_phases_of_leases_and_loops(name: str) -> None:
     """Those of the second seed are others."""
     assert missed(judge_expectations(with_expected_data_plane(scenario_case(name)).with_seed(2))) == []
