@@ -120,7 +120,7 @@ def _draw_map(answer: Sweep, both: Sequence[ResolvedAxis], canvas: Canvas) -> No
 def _label(answer: Sweep, point: Row, axes: Sequence[ResolvedAxis]) -> str:
     """Label *point* with its number and values. The axis names would not fit."""
     values = " · ".join(format_axis_value(_value(answer, point, axis)) for axis in axes if point["point"])
-    return f"{point['point']}: {values or 'baseline'}"
+    return f"{_star(point)} {point['point']}: {values or 'baseline'}".strip()
 
 
 def _draw_ranking(answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedAxis], canvas: Canvas) -> None:
