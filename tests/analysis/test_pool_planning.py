@@ -158,7 +158,7 @@ def with_pending(folder, cpu="3", pod_spec=None, **spec):
     objects = [
         *nodes,
         node_pool(**spec),
-        deployment("web", 2, cpu="3"),
+        deployment("api", 2, cpu="3"),  # placed first, by name
         deployment("batch", 1, cpu=cpu, pod_spec=pod_spec),
     ]
     return write_yaml(folder / "cluster.yaml", objects)
