@@ -116,7 +116,7 @@ class SourceChange:
         return Revision.first(case).apply_edits([Edit(name="the edited source", apply=self.rendered.apply)]).case
 
     def merge(self, case: Case) -> Case:
-        """Return *case* as the next command would load it. Manifests without a cluster are then placed anew."""
+        """Return *case* as the next command would load it. Manifests without a cluster are then placed again."""
         if not self.written:
             return case
         if is_deployed(case):

@@ -92,7 +92,7 @@ class TrendLimit:
 
     @property
     def reach_days(self) -> float:
-        """How far ahead the trend says anything. The fluctuation of a disk may hide growth."""
+        """The period for which the trend is valid. The fluctuation of a disk may hide growth."""
         if self.trend is None:
             return math.inf
         if not self.is_storage:

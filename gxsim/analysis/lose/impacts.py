@@ -1,4 +1,4 @@
-"""What ``lose`` adds to the impacts of a failure: other seeds and scheduling orders, and flaws of the input."""
+"""Impacts that only ``lose`` reports: those of other seeds and scheduling orders, and flaws of the input."""
 
 import math
 from collections.abc import Iterable, Iterator, Mapping

@@ -123,7 +123,7 @@ class ResultBuilder:
 
     @cached_property
     def _observed(self) -> list[Impact]:
-        """What the detectors find, except for outages that rest on unknown nodes, and what was down already."""
+        """The detected impacts, except for outages that rest on unknown nodes, and what was down already."""
         failure, unconfirmed = self.failure, set(self.new_outages).difference(self._known_outages)
         preexisting = outage_impacts((outage for outage in failure.outages if outage.is_preexisting), failure.health)
         return [*(impact for impact in detect_impacts(failure) if impact.outage not in unconfirmed), *preexisting]

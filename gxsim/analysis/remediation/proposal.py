@@ -1,4 +1,4 @@
-"""What follows from a cause without a simulation: a safe change, a node to add, or a decision with its cause."""
+"""Fixes that follow from a cause without a simulation: a safe change, a node to add, or a decision with its cause."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -40,7 +40,7 @@ NOISE_S = 120.0  # assumed: on other nodes, a violation that exists today may la
 
 
 class Situation(StrEnum):
-    """What a saving is checked under."""
+    """The conditions under which a saving is checked."""
 
     PEAK = "peak"
     NODE = "node"
@@ -144,7 +144,7 @@ class Verification:
 
     @property
     def scope(self) -> str:
-        """What was checked, such as ``9 node failures and a replay of 7d``."""
+        """A summary of the checks, such as ``9 node failures and a replay of 7d``."""
         parts = []
         for check in self.checks:
             if check.situation is Situation.REPLAY and self.period:

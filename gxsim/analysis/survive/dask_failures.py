@@ -25,7 +25,7 @@ class FailureTask(NamedTuple):
 
     @property
     def arguments(self) -> tuple[bytes]:
-        """What a worker gets. It is pickled, because the scheduler may lack gxsim."""
+        """The payload for a worker. It is pickled, because the scheduler may lack gxsim."""
         return (pickle.dumps(self.failure),)
 
 

@@ -27,7 +27,7 @@ OTHER_SEEDS = 2  # placements of the same manifests for which the exceptions mus
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WrittenPlan:
-    """What ``survive --out`` delivers.
+    """The plan that ``survive --out`` writes.
 
     Attributes
     ----------

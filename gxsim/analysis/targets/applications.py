@@ -24,7 +24,7 @@ FLUX_ROOT = "flux-system"  # the Kustomization that deploys a whole repository
 
 
 class ApplicationKind(StrEnum):
-    """What a row of ``survive`` stands for. The value is the prefix by which a suite names it."""
+    """The kind of thing in a row of ``survive``. The value is the prefix by which a suite names it."""
 
     APP = "app"
     USERS = "users"

@@ -65,7 +65,7 @@ class JudgedFailure(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ApplicationOutcome:
-    """What all failures of one kind do to an application. ``judgements`` are sorted worst first, and never empty."""
+    """The effect of one kind of failure on an application. ``judgements`` are sorted worst first, and never empty."""
 
     application: Application
     failure: Disruption | None

@@ -41,7 +41,7 @@ ANY_FAILURE_RULE = "expectation"
 
 
 class Status(TypedCell, IntEnum):
-    """How an impact compares with a suite. Larger is worse."""
+    """The result of comparing an impact with a suite. Larger is worse."""
 
     MET = 0
     ACCEPTED = 1

@@ -1,4 +1,4 @@
-"""What a cluster has measured: the usage table by workload, container and time, and the levels of its disks."""
+"""A cluster's metrics: the usage table by workload, container and time, and the levels of its disks."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -180,7 +180,7 @@ class ContainerUsage:
 
 
 class Coverage(NamedTuple):
-    """How completely the CPU of a workload was measured.
+    """The completeness of a workload's CPU metrics.
 
     ``pods`` is the most that were measured together, or None if the input describes one typical pod. The snapshot
     shows that ``expected_pods`` ran then, and that one ran for ``expected_s`` of the measured period. Manifests show

@@ -1,4 +1,4 @@
-"""What all charts share. Figures start with ``canvas``, and the zoomable charts of a run's page with ``shapes``."""
+"""Shared parts of charts. Figures start with ``canvas``, and the zoomable charts of a run's page with ``shapes``."""
 
 import logging
 

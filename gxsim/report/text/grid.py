@@ -18,7 +18,7 @@ COLUMNS_BY_TITLE = {
 
 
 class Wrapping(Enum):
-    """Where a terminal may break the cells of a column."""
+    """The places at which a terminal may break the cells of a column."""
 
     NAMES = auto()  # also within long names
     WORDS = auto()

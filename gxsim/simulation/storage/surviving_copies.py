@@ -31,7 +31,7 @@ class Member:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recovery:
-    """How a workload gets back the data of its lost *members*. Times are the worst case, and None if unknown.
+    """The recovery of the data of a workload's lost *members*. Times are the worst case, and None if unknown.
 
     Attributes
     ----------

@@ -1,4 +1,4 @@
-"""What ``check`` and ``diff`` cannot conclude on assumed nodes."""
+"""Conclusions that ``check`` and ``diff`` cannot draw on assumed nodes."""
 
 from dataclasses import replace
 from typing import Any

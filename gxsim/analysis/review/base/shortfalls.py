@@ -11,7 +11,7 @@ from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
 
 
 class Shortfall(IntEnum):
-    """How badly a failure leaves a workload short of pods."""
+    """The severity of a workload's shortage of pods after a failure."""
 
     NONE = 0
     NO_MAJORITY = 1  # half or more of its pods have no node, which breaks a quorum

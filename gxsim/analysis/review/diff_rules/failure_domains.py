@@ -35,7 +35,7 @@ class Suspicion(IntEnum):
 
 
 class ChangeScope:
-    """What a change affects, and the failures that concern it.
+    """The objects that a change affects, and the failures that concern it.
 
     *findings* are those of the workload and network rules. *moved* are the workloads whose pods are added, removed or
     moved. *crowded* are the nodes whose failure leaves more pods Pending than before.

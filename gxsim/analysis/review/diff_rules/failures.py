@@ -41,7 +41,7 @@ class FailureOutage(NamedTuple):
 
     @property
     def subject(self) -> tuple[str, str]:
-        """What identifies the object on both sides of a change, even if the kind of a workload changes."""
+        """The identity of the object on both sides of a change, even if the kind of a workload changes."""
         kind = self.impact.object.kind
         return kind if kind in OUTAGE_CAUSES else "", self.impact.name
 

@@ -37,7 +37,7 @@ def demote_tie_breaks(
     errors = [finding for finding in findings if finding.severity == ERROR]
     if not (errors and all(map(_depends_on_placement, errors))):
         return findings
-    work = 2 * WORK_PER_DISPLACED_POD * max(1, int(change.new.state.pod_active.sum()))  # both sides are placed anew
+    work = 2 * WORK_PER_DISPLACED_POD * max(1, int(change.new.state.pod_active.sum()))  # both sides are placed again
     for other_order in other_orders(order, WorkBudget().count_runs(work, OTHER_PLACEMENTS)):
         other = simulate_change(with_node_order(change.sides, other_order))
         if not any(
