@@ -14,9 +14,12 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo test test-slow test-all check e2e bench bench-parts bench-scheduler docs site screenshots notebooks history validate fit swarm fuzz clean
 
-demo: $(RUNTIME)  ## fail a node of the bundled GX cluster, then show its headroom; exit code 1 means an outage
-	$(BIN)/gxsim lose srv1089624 -f gx --for 6h || test $$? = 1
-	$(BIN)/gxsim headroom -f gx
+demo: $(RUNTIME)  ## the bundled GX cluster misses its recovery targets (exit code 1), and its redesign meets them
+	@echo "gx is a ledger and its API on four K3s nodes. Its targets: under 2m of downtime and 1m of lost writes."
+	$(BIN)/gxsim survive -f gx --suite gx/suite --no-advise --no-score; test $$? = 1
+	@echo
+	@echo "gx/improved has the same nodes, with failover, second replicas and backups off the node."
+	$(BIN)/gxsim survive -f gx/improved --suite gx/suite --no-advise --no-score
 
 test: $(READY)  ## the quick tests, which exercise every command
 	GXSIM_FEW_EXAMPLES=$${GXSIM_FEW_EXAMPLES:-1} $(PYTEST) -m "$(MARKS)"

@@ -1,3 +1,3 @@
 """The version of gxsim. It must match ``pyproject.toml``."""
 
-VERSION = "0.3.0"
+VERSION = "0.4.0"
