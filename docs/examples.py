@@ -19,6 +19,11 @@ BLOCK = re.compile(r"^```(?P<language>\w+)\n(?P<text>.*?)^```$", re.MULTILINE | 
 FILE_NAME = re.compile(r"# ([\w-]+\.\w+)\n")
 ENVIRONMENT = {
     "COLUMNS": "100",
+    "GIT_AUTHOR_EMAIL": "docs@example.com",
+    "GIT_AUTHOR_NAME": "docs",
+    "GIT_COMMITTER_EMAIL": "docs@example.com",
+    "GIT_COMMITTER_NAME": "docs",
+    "GIT_CONFIG_GLOBAL": os.devnull,
     "GXSIM_PROGRESS": "0",
     "MPLBACKEND": "Agg",
     "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",

@@ -72,7 +72,7 @@ spreadsheet would run as a formula starts with `'`.
 """
 MEASURES_INTRO = """# Audit measures
 
-[Claims](claims.md) use these measures. Arguments in brackets are optional, and names may contain `*`.
+[Claims](../guides/audit.md) use these measures. Arguments in brackets are optional, and names may contain `*`.
 """
 VERSIONS_INTRO = """# Versions and distributions
 
