@@ -91,6 +91,7 @@ class Rescheduling:
 
     ``affected_count`` counts the pods that ran on these nodes, and ``staying_count`` those that are not rescheduled.
     ``moved`` pairs each rescheduled pod with its replacement. ``pending`` includes the replacements of preempted pods.
+    ``preemptors`` are the replacements that had to wait for others to terminate.
     """
 
     state: ClusterState
@@ -99,6 +100,7 @@ class Rescheduling:
     staying_count: int
     moved: tuple[tuple[int, int], ...]
     pending: tuple[Decision, ...]
+    preemptors: tuple[int, ...]
 
 
 def rescheduling_blocker(
@@ -175,6 +177,7 @@ def simulate_rescheduling(
         staying_count=len(affected) - len(moving),
         moved=tuple((pod, replacement) for pod, replacement in rescheduler.placed.items() if pod in replaced),
         pending=tuple(rescheduler.pending),
+        preemptors=tuple(rescheduler.preemptors),
     )
 
 
@@ -221,6 +224,7 @@ class _Rescheduler:
         self._originals: dict[int, int] = {}  # by replacement
         self.placed: dict[int, int] = {}  # bound replacements, by original pod
         self.pending: list[Decision] = []
+        self.preemptors: list[int] = []
 
     def evict(self, pod: int, *, is_replaced: bool) -> None:
         """Evict the pod. On an unreachable node it stays Terminating, and still counts for inter-pod affinity."""
@@ -257,6 +261,7 @@ class _Rescheduler:
         """Bind the pod, preempting others if necessary. Return False if it stays Pending."""
         decision = self._framework.decide(pod)
         if nomination := self._framework.preempt(pod, decision):
+            self.preemptors.append(pod)
             for victim in nomination.victims:
                 self.evict(victim, is_replaced=self._state.pod_owner[victim] != NO_OWNER)
             decision = self._framework.decide(pod)

@@ -9,7 +9,6 @@ from typing import Any
 
 from gxsim.analysis.core.failures import Failure
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.core.work_budget import skipped_failure_notes
 from gxsim.analysis.outage.impact import (
     Effect,
     Impact,
@@ -18,8 +17,6 @@ from gxsim.analysis.outage.impact import (
     weigh_impacts,
     worst_verdict,
 )
-from gxsim.model.base.notes import Note
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Graph, service_vertex
@@ -186,9 +183,3 @@ def add_failing_callers(graph: Graph, services: Iterable[str]) -> list[str]:
     states = propagate_failure(graph, set(map(service_vertex, names))) if names else {}
     callers = [vertex for vertex, state in states.items() if state == FAILS] + find_down_by_policy(graph)
     return list(dict.fromkeys((*names, *sorted(vertex.key for vertex in callers if vertex.kind == SERVICE))))
-
-
-def unknown_notes(damages: Iterable[Damage]) -> list[Note]:
-    """Return the gap for those of *damages* that are neither simulated nor proven, if any."""
-    failures = (damage.failure for damage in damages if damage.is_unknown)
-    return skipped_failure_notes(ObjectRef(failure.kind.capitalize(), "", failure.name) for failure in failures)

@@ -65,6 +65,7 @@ class GraphImpact:
     down: frozenset[Vertex]
     at_risk: frozenset[Vertex]
     broken: frozenset[Vertex | Dependency]  # everything that is down or at risk, reported or not
+    failed: frozenset[Vertex]  # those of them that are certainly down
     has_dependents: bool  # other objects depend on one that lost its pods, so probe timing matters
     is_contained: bool  # its only dependents, if any, are quorums and a control plane that stay up
 
@@ -95,7 +96,7 @@ class FailureScreen:
 
     def __init__(self, state: ClusterState, case: Case, baseline: Health, begin_s: float):
         self._state, self._case, self._begin_s = state, case, begin_s
-        self._baseline = baseline
+        self._baseline, self._is_one_off = baseline, one_off_pods(state)
         self._graph = self._baseline.graph
         self._control_plane_nodes = control_plane_roles(state, case.model).nodes
         self._reported = set(outage_candidates(self._baseline))
@@ -139,13 +140,29 @@ class FailureScreen:
 
     def may_hide_outages(self, nodes: Nodes) -> bool:
         """Return True if the failure may cause outages in ways that the graph does not model."""
+        return self.has_unequal_replicas(nodes) or self._capacity.may_evict_others(nodes)
+
+    def has_unequal_replicas(self, nodes: Nodes) -> bool:
+        """Return True if it matters which replicas fail, and not just how many: they lead, lag or are cut off."""
         unsteady = (replicas for replicas in self._replicas_on(nodes) if replicas.unsteady)
         return (
             self._control_plane_nodes.issuperset(nodes)
             or not self._sensitive_nodes.isdisjoint(nodes)
             or any(replicas.count_on(nodes) + replicas.unsteady > replicas.spare for replicas in unsteady)
-            or self._capacity.may_evict_others(nodes)
         )
+
+    def may_exhaust_memory(self, nodes: Nodes) -> bool:
+        """Return True if some placement of the displaced pods uses more memory than a node has."""
+        return self._capacity.has_usage and self._capacity.may_exhaust_memory(nodes)
+
+    def may_starve_jobs(self, nodes: Nodes) -> bool:
+        """Return True if a later Job may find no capacity, and preempt other pods."""
+        return self._capacity.jobs.may_preempt(nodes)
+
+    def may_lose_state(self, nodes: Nodes, workload: Vertex) -> bool:
+        """Return True if a pod of *workload* on *nodes* has data or work that its replacement would lack."""
+        pods = (pod for pod in self._baseline.intrinsic.pods(workload) if pod < len(self._pod_nodes))
+        return any(self._has_data(pod) or self._has_work(pod) for pod in pods if self._pod_nodes[pod] in nodes)
 
     def may_preempt(self, nodes: Nodes) -> bool:
         """Return True if replacement pods may preempt others, in some scheduling order."""
@@ -245,6 +262,7 @@ class FailureScreen:
             down=frozenset(vertex for vertex in reported if states[vertex] == FAILS),
             at_risk=frozenset(vertex for vertex in reported if states[vertex] == MAY_FAIL),
             broken=frozenset((*worse, *cut)),
+            failed=frozenset(vertex for vertex in worse if states[vertex] == FAILS),
             has_dependents=has_dependents,
             is_contained=not cut and only_quorums and reached.isdisjoint(worse),
         )
@@ -296,24 +314,26 @@ class FailureScreen:
                     yield [*group, *(dependency.target for dependency in group)]
         yield from (denied.reachable_backends for denied in self._graph.restrictions.denied.values())
 
+    def _has_data(self, pod: int) -> bool:
+        """Return True if the pod keeps data outside a PersistentVolume."""
+        return bool(data_directories(self._state, pod, empty_dirs(self._state, pod)))
+
+    def _has_work(self, pod: int) -> bool:
+        """Return True if the pod would fail its Job or one-off task, or leave files behind."""
+        state = self._state
+        workload = None if state.pod_owner[pod] == NO_OWNER else state.owners[state.pod_owner[pod]].workload
+        fails_job = workload and workload.kind == "Job" and not can_survive_eviction(workload)
+        leaves_files = workload and workload.kind != "DaemonSet" and host_paths(state, pod)
+        return bool(self._is_one_off[pod] or fails_job or leaves_files)
+
     @cached_property
     def _nodes_with_data(self) -> set[int]:
-        """The nodes of the pods that keep data outside a PersistentVolume."""
-        state = self._state
-        pods = np.flatnonzero(state.pod_active).tolist()
-        return {self._pod_nodes[pod] for pod in pods if data_directories(state, pod, empty_dirs(state, pod))}
+        return {self._pod_nodes[pod] for pod in np.flatnonzero(self._state.pod_active).tolist() if self._has_data(pod)}
 
     @cached_property
     def _nodes_with_work(self) -> set[int]:
-        """The nodes of the pods that would fail their Job or one-off task, or leave files behind."""
-        state, is_one_off, nodes = self._state, one_off_pods(self._state), set[int]()
-        for pod in np.flatnonzero(state.pod_active & ~state.pod_static).tolist():
-            workload = None if state.pod_owner[pod] == NO_OWNER else state.owners[state.pod_owner[pod]].workload
-            fails_job = workload and workload.kind == "Job" and not can_survive_eviction(workload)
-            leaves_files = workload and workload.kind != "DaemonSet" and host_paths(state, pod)
-            if is_one_off[pod] or fails_job or leaves_files:
-                nodes.add(self._pod_nodes[pod])
-        return nodes
+        pods = np.flatnonzero(self._state.pod_active & ~self._state.pod_static).tolist()
+        return {self._pod_nodes[pod] for pod in pods if self._has_work(pod)}
 
     @cached_property
     def _overloads(self) -> OverloadScreen:
@@ -361,18 +381,20 @@ class _CapacityBounds:
         self._state, self._count_hosts = state, cache(ReschedulePrecheck(state, case.profile).count_hosts)
         self._has_slack = cache(partial(reschedules_with_slack, state, case.profile))
         self._by_node: dict[int, _Displaced] = {}
-        self._jobs = JobPreemptionScreen(state, case.profile)
+        self.jobs = JobPreemptionScreen(state, case.profile)
         model, bound = case.model, state.pod_active & (state.pod_node != PENDING)
         priorities = np.array([template.priority for template in state.templates], np.int64)[state.pod_template]
         self._can_preempt = priorities > min(priorities[bound].tolist(), default=0)
 
         requests = [template.requests.get("memory", 0) for template in state.templates]
         requested = np.array(requests, np.int64)[state.pod_template]
-        self._used = np.where(has_pod_usage(state, model.usage), pod_usage(state, model.usage)[:, 1], requested)
+        is_known, host_bytes = has_pod_usage(state, model.usage), host_usage(state, model.host_usage)[:, 1]
+        self.has_usage = bool(is_known.any() or host_bytes.any())  # without it, no run has memory pressure
+        self._used = np.where(is_known, pod_usage(state, model.usage)[:, 1], requested)
         self._unrequested = np.maximum(self._used - requested, 0)
         capacity = [node.capacity.get("memory", node.allocatable.get("memory", 0)) or np.inf for node in state.nodes]
         used = np.bincount(state.pod_node[bound], self._used[bound], len(state.nodes))
-        reserved = host_usage(state, model.host_usage)[:, 1] + model.kubelet.memory_available_bytes
+        reserved = host_bytes + model.kubelet.memory_available_bytes
         self._unused = np.array(capacity) - used - reserved
         self._schedulable = state.allocatable[:, MEMORY] - state.requested[:, MEMORY]
 
@@ -389,8 +411,9 @@ class _CapacityBounds:
 
     def may_evict_others(self, nodes: Nodes) -> bool:
         """Return True if replacement pods or later Jobs may preempt other pods, or memory may run out on a node."""
-        if self._jobs.may_preempt(nodes) or self.may_preempt(nodes):
-            return True
+        return self.jobs.may_preempt(nodes) or self.may_preempt(nodes) or self.may_exhaust_memory(nodes)
+
+    def may_exhaust_memory(self, nodes: Nodes) -> bool:
         loads = [self._displaced(node) for node in nodes]
         admitted = self._schedulable + sum(load.unrequested_bytes for load in loads)
         arriving = np.minimum(admitted, sum(load.used_bytes for load in loads))

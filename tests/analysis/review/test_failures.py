@@ -201,3 +201,49 @@ def test_a_larger_request_that_still_fits_after_a_zone_failure_is_decided(tmp_pa
         objects = [*two_zones(5), *served("cart", 1, "2"), *served("web", 3, cpu)]
         (tmp_path / f"{name}.yaml").write_text("\n---\n".join(map(json.dumps, objects)))
     assert gxsim.diff(tmp_path / "old.yaml", tmp_path / "new.yaml").verdict == "warning"
+
+
+def sized(name, replicas, memory, **spec):
+    containers = [builders.container(image=name, cpu="100m", memory=memory)]
+    return builders.deployment(name, replicas, containers=containers, pod_spec=spec)
+
+
+def in_zone_a():
+    term = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["a"]}]}
+    preferred = [{"weight": 100, "preference": term}]
+    return {"affinity": {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}}
+
+
+@pytest.mark.usefixtures("any_size")
+def test_a_further_replica_exhausts_memory_only_after_a_zone_failure(losses):
+    share = [builders.node(f"a{number}", memory="32Gi", zone="a") for number in range(2)]
+    usage = {"namespace": "default", "workload": "web", "cpu": "10m", "memory": "3Gi", "source": "chosen"}
+    share += [builders.node("b0", memory="8Gi", zone="b"), model(usage=[usage])]
+    old, new = ([sized("web", replicas, "100Mi", **in_zone_a())] for replicas in (2, 3))
+    finding = losses(old, new, share)["web"]
+    assert (finding["rule"], finding["after"]) == ("zone-loss", "out of memory")
+
+
+@pytest.mark.usefixtures("any_size")
+def test_a_larger_pod_waits_for_a_preempted_one_only_after_a_zone_failure(losses):
+    slow = builders.container(cpu="1", lifecycle={"preStop": {"sleep": {"seconds": 590}}})
+    batch = builders.deployment("batch", 3, containers=[slow], pod_spec={"terminationGracePeriodSeconds": 600, **on(2)})
+    share = [*two_zones(4), builders.priority_class("high", 9), batch]
+    old, new = (served("web", 1, cpu, priorityClassName="high", **in_zone_a()) for cpu in ("1", "2"))
+    finding = losses(old, new, share)["web"]
+    assert (finding["rule"], finding["severity"]) == ("zone-loss", "error")
+    assert finding["after"] != "until repaired"
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("any_size")
+@pytest.mark.parametrize(("cpu", "priority", "count"), [("1010m", 0, 0), ("4", 0, 3), ("1010m", 9, 1)])
+def test_a_zone_that_is_already_short_blocks_only_a_larger_shortage_or_a_new_risk(losses, cpu, priority, count):
+    """Four of the apps fit in zone b. With *priority*, these were certain to get the capacity."""
+    share = [node(number, cpus, **{ZONE: "aab"[number]}) for number, cpus in enumerate((99, 99, 5))]
+    share += [builders.priority_class("apps", priority), builders.priority_class("top", 10)]
+    share += [deployment(f"app{number}", 1, "1", priorityClassName="apps", **in_zone_a()) for number in range(4)]
+    share += [deployment(f"other{number}", 1, "1", **in_zone_a()) for number in range(60)]
+    old, new = ([deployment("own", 1, size, priorityClassName="top", **on(2))] for size in ("1", cpu))
+    findings = losses(old, new, share).values()
+    assert [(row["rule"], row["after"]) for row in findings] == [("zone-loss", "until repaired")] * count

@@ -27,7 +27,7 @@ from gxsim.analysis.remediation.propose import propose_fix
 from gxsim.analysis.review.base.edits import ObjectEdit, ObjectEdits, at_path
 from gxsim.analysis.review.base.failure_causes import measure_causes
 from gxsim.analysis.review.base.selectable_pods import SelectablePods
-from gxsim.analysis.review.base.shortfalls import Shortfall, find_shortfalls
+from gxsim.analysis.review.base.shortfalls import Shortage, find_shortage
 from gxsim.analysis.review.findings import Key
 from gxsim.analysis.review.source.sides import ChangeInputs
 from gxsim.kube.apiserver.pod_references import find_absent_references, is_missing
@@ -73,7 +73,7 @@ class ClusterView:
         top_level_owners = (owner for owner in self.state.owners if owner.parent == NO_OWNER and not owner.deleted)
         self.workloads: dict[Key, Owner] = {owner.full_key: owner for owner in top_level_owners}
         self.pending: dict[Nodes, int] = {}
-        self._shortfalls: dict[Nodes, dict[Key, Shortfall]] = {}
+        self._shortages: dict[Nodes, Shortage] = {}
 
     @cached_property
     def classifier(self) -> ImpactClassifier:
@@ -92,10 +92,10 @@ class ClusterView:
         """The failure of each node and zone, for ``sweep``."""
         return failures_by_key(self.sweep.start.state)
 
-    def find_fatal_failures(self, vertex: Vertex) -> list[FailureKey]:
-        """List the nodes, and then the zones, whose failure takes down *vertex* or puts it at risk in the graph."""
-        screen = self.sweep.screen
-        return [key for key, failure in self.failures.items() if vertex in screen.impact(failure.nodes).broken]
+    def find_fatal_failures(self, vertex: Vertex, *, is_certain: bool = False) -> list[FailureKey]:
+        """List the nodes, then the zones, whose failure takes down *vertex* or, unless *is_certain*, may do so."""
+        impacts = ((key, self.sweep.screen.impact(failure.nodes)) for key, failure in self.failures.items())
+        return [key for key, impact in impacts if vertex in (impact.failed if is_certain else impact.broken)]
 
     def propose_fix(self, cause: Cause) -> Proposal:
         """Return the fix for *cause* in this cluster."""
@@ -105,14 +105,21 @@ class ClusterView:
         """Reschedule the pods of the failed *nodes* (row indices) on a copy, and record which stay Pending."""
         rescheduling = simulate_rescheduling(self.state, nodes, self.placed.framework.profile)
         self.pending[nodes] = len(rescheduling.pending)
-        self._shortfalls[nodes] = find_shortfalls(self.state, rescheduling)
+        self._shortages[nodes] = find_shortage(self.state, rescheduling)
         return rescheduling
 
-    def shortfalls_after_failure(self, nodes: Nodes) -> Mapping[Key, Shortfall]:
-        """Return the workloads that rescheduling leaves short of pods if *nodes* fail."""
-        if nodes not in self._shortfalls:
-            self.fail_nodes(nodes)
-        return self._shortfalls[nodes]
+    def shortage_after(self, key: FailureKey) -> Shortage:
+        """Return what the cluster lacks once the pods of the node or zone *key*, if it has one, are rescheduled."""
+        if (failure := self._placed_failures.get(key)) is None:
+            return Shortage({}, [])
+        if failure.nodes not in self._shortages:
+            self.fail_nodes(failure.nodes)
+        return self._shortages[failure.nodes]
+
+    @cached_property
+    def _placed_failures(self) -> dict[FailureKey, Failure]:
+        """Like ``failures``, with the node rows of ``state``."""
+        return failures_by_key(self.state)
 
     @cached_property
     def pods(self) -> dict[Key, list[int]]:

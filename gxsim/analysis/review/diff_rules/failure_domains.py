@@ -1,4 +1,8 @@
-"""Decide which node and zone failures a change may have made worse."""
+"""Decide which node and zone failures a change may have made worse.
+
+A change can act on a failure through the dependency graph, through capacity, through memory or CPU usage, or through
+the behaviour of the pods that it edits. A failure needs no simulation only if each of these is ruled out.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 from enum import IntEnum
@@ -8,11 +12,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.core.failures import Failure, FailureKey, FailureKind
+from gxsim.analysis.core.reschedule import nodes_out_of_memory
 from gxsim.analysis.core.work_budget import DEFAULT_WORK, WorkBudget
-from gxsim.analysis.review.base.change import Change
+from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.next_pod import FreeSlots
+from gxsim.analysis.review.base.shortfalls import Shortfall
 from gxsim.analysis.review.diff_rules.control_plane import control_plane_leader, control_plane_node_names
-from gxsim.analysis.review.diff_rules.stranded_workloads import find_tight_failures, is_newly_stranding
+from gxsim.analysis.review.diff_rules.stranded_workloads import ShortageComparison, find_tight_failures
 from gxsim.analysis.review.findings import CONNECTION, Finding, Key
 from gxsim.analysis.targets.judge import disruption_of
 from gxsim.analysis.targets.suite import Suite
@@ -28,9 +34,9 @@ class Suspicion(IntEnum):
     """The evidence that a change makes a failure worse. Higher values are simulated first."""
 
     NONE = 0  # the failure touches nothing that the change affects
-    NEARBY = 1  # it does, but neither the graph nor rescheduling its pods shows more harm than before
+    NEARBY = 1  # it does, but every way in which the change could add harm is ruled out
     UNDECIDED = 2  # it may overload a workload or take down a new one, or the Model changes
-    LONGER_OUTAGE = 3  # an edited workload may recover later, or harm others in ways that the graph does not show
+    LONGER_OUTAGE = 3  # an edited workload may recover later, or there may be harm that the graph does not show
     NEW_OUTAGE = 4  # on the graph, or because replacement pods no longer fit
 
 
@@ -57,6 +63,7 @@ class ChangeScope:
         edited |= {key for key in change.replaced if not change.is_only_restarted(key)}
         self.related = _find_related(change, edited)
         self.affected = self.related | {*moved}
+        self.shortages = ShortageComparison(change.restarted, change.new, self.related)
         self.leader = control_plane_leader(change.new)
         self.keeps_leader = self.leader == control_plane_leader(change.restarted)
         self._affects_all = change.changes_nodes or change.changes_model or change.changes_load
@@ -83,55 +90,97 @@ class ChangeScope:
         return WorkBudget(DEFAULT_WORK * max(1, pods.sum()) / max(1, pods[self._usable_nodes].sum()))
 
     def _rate(self, failure: Failure, *, is_targeted: bool) -> Suspicion:
-        change, screen, nodes = self.change, self.change.new.sweep.screen, failure.nodes
-        is_leader = failure.key == (NODE, self.leader)
+        key, nodes = failure.key, failure.nodes
+        is_leader = key == (NODE, self.leader)
         if is_leader and self._changes_control_plane:
             return Suspicion.NEW_OUTAGE
-        if (failure.kind == ZONE or failure.key in self._tight) and self._is_newly_stranding(failure):
+        if (failure.kind == ZONE or key in self._tight) and self.shortages.is_newly_stranding(key):
             return Suspicion.NEW_OUTAGE
-        if not (is_leader or self._usable_nodes[list(nodes)].any()):
-            return Suspicion.NONE
-        hit = {key for node in nodes for key in self._affected_on_node.get(node, ())}
-        broken = screen.impact(nodes).broken if hit else frozenset()
-        ratings = [self._rate_outage(failure, key, vertex) for key in hit for vertex in self._provides(key) & broken]
-        if not self._cut_off.isdisjoint(hit):
-            ratings.append(Suspicion.LONGER_OUTAGE)
-        # Pods with ample places preempt nothing, and only measured usage can exceed the memory of their new node.
-        may_differ = hit or self._affects_all or failure.key in self._tight or change.new.placed.case.model.usage
-        if failure.kind == NODE and may_differ and screen.may_hide_outages(nodes):
-            before = change.restarted.failures.get(failure.key)
-            is_known = (
-                hit.isdisjoint(self.related) and before and change.restarted.sweep.screen.may_hide_outages(before.nodes)
-            )
-            ratings.append(Suspicion.NEARBY if is_known else Suspicion.LONGER_OUTAGE)
-        if (hit or self._affects_all) and screen.may_overload(nodes):
-            ratings.append(Suspicion.UNDECIDED)
-        if change.changes_model and screen.impact(nodes).broken:
-            ratings.append(Suspicion.UNDECIDED)
-        is_shared = self._affects_all or failure.kind == ZONE or is_leader or failure.name in self._crowded
-        if is_shared or (hit and (is_targeted or change.new.sweep.prove(failure).is_unknown)):
-            ratings.append(Suspicion.NEARBY)
+        hit = {workload for node in nodes for workload in self._affected_on_node.get(node, ())}
+        ratings = [*self._rate_outages(failure, hit)]
+        if is_leader or self._usable_nodes[list(nodes)].any():
+            ratings += self._rate_hidden_harm(failure, hit)
+            is_shared = self._affects_all or failure.kind == ZONE or is_leader or failure.name in self._crowded
+            if is_shared or (hit and (is_targeted or self.change.new.sweep.prove(failure).is_unknown)):
+                ratings.append(Suspicion.NEARBY)
         rating = max(ratings, default=Suspicion.NONE)
-        if rating in (Suspicion.NEARBY, Suspicion.UNDECIDED) and self._is_newly_stranding(failure):
+        if rating in (Suspicion.NEARBY, Suspicion.UNDECIDED) and self.shortages.is_newly_stranding(key):
             return Suspicion.NEW_OUTAGE
+        if rating and self._may_wait_longer(failure):
+            return max(rating, Suspicion.LONGER_OUTAGE)
+        if rating is Suspicion.UNDECIDED and (failure.kind == ZONE or not hit.isdisjoint(self.related)):
+            return Suspicion.LONGER_OUTAGE  # These are few, and routine changes would otherwise be UNKNOWN.
         return rating
 
-    def _is_newly_stranding(self, failure: Failure) -> bool:
-        return is_newly_stranding(self.change.restarted, self.change.new, failure.key, self.related)
+    def _rate_outages(self, failure: Failure, hit: set[Key]) -> Iterator[Suspicion]:
+        """Rate what *failure* takes down on the graph. The affected workloads that lose pods are *hit*."""
+        old, new = self.change.restarted, self.change.new
+        if not (hit or self._reconfigured or self.change.changes_model):
+            return
+        impact = new.sweep.screen.impact(failure.nodes)
+        if self.change.changes_model and impact.broken:
+            yield Suspicion.UNDECIDED
+        for workload in self._reconfigured:
+            if self._provides(workload) & impact.failed:
+                yield Suspicion.LONGER_OUTAGE
+        for vertex in {vertex for workload in hit for vertex in self._provides(workload) & impact.broken}:
+            if vertex not in old.classifier.graph.vertices:
+                # A new object gets one finding, and that is on a node failure if one takes it down.
+                is_reported = failure.kind == ZONE and new.find_fatal_failures(vertex)[0].kind == NODE
+                yield Suspicion.NEARBY if is_reported else Suspicion.UNDECIDED
+                continue
+            before = old.find_fatal_failures(vertex, is_certain=vertex in impact.failed)
+            yield Suspicion.NEARBY if any(key.kind in (NODE, failure.kind) for key in before) else Suspicion.NEW_OUTAGE
 
-    def _rate_outage(self, failure: Failure, workload: Key, vertex: Vertex) -> Suspicion:
-        """Rate a *failure* that takes down *vertex*, to which the affected *workload* contributes pods."""
+    def _rate_hidden_harm(self, failure: Failure, hit: set[Key]) -> Iterator[Suspicion]:
+        """Rate the harm that neither the graph nor the requests of rescheduled pods would show."""
+        old, screen, nodes = self.change.restarted, self.change.new.sweep.screen, failure.nodes
+        is_edited, is_zone = not hit.isdisjoint(self.related), failure.kind == ZONE
+        loses_state = any(screen.may_lose_state(nodes, Vertex(*key)) for key in hit & self._reconfigured)
+        if loses_state or not self._cut_off.isdisjoint(hit):
+            yield Suspicion.LONGER_OUTAGE
+        if (hit or is_zone or self._affects_all) and screen.may_overload(nodes):
+            yield Suspicion.UNDECIDED
+        may_exhaust_memory = screen.may_exhaust_memory(nodes)
+        if may_exhaust_memory and (is_zone or self._overfills_affected_node(failure)):
+            yield Suspicion.LONGER_OUTAGE
+        if is_zone:
+            if self._affects_all or screen.may_starve_jobs(nodes) or (hit and screen.has_unequal_replicas(nodes)):
+                yield Suspicion.UNDECIDED
+            return
+        may_differ = hit or self._affects_all or failure.key in self._tight or may_exhaust_memory
+        if may_differ and screen.may_hide_outages(nodes):
+            before = old.failures.get(failure.key)
+            if is_edited or not (before and old.sweep.screen.may_hide_outages(before.nodes)):
+                yield Suspicion.LONGER_OUTAGE
+            else:
+                yield Suspicion.UNDECIDED if self.change.changes_model else Suspicion.NEARBY
+
+    def _overfills_affected_node(self, failure: Failure) -> bool:
+        """Return True if rescheduling exhausts the memory of a node that has affected pods, or that had enough."""
+        old, new = self.change.restarted, self.change.new
+        after = _find_overfilled_nodes(new, failure.name)
+        if any(new.state.node_index[name] in self._affected_on_node for name in after):
+            return True
+        return bool(after and after - _find_overfilled_nodes(old, failure.name))
+
+    def _may_wait_longer(self, failure: Failure) -> bool:
+        """Return True if an edited workload is down for lack of capacity, and may recover differently than before.
+
+        Its size alone matters only to node pools, which may have no node that is large enough.
+        """
+        edited = self.related if self.change.new.state.cluster.node_pools else self._reconfigured
+        shortfalls = self.change.new.shortage_after(failure.key).workloads if edited else {}
+        return any(shortfalls.get(key, Shortfall.NONE) >= Shortfall.DELAYED for key in edited)
+
+    @cached_property
+    def _reconfigured(self) -> set[Key]:
+        """The related workloads whose pods may be evicted, start or recover differently than before."""
         change = self.change
-        if failure.kind == ZONE and change.new.find_fatal_failures(vertex)[0].kind == NODE:
-            return Suspicion.NEARBY  # The node's failure stands for it.
-        if vertex not in change.restarted.classifier.graph.vertices:
-            return Suspicion.UNDECIDED
-        if not any(key.kind in (NODE, failure.kind) for key in change.restarted.find_fatal_failures(vertex)):
-            return Suspicion.NEW_OUTAGE
-        is_only_resized = workload in change.edits and change.changes_only_resources(workload)
-        if workload in self.related and (workload in self.weakened or not is_only_resized):
-            return Suspicion.LONGER_OUTAGE
-        return Suspicion.NEARBY
+        present = self.related & change.new.workloads.keys()
+        kept = {key for key in present if change.old_key(key) in change.old.workloads}
+        resized = {key for key in kept - self.weakened if key in change.edits and change.changes_only_resources(key)}
+        return {key for key in kept - resized if key[0] != "DaemonSet"}
 
     def _provides(self, key: Key) -> set[Vertex]:
         """Return the workload *key*, its Services and its consensus groups."""
@@ -167,6 +216,14 @@ class ChangeScope:
     def _changes_control_plane(self) -> bool:
         old, new = map(control_plane_node_names, (self.change.old, self.change.new))
         return old != new or not self.keeps_leader
+
+
+def _find_overfilled_nodes(side: ClusterView, failed_node: str) -> set[str]:
+    """Name the nodes that lack memory once they take the pods of *failed_node*."""
+    if failed_node not in side.state.node_index:
+        return set()
+    rescheduling = side.fail_nodes((side.state.node_index[failed_node],))
+    return set(nodes_out_of_memory(rescheduling, side.placed.case.model) or ())
 
 
 def _find_related(change: Change, edited: Collection[Key]) -> set[Key]:

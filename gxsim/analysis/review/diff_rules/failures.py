@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from gxsim.analysis.core.failures import FailureKey
 from gxsim.analysis.core.service_status import find_unready_services
+from gxsim.analysis.core.work_budget import skipped_failure_notes
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S, find_regressions, is_worse
-from gxsim.analysis.outage.damage import unknown_notes
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.causes import NodeOutOfMemory, Preempted, Unschedulable
@@ -19,13 +19,14 @@ from gxsim.analysis.review.base.side_effects import select_side_effects, side_ef
 from gxsim.analysis.review.diff_rules.control_plane import control_plane_findings, label_with_leader
 from gxsim.analysis.review.diff_rules.failure_domains import NODE, ChangeScope, Suspicion
 from gxsim.analysis.review.diff_rules.stranded_workloads import is_trade_of_victims
-from gxsim.analysis.review.findings import ERROR, SEE_SURVIVE, WARNING, Downtime, Finding, worst_verdict
+from gxsim.analysis.review.findings import ERROR, SEE_SURVIVE, WARNING, Downtime, Finding, Key, worst_verdict
 from gxsim.analysis.targets.judge import disruption_of
 from gxsim.analysis.targets.suite import Suite
 from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE, Vertex
 from gxsim.util.progress import SIMULATE, step
-from gxsim.util.units import counted
+from gxsim.util.units import counted, listed
 
 PLACEMENT_REMARK = "No rule keeps the scheduler from placing its pods there"
 CUT_OFF = "replacement pods cannot reach their dependencies"
@@ -82,18 +83,22 @@ def failure_findings(scope: ChangeScope, known: Sequence[Finding], suite: Suite)
             else:
                 skipped[key] = rating
         findings = [*control_plane, *comparison.outage_findings(), *comparison.side_effect_findings(known)]
-    return findings, list(_notes_on_skipped(change.new, skipped))
+    return findings, list(_notes(scope, skipped))
 
 
-def _notes_on_skipped(side: ClusterView, skipped: Mapping[FailureKey, Suspicion]) -> Iterator[Note]:
-    """Yield the gap for the *skipped* failures that may be worse than before, and an assumption on the others."""
+def _notes(scope: ChangeScope, skipped: Mapping[FailureKey, Suspicion]) -> Iterator[Note]:
+    """Yield the gap for the *skipped* failures that may be worse than before, and say how the others were judged."""
     undecided = [key for key, rating in skipped.items() if rating >= Suspicion.UNDECIDED]
-    yield from unknown_notes(side.sweep.predict(side.failures[key]) for key in undecided)
+    yield from skipped_failure_notes(ObjectRef(key.kind.capitalize(), "", key.name) for key in undecided)
     if others := skipped.keys() - undecided:
-        has_zone = any(key.kind != NODE for key in others)
-        subject = f"no new outage in {counted(len(others), 'unsimulated failure')}"
-        reason = "dependencies and rescheduling show none; a target for such failures has them simulated"
-        yield Note(category=ASSUMED, subject=subject, reason=reason, first=has_zone)
+        subject = f"one scheduling order for {counted(len(others), 'screened failure')}"
+        reason = "dependencies, rescheduling and bounds on memory and CPU show no new harm"
+        yield Note(category=ASSUMED, subject=subject, reason=reason)
+    if short := sorted(scope.shortages.already_short):
+        subject = f"the same shortage as before if {short[0].label} fails"
+        names = listed([key.label for key in short])
+        reason = f"capacity was already short for {names}; scheduling order decides which pods stay Pending"
+        yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)
 
 
 class FailureComparison:
@@ -159,14 +164,20 @@ class FailureComparison:
         """Return True if the failure lacked capacity before too, and the scheduling order now picks other victims."""
         if not self._is_bystander(outage):
             return False
+        workloads = self._find_down_workloads(outage) if outage.lacks_capacity else ()
+        if workloads and all(self.scope.shortages.was_at_risk(outage.domain, key) for key in workloads):
+            return True
         before, after = (self._find_victims(side, outage.domain) for side in (self.change.restarted, self.change.new))
         return is_trade_of_victims(before, after)
 
     def _is_bystander(self, outage: FailureOutage) -> bool:
         """Return True if the change edits neither the object nor a dependency that is down with it."""
-        graph, details = self.change.new.classifier.graph, outage.details
-        needed = set(details.down_workloads).intersection(graph.serving_closure(outage.impact.vertex))
-        return self.scope.related.isdisjoint((*details.workloads, *needed))
+        return self.scope.related.isdisjoint((*outage.details.workloads, *self._find_down_workloads(outage)))
+
+    def _find_down_workloads(self, outage: FailureOutage) -> Sequence[Key]:
+        """Return the workloads whose missing pods cause *outage*: its dependencies that are down, or else its own."""
+        needed = set[Key](self.change.new.classifier.graph.serving_closure(outage.impact.vertex))
+        return [key for key in outage.details.down_workloads if key in needed] or outage.details.workloads
 
     def _find_victims(self, side: ClusterView, domain: FailureKey) -> set[tuple[str, str]]:
         """Return the unedited objects that go down for lack of capacity when *domain* fails on *side*."""
