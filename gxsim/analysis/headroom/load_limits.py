@@ -57,6 +57,7 @@ LOAD = TableSchema(
         Column("failure", str, "The node or zone whose failure sets the factor"),
         Column("workload", str, "A workload that is overloaded just above the factor; empty: none", "Workload"),
         Column("limited_by", str, "What keeps it from getting more CPU", "Limited by"),
+        Column("depends_on_order", bool, "Whether pods compete for capacity, so that scheduling order sets the factor"),
     ),
     ("gxsim headroom",),
 )
@@ -89,7 +90,8 @@ class LoadLimit:
 
     ``recovered`` is the limit once the pods lost in a ``failure`` are replaced, if that is higher. ``stranded`` are the
     workloads that the checked failures take down at any load, because their pods cannot move. The ``interrupted`` ones
-    have no surviving pod at today's load, so they are down at least until one is replaced.
+    have no surviving pod at today's load, so they are down at least until one is replaced. If it
+    ``is_contested``, pods compete for capacity at that load, and another scheduling order may give another factor.
     """
 
     factor: float
@@ -98,6 +100,7 @@ class LoadLimit:
     recovered: "LoadLimit | None" = None
     stranded: frozenset[ObjectRef] = frozenset()
     interrupted: frozenset[ObjectRef] = frozenset()
+    is_contested: bool = False
 
     @property
     def sustained(self) -> "LoadLimit":
@@ -149,6 +152,7 @@ class LoadLimits:
         for situation, limit in self.limits.items():
             factors = {"factor": limit.factor, "sustained_factor": limit.sustained.factor}
             common = {"situation": situation, "failure": limit.failure.name if limit.failure else "", **factors}
+            common["depends_on_order"] = limit.is_contested
             for workload, cause in limit.overloaded:
                 rows.append({**common, "workload": workload, "limited_by": str(cause.bottleneck)})
             if limit.is_lower_bound:
@@ -301,11 +305,12 @@ def _search(probe_at: Callable[[int], _Probe], probe: _Probe, floor: int = 0) ->
     Placing pods is the expensive part, so each next factor is the one that the last placement would just carry.
     """
     low, high, overloaded, stride = floor, HIGHEST + 1, list[OverloadedWorkload](), 2
+    is_contested = False
     for guesses in count(1):
         if probe.is_carried:
             low = probe.index
         else:
-            high, overloaded = probe.index, probe.overloaded
+            high, overloaded, is_contested = probe.index, probe.overloaded, probe.placement.is_contested
         if high - low <= 1:
             break
         if guesses <= MAX_GUESSES and low <= probe.guess < high:
@@ -315,7 +320,7 @@ def _search(probe_at: Callable[[int], _Probe], probe: _Probe, floor: int = 0) ->
         else:  # bisect, but look just below the overload first
             index, stride = max((low + high) // 2, high - stride), 3 * stride
         probe = probe_at(index)
-    return LoadLimit(factor=FACTORS[low], overloaded=overloaded)
+    return LoadLimit(factor=FACTORS[low], overloaded=overloaded, is_contested=is_contested)
 
 
 class _FailureSearch:
@@ -345,7 +350,8 @@ class _FailureSearch:
                 for workload, cause in limit.overloaded
             ]
             limit = replace(limit, overloaded=overloaded, recovered=sustained)
-        return replace(limit, stranded=frozenset(self._stranded), interrupted=interrupted)
+        is_contested = limit.is_contested or sustained.is_contested
+        return replace(limit, stranded=frozenset(self._stranded), interrupted=interrupted, is_contested=is_contested)
 
     def _find_interrupted(self) -> Iterator[ObjectRef]:
         """Yield the workloads in the scope that have all their pods on the nodes of one failure."""
@@ -374,8 +380,13 @@ def _lower(failures: Sequence[Failure], probe_at: _FailureProbe, limit: LoadLimi
     """Lower *limit* until it is carried after each of *failures*, as the factor with the index *floor* is."""
     for failure in failures:
         index = FACTORS.index(limit.factor)
-        if index > floor and not (probe := probe_at(failure, index)).is_carried:
+        if index <= floor:
+            break
+        probe = probe_at(failure, index)
+        if not probe.is_carried:
             limit = replace(_search(partial(probe_at, failure), probe, floor), failure=failure)
+        elif probe.placement.is_contested:
+            limit = replace(limit, is_contested=True)
     return limit
 
 

@@ -49,7 +49,7 @@ class LoadPlacement:
     """The node of each pod of ``cpu.state``, which is PENDING if it does not run.
 
     By row of the demand, ``stops`` says why a workload lacks pods. ``stranded`` are the pods that only failed nodes can
-    run, which no capacity would help.
+    run, which no capacity would help. If it ``is_contested``, several workloads got new pods and not all fit.
     """
 
     cpu: CpuModel
@@ -57,6 +57,7 @@ class LoadPlacement:
     is_broken: NDArray[np.bool_]
     stops: Mapping[int, Bottleneck] = field(default_factory=dict)
     stranded: Sequence[int] = ()
+    is_contested: bool = False
 
     def find_supply(self, factors: NDArray[np.float64]) -> CpuSupply:
         """Compare supply with the demand of each workload times its entry in *factors*."""
@@ -126,7 +127,8 @@ class LoadPlacer:
             except AdmissionError as error:
                 stop = Bottleneck.QUOTA if error.denial.exceeded_quota else Bottleneck.ADMISSION
                 denied[self.demand.rows[state.owners[owner].key]] = stop
-        return self._place_on_pools(simulate_rescheduling(state, (), self._profile, moving=pods).state, denied)
+        placement = self._place_on_pools(simulate_rescheduling(state, (), self._profile, moving=pods).state, denied)
+        return replace(placement, is_contested=len(wanted) > 1 and bool(placement.stops))
 
     def _place_on_pools(self, state: ClusterState, denied: Mapping[int, Bottleneck]) -> LoadPlacement:
         """Add to *state* the nodes that pools launch for its Pending pods. *denied* are the stops by admission."""
@@ -166,7 +168,10 @@ class LoadPlacer:
         ]
         pending = {int(cpu.rows[pod]): _explain_pending(why) for pod, why in refusals.items() if pod not in stranded}
         cpu = cpu.with_nodes(new.nodes) if new.nodes else cpu
-        return replace(placement, cpu=cpu, nodes=nodes, stops={**placement.stops, **pending}, stranded=stranded)
+        competitors = set(before.pod_template[survivors != placement.nodes].tolist())
+        is_contested = placement.is_contested or (len(competitors) > 1 and bool(pending))
+        stops = {**placement.stops, **pending}
+        return replace(placement, cpu=cpu, nodes=nodes, stops=stops, stranded=stranded, is_contested=is_contested)
 
     def _plan_nodes(self, rescheduled: Rescheduling) -> _NewNodes:
         """Find the nodes that pools add or replace for the pods that *rescheduled* leaves Pending."""

@@ -24,6 +24,7 @@ from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import human_cpu
 
 FAILURES = {N_MINUS_1: "a node", ZONE_DOWN: "a zone"}
+SITUATIONS = {NOW: "all nodes up", N_MINUS_1: "a node down", ZONE_DOWN: "a zone down"}
 
 
 def format_factor(limit: LoadLimit) -> str:
@@ -118,11 +119,14 @@ def load_fixes(load: LoadLimits) -> Iterator[Fix]:
 
 
 def load_caveats(load: LoadLimits) -> Iterator[str]:
-    """Yield the workloads that a failure takes down at any load."""
+    """Yield the workloads that a failure takes down at any load, and the factors that depend on scheduling order."""
     for name, what in FAILURES.items():
         if name in load.limits and (stranded := sorted(map(str, load.limits[name].stranded))):
             yield f"Not counted with {what} down: {join_names(stranded, 45)} (cannot move)."
-            return
+            break
+    if contested := [SITUATIONS[name] for name, limit in load.limits.items() if limit.is_contested]:
+        situations = "" if len(contested) == len(load.limits) else f" with {listed(contested, conjunction='or')}"
+        yield f"The maximum load{situations} depends on scheduling order."
 
 
 def overload_command(load: LoadLimits) -> Sequence[str]:
