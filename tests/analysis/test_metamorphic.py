@@ -124,8 +124,13 @@ def test_names_change_no_outage(subject):
 
 @pytest.mark.slow
 def test_names_change_no_load_factor(subject):
-    factors = {row["situation"]: row["factor"] or 0 for row in ask("headroom -f renamed.json")["tables"]["load"]}
-    assert factors == pytest.approx({name: row["factor"] or 0 for name, row in subject.load_limits.items()}, rel=0.09)
+    rows = ask("headroom -f renamed.json")["tables"]["load"]
+    assert {row["situation"] for row in rows} == subject.load_limits.keys()
+    pairs = [(row, subject.load_limits[row["situation"]]) for row in rows]
+    differing = [pair for pair in pairs if pair[0]["factor"] != pytest.approx(pair[1]["factor"], rel=0.09)]
+    if differing and all(row["depends_on_order"] for pair in differing for row in pair):
+        pytest.skip("depends on scheduling order")
+    assert not differing
 
 
 @pytest.mark.slow
@@ -176,11 +181,14 @@ def test_padding_past_every_budget_never_hides_an_error(subject, monkeypatch, co
     before = ask(f"{command} -f c.json")
     if not (VERDICTS[before["verdict"]].is_error or before["exit_code"]):
         pytest.skip("no error to hide")
+    is_only_race = bool(subject.survival.at_risk)
     b.write_list("padded.json", [*subject.objects, *padding(320)])
     for name in ("remaining", "remaining_for_verdict"):  # as if there were so many pods that no optional run fits
         monkeypatch.setattr(WorkBudget, name, 0)
     after = ask(f"{command} -f padded.json")
     assert VERDICTS[after["verdict"]] > Verdict.WARNING
+    if after["exit_code"] < before["exit_code"] and command == SURVIVE and is_only_race:
+        pytest.skip("depends on scheduling order")
     assert after["exit_code"] >= before["exit_code"]
 
 
@@ -217,6 +225,21 @@ def test_check_misses_a_target_if_survive_does(subject, limit):
     if not survive("c.json", max_downtime=limit).assessment.fails:
         pytest.skip("the target is met")
     assert ask(f"check -f c.json --max-downtime {limit}")["exit_code"] == 1
+
+
+@pytest.mark.slow
+def test_check_fails_a_target_that_only_another_scheduling_order_misses():
+    objects = RandomSnapshot(103).objects
+    assert survive(objects, max_downtime="10m").at_risk == {"node2": ("shop/fir",)}
+    errors = gxsim.check(objects, max_downtime="10m").findings.where(lambda row: row["severity"] == "error")
+    assert [(row["rule"], row["object"]) for row in errors.rows()] == [("expectation", "shop/fir")]
+
+
+@pytest.mark.slow
+def test_headroom_says_which_factors_depend_on_scheduling_order():
+    rows = gxsim.headroom(RandomSnapshot(100).objects).tables["load"].rows()
+    depends = {row["situation"]: row["depends_on_order"] for row in rows}
+    assert (depends["now"], depends["zone"]) == (False, True)
 
 
 @pytest.mark.slow

@@ -3,20 +3,16 @@
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from functools import partial
 
 from gxsim.analysis.core.failures import BEGIN_S, Failure
-from gxsim.analysis.core.races import Outcome, find_races, race_objects, races_in_namespace
-from gxsim.analysis.core.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.outage.damage import Damage, sort_worst_first
 from gxsim.analysis.outage.failure_screen import FailureRisk
-from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep, build_faults
+from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
 from gxsim.analysis.outage.impact import weigh_impacts
+from gxsim.analysis.outage.scheduling_orders import OrderComparison, compare_orders
 from gxsim.analysis.outage.service_impact import ServiceImpact
 from gxsim.analysis.outage.standard_failures import DURATION_S
-from gxsim.kube.state.timeline import Timeline
-from gxsim.util.progress import SIMULATE, step
 
 PRINTED_ROWS = 14  # what the default table shows on a screen of 24 lines
 
@@ -25,7 +21,7 @@ class DamageSearch:
     """Spends *budget* on the failures that the verdict and the tables of ``survive`` need most."""
 
     def __init__(self, sweep: FailureSweep, budget: WorkBudget):
-        self.sweep, self.budget, self.namespace, self.simulated = sweep, budget, sweep.namespace, sweep.simulated
+        self.sweep, self.budget, self.simulated = sweep, budget, sweep.simulated
 
     def damages(self, failures: Iterable[Failure]) -> list[Damage]:
         """Return the outcome of each of *failures*, without further runs."""
@@ -112,48 +108,10 @@ class DamageSearch:
 
     def compare_orders(
         self, nodes: Sequence[Failure], is_allowed: Callable[[str], bool] = lambda service: False
-    ) -> tuple[dict[str, tuple[str, ...]], tuple[str, ...]]:
-        """Search for a node whose failure takes down Services in another scheduling order.
-
-        Return these Services by the name of the first such node. If there is none, also return the nodes that may
-        preempt pods and were left out for lack of budget. Those that leave the least capacity are tried first.
-        These repeats fill no row, so they are charged to a copy of the budget. The search goes on past a Service
-        whose outage *is_allowed*.
-        """
-        sweep, start = self.sweep, self.sweep.start
-        if len({template.priority for template in start.state.templates}) < 2:
-            return {}, ()
-        simulated = (self.simulated[failure] for failure in nodes if failure in self.simulated)
-        damages = [
-            damage for damage in simulated if damage.has_preemption or sweep.screen.may_preempt(damage.failure.nodes)
-        ]
-        damages.sort(key=lambda damage: (damage.has_preemption, damage.pods_short, damage.metrics["requests_percent"]))
-        damages.reverse()
-        budget = replace(self.budget)
-        with step(SIMULATE, "scheduling orders") as progress:
-            for done, damage in enumerate(damages):
-                progress.advance(done, len(damages))
-                if not budget.remaining_for_verdict:
-                    return {}, tuple(damage.label for damage in damages[done:])
-                services = self._find_raced_services(damage.failure, budget)
-                if not all(map(is_allowed, services)):
-                    return {damage.label: tuple(services)}, ()
-        return {}, ()
-
-    def _find_raced_services(self, failure: Failure, budget: WorkBudget) -> list[str]:
-        sweep, start = self.sweep, self.sweep.start
-        faults = build_faults(start.settled, failure, sweep.begin_s, sweep.duration_s)
-        simulate = partial(_simulate, RunSpec(faults=faults, horizon_s=sweep.baseline.timeline.horizon_s))
-        budget.charge(sweep.estimate_work(failure))
-        races = find_races(
-            start, simulate(start), simulate, from_s=sweep.begin_s, only_with_preemption=True, budget=budget
-        )
-        return race_objects(races_in_namespace(races, self.namespace), Outcome.GOES_DOWN)
+    ) -> OrderComparison:
+        """Repeat failures of *nodes* in other scheduling orders. They fill no row, so a copy of the budget pays."""
+        return compare_orders(self.sweep, nodes, replace(self.budget), is_allowed)
 
 
 def _has_impacts(damage: Damage) -> bool:
     return bool(damage.impacts)
-
-
-def _simulate(spec: RunSpec, start: SimulationStart) -> Timeline:
-    return next(simulate_failures(start, (), [spec])).timeline

@@ -56,8 +56,8 @@ from gxsim.analysis.survive.result import (
     Survival,
 )
 from gxsim.analysis.survive.score_fixes import ScoreTables
-from gxsim.analysis.survive.targets import judge_race, with_assessment
-from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, needs_run
+from gxsim.analysis.survive.targets import with_assessment
+from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, judge_race, needs_run
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError

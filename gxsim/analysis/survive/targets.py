@@ -6,8 +6,7 @@ from dataclasses import replace
 from gxsim.analysis.outage.damage import ONE_NODE, ZONES
 from gxsim.analysis.outage.impact import Effect, Impact, object_ref
 from gxsim.analysis.survive.result import Survival
-from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, judge_damages, judge_disks
-from gxsim.analysis.targets.judge import Judge, Judgement
+from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, judge_damages, judge_disks, judge_orders
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import SERVICE, service_vertex
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -19,12 +18,6 @@ def with_assessment(survival: Survival) -> Survival:
     assessment = Assessment(survival.judge, tuple(_judge_failures(survival)), survival.namespace)
     assessment, summary = assessment.with_gaps(survival.beginning)
     return replace(survival, assessment=assessment, beginning=summary)
-
-
-def judge_race(judge: Judge, service: str) -> Judgement:
-    """Judge that a node failure takes down *service* in some scheduling orders, for an unknown time."""
-    impact = Impact(object_ref(service, SERVICE), Effect.MAY_GO_DOWN, Reason(ReasonCode.SCHEDULING_ORDER))
-    return judge.judge([judge.classifier.classify_impact(impact)], Disruption.NODE)[0]
 
 
 def _judge_failures(survival: Survival) -> Iterator[JudgedFailure]:
@@ -42,9 +35,7 @@ def _judge_failures(survival: Survival) -> Iterator[JudgedFailure]:
         yield JudgedFailure("node failures, which are not simulated", node, (), is_incomplete=True)
     yield from judge_damages(judge, survival.damages)
     yield from judge_disks(judge, survival.namespace)
-    for name, services in survival.at_risk.items():
-        yield JudgedFailure(name, node, tuple(judge_race(judge, service) for service in services))
-    yield from (JudgedFailure(name, node, (), is_incomplete=True) for name in survival.uncompared)
+    yield from judge_orders(judge, survival.at_risk, survival.uncompared)
     if judge.suite.asks_about(Disruption.ZONE) and ZONES not in survival.possible:
         yield JudgedFailure("zone failures, which need nodes in several zones", Disruption.ZONE, (), is_incomplete=True)
     if survival.drains:

@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.damage import Damage
-from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, is_route
+from gxsim.analysis.outage.impact import LEADING_KINDS, Effect, Impact, is_route, object_ref
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.judge import (
     LOST_REDUNDANCY,
@@ -26,8 +26,8 @@ from gxsim.model.base.notes import Gap
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import GROUP
-from gxsim.simulation.reasons import brief_text
+from gxsim.simulation.dependencies.graph import GROUP, SERVICE
+from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 
 APPLICATIONS = TableSchema(
     "applications",
@@ -284,6 +284,22 @@ def judge_damages(judge: Judge, damages: Iterable[Damage]) -> tuple[JudgedFailur
         for damage in damages
         if (kind := disruption_of(damage.failure.kind))
     )
+
+
+def judge_race(judge: Judge, service: str) -> Judgement:
+    """Judge that a node failure takes down *service* in some scheduling orders, for an unknown time."""
+    impact = Impact(object_ref(service, SERVICE), Effect.MAY_GO_DOWN, Reason(ReasonCode.SCHEDULING_ORDER))
+    return judge.judge([judge.classifier.classify_impact(impact)], Disruption.NODE)[0]
+
+
+def judge_orders(
+    judge: Judge, at_risk: Mapping[str, Iterable[str]], uncompared: Iterable[str]
+) -> Iterator[JudgedFailure]:
+    """Judge the result of ``compare_orders``."""
+    for node, services in at_risk.items():
+        yield JudgedFailure(node, Disruption.NODE, tuple(judge_race(judge, service) for service in services))
+    for node in uncompared:
+        yield JudgedFailure(node, Disruption.NODE, (), is_incomplete=True)
 
 
 def judge_disks(judge: Judge, namespace: str = "") -> tuple[JudgedFailure, ...]:

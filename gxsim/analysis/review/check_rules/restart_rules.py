@@ -160,7 +160,7 @@ def describe_restart_gaps(inspection: Inspection, namespace: str) -> Iterator[st
     ]
     if kinds:
         counts = Counter(kind for pod_kinds in kinds for kind in pod_kinds).most_common()
-        missing = listed([f"{kind}s" for kind, _ in counts], 3)
+        missing = listed([_plural_kind(kind) for kind, _ in counts], 3)
         pods = f"{len(kinds)} of {counted(len(running), 'running pod')}"
         yield f"Restarts of {pods} are unchecked ({missing} not in the input)"
 
@@ -181,8 +181,12 @@ def restart_notes(inspection: Inspection) -> Iterator[Note]:
         return
     if (inspection.state.pod_origin[inspection.restarts.running] == ORIGIN_PLACEMENT).any():
         yield PLACEMENT_NOTE
-    kinds = [f"{kind}s" for kind in cluster.missing_kinds("ResourceQuota", "LimitRange")]
+    kinds = [_plural_kind(kind) for kind in cluster.missing_kinds("ResourceQuota", "LimitRange")]
     if all(map(cluster.lacks, WEBHOOK_KINDS)):
         kinds.append("admission webhooks")
     if kinds:
         yield Note(category=ASSUMED, subject=listed(kinds), reason="not in the snapshot, so they reject no pod")
+
+
+def _plural_kind(kind: str) -> str:
+    return f"{kind}es" if kind.endswith("s") else f"{kind}s"

@@ -8,15 +8,24 @@ from functools import cached_property, partial
 from typing import NamedTuple
 
 from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.core.failures import FailureKey
+from gxsim.analysis.core.failures import Failure, FailureKey
 from gxsim.analysis.core.service_status import find_unready_services
 from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.drain.targets import judge_upgrade
+from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import Effect, Impact, is_route, object_ref
+from gxsim.analysis.outage.scheduling_orders import compare_orders
 from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.base.failure_causes import format_downtime
 from gxsim.analysis.review.findings import CLUSTER, Key
-from gxsim.analysis.targets.assessment import JudgedFailure, judge_damages, judge_disks, needs_run
+from gxsim.analysis.targets.assessment import (
+    JudgedFailure,
+    judge_damages,
+    judge_disks,
+    judge_orders,
+    judge_race,
+    needs_run,
+)
 from gxsim.analysis.targets.judge import Judge, Judgement, Status, is_certain
 from gxsim.analysis.targets.suite import Target
 from gxsim.model.spec.suite import WRITES_LOST, Disruption
@@ -58,8 +67,20 @@ class Downtimes:
             sweep, needs_time = self._side.sweep, partial(needs_run, self._judge)
             failures = [failure for key, failure in self._side.failures.items() if key.kind == kind]
             damages = sweep.cover(failures, self._budget, needs_time, decides_verdict=False)
-            self._judged[kind] = judge_damages(self._judge, damages)
+            judged = judge_damages(self._judge, damages)
+            fails = any(judgement.fails for failure in judged for judgement in failure.judgements)
+            if kind is Disruption.NODE and not fails:
+                judged += self._judge_other_orders(failures)
+            self._judged[kind] = judged
         return self._judged[kind]
+
+    def _judge_other_orders(self, nodes: Iterable[Failure]) -> tuple[JudgedFailure, ...]:
+        """Judge what other scheduling orders take down. ``diff``, which has a budget, compares a single order."""
+        judge = self._judge
+        if math.isfinite(self._budget.limit) or not judge.suite.relaxes:
+            return ()
+        orders = compare_orders(self._side.sweep, nodes, self._budget, lambda name: not judge_race(judge, name).fails)
+        return tuple(judge_orders(judge, *orders))
 
     def simulate_like(self, observations: Iterable[Observation]) -> None:
         """Simulate, whatever the budget, the failures that may cause here what *observations* of another side show."""
@@ -146,6 +167,8 @@ class Downtimes:
             event = "while nodes are drained"
         if judgement.loses_data:
             return Observation(math.inf, f"lost {event}", workloads, judgement, key)
+        if is_race(impact):
+            return Observation(math.inf, f"down {event} in some scheduling orders", workloads, judgement, key)
         if downtime_s is None:
             text = f"down for an unknown time {event}"
             return Observation(math.inf, text, workloads, judgement, key, is_known=impact.outage is not None)

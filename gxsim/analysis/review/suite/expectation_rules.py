@@ -10,6 +10,7 @@ from gxsim.analysis.core.failures import FailureKey
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.headroom.requested_increment import median_pod
+from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_for_target
@@ -219,6 +220,8 @@ def _propose_fix(side: ClusterView, judgement: Judgement, failure: FailureKey | 
         return f"Keep a recent copy of the data of {impact.name} off its node, and declare it in the Model"
     if impact.effect is Effect.AT_RISK and impact.dependency:
         return f"Shorten the outage of {impact.dependency}, or declare in the Model whether {impact.name} needs it"
+    if is_race(impact):
+        return f"Add capacity, so that no pod has to preempt those of {impact.name}"
     if impact.is_overload:
         return side.propose_fix(impact.details["overload"].cause)
     causes = get_causes(side.sweep.predict(side.failures[failure])) if failure in side.failures else {}
