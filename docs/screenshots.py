@@ -14,7 +14,7 @@ IMAGES = DOCS / "images"
 SHOP = str(DOCS / "example" / "shop.yaml")
 PAGES = {
     "page.png": ["lose", "worker-2", "-f", SHOP, "--for", "1h"],
-    "cluster-map.png": ["survive", "-f", "gx", "--no-advise"],
+    "survive-page.png": ["survive", "-f", SHOP, "--max-downtime", "2m"],
 }
 
 

@@ -74,15 +74,19 @@ class MaintenancePlan(CommandResult):
         """Return a copy whose ``impacts`` are judged by *suite*, unless that is empty."""
         if not suite:
             return self
-        assert self.observed.classifier is not None
         assert self.beginning is not None
+        assessment, summary = self.assess(suite).with_gaps(self.beginning)
+        return replace(self, assessment=assessment, beginning=summary)
+
+    def assess(self, suite: Suite) -> Assessment:
+        """Judge ``impacts`` by *suite*. An empty one only groups them by application."""
+        assert self.observed.classifier is not None
         judge = Judge(suite, self.observed.classifier)
         judge.check_targets()
         judgements = judge.judge(self.impacts, Disruption.DRAIN, is_asked=True)
         is_blocked = self.done_runs < self.runs
         drain = JudgedFailure("a blocked drain" if is_blocked else "drain", Disruption.DRAIN, judgements, is_blocked)
-        assessment, summary = Assessment(judge, (drain,), self.namespace, is_asked=True).with_gaps(self.beginning)
-        return replace(self, assessment=assessment, beginning=summary)
+        return Assessment(judge, (drain,), self.namespace, is_asked=True)
 
     def with_impacts(self, services: Table) -> Self:
         """Return a copy with the impacts that its runs show. *services* is its table of Service downtime."""

@@ -17,6 +17,7 @@ from gxsim.analysis.remediation.planner import REDUNDANCY_FIXES
 from gxsim.analysis.survive.proposed_exceptions import propose_exceptions, with_exceptions
 from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.survive.survive import HORIZON_S, survive
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
@@ -35,6 +36,8 @@ class WrittenPlan:
         The plan behind ``patches/``, and its edits of the source.
     plan
         The part of it that the source takes, with the standing before and after. Without a source, that is all of it.
+    assessment
+        The outcome for each application with ``plan``.
     by_hand
         The workloads with a safe fix that only ``patches/`` has. No exception accepts what it ends.
     exceptions, verdict
@@ -44,6 +47,7 @@ class WrittenPlan:
     full: Plan
     change: SourceChange
     plan: Plan
+    assessment: Assessment
     by_hand: tuple[ObjectTarget, ...]
     exceptions: tuple[Accepted, ...]
     verdict: Verdict
@@ -80,12 +84,21 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
         before=summarise_standing(result.assessment, result.damages),
         after=summarise_standing(after.assessment, after.damages),
     )
+    assessment = after.assessment
     if has_source and previews:  # what a patch fixes is not to be accepted
         after = rerun(apply_fixes(merged, nodes + previews))
     exceptions = propose_exceptions([after, *_rerun_other_seeds(after, merged, nodes + previews, rerun)], plan)
     verdict = with_exceptions(after, exceptions).verdict
     by_hand = tuple(step.target for step in unwritten)
-    return WrittenPlan(full=full, change=change, plan=plan, by_hand=by_hand, exceptions=exceptions, verdict=verdict)
+    return WrittenPlan(
+        full=full,
+        change=change,
+        plan=plan,
+        assessment=assessment,
+        by_hand=by_hand,
+        exceptions=exceptions,
+        verdict=verdict,
+    )
 
 
 def _pair(plan: Plan, change: SourceChange) -> Iterator[tuple[Step, WorkloadEdit]]:

@@ -45,7 +45,9 @@ APPLICATIONS = TableSchema(
         Column("overload_permanent", bool, "Whether a component stays overloaded until repair"),
         Column("data_lost", bool, "Whether a store loses its data"),
         Column("certain", bool, "False if the outcome rests on an inferred dependency or an unsimulated failure"),
-        Column("target_s", float, "Recovery target of the component; empty if it has none"),
+        Column(
+            "target_s", float, "Limit on the component's downtime, or on its lost writes if they decide; may be empty"
+        ),
         Column("status", str, "met, accepted, undecided, violated or untargeted"),
         Column("component", str, "The Service, workload or other object that decides the status"),
         Column("cause", str, "Why that component is affected"),
@@ -241,7 +243,7 @@ class Assessment:
         outcome = self.outcomes.get(application, {}).get(kind)
         downtime_s = outcome.outage.downtime_s if outcome and outcome.outage else 0.0
         overload_s = outcome.overload.downtime_s if outcome and outcome.overload else 0.0
-        is_complete = kind not in self._incomplete_kinds
+        is_complete = kind not in self.incomplete_kinds
         if outcome:
             target, status = outcome.worst.target, outcome.worst.status
         else:
@@ -268,7 +270,8 @@ class Assessment:
         }
 
     @cached_property
-    def _incomplete_kinds(self) -> set[Disruption | None]:
+    def incomplete_kinds(self) -> set[Disruption | None]:
+        """The kinds of failure that may have further impacts."""
         return {failure.kind for failure in self.failures if failure.is_incomplete}
 
 
@@ -321,6 +324,8 @@ def needs_run(judge: Judge, predicted: Damage) -> bool:
 def _is_harm(judgement: Judgement) -> bool:
     """Return True for downtime, lost data, and whatever else is an error or had to be accepted."""
     impact = judgement.impact
+    if impact.effect is Effect.DRAIN_BLOCKED:  # about the drain as a whole, not an application
+        return False
     if judgement.fails or judgement.status is Status.ACCEPTED:
         return True
     if impact.is_preexisting and not impact.is_incident:

@@ -3,13 +3,14 @@
 from collections.abc import Sequence
 from dataclasses import replace
 from enum import StrEnum
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from gxsim.cli.common.advice import Advise, Changes, PatchFolder, write_patches
+from gxsim.cli.common.advice import Advise, Changes, check_out_folder, write_patches
 from gxsim.cli.common.edits import Edits, with_edits
-from gxsim.cli.common.output import Files, NoAutoscaling, Runs, Scheduler, Shapes, Strict, Variables
+from gxsim.cli.common.output import Files, NoAutoscaling, Runs, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 
 DEFAULT_TIMEOUT = "30m"
+OUT_HELP = "Write report.html to share, the tables, and the fixes as patches and as changes of their source."
 
 
 class Failure(StrEnum):
@@ -64,7 +66,7 @@ def drain(
     ] = None,
     changes: Changes = None,
     advise: Advise = None,
-    out: PatchFolder = None,
+    out: Annotated[Path | None, typer.Option(metavar="FOLDER", help=OUT_HELP, callback=check_out_folder)] = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
     set_var: Variables = None,
@@ -141,6 +143,12 @@ def drain(
         show_verdict_before_fixes(plan.advice, lambda: render(plan, namespace=view.namespace, with_fixes=False))
     show_answer(render(plan, namespace=view.namespace, command=command, with_fixes=with_fixes), view)
     if out is not None:
+        from gxsim.report.files.drain_page import drain_files
+        from gxsim.report.page.files import summary, write_texts
+
+        texts = drain_files(plan, in_documents(command, case), edits.list_flags(changes))
+        paths = write_texts(texts, out, case, replaces_patches=False)
+        echo(f"Written: {summary(paths, out)}", err=True)
         write_patches([*plan.remedy_patches, *advised_patches(plan.advice)], out, case, advised_plan(plan.advice))
     raise typer.Exit(_exit_code(plan, fail_on))
 

@@ -38,9 +38,7 @@ if TYPE_CHECKING:
 CLUSTERS_HELP = "One file or folder per cluster, to compare several. Files given with -f are added to each."
 SCORE_HELP = "Compute the score (default: unless the cluster is large)."
 ADVISE_HELP = "Plan all safe fixes together (default: with --out; otherwise only for the worst node)."
-OUT_HELP = (
-    "Write a map of the cluster as report.html, the tables, and one plan of all safe fixes, also at their source."
-)
+OUT_HELP = "Write report.html to share, the tables, and one plan of all safe fixes, also at their source."
 
 
 @with_view()
@@ -172,7 +170,7 @@ def survive(
         result, case, view, options=options, command=command, out=out, with_plan=bool(advise or out), written=written
     )
     if out:
-        _write_report(result, written, out, case)
+        _write_report(result, written, out, case, edits.list_flags(changes))
     raise typer.Exit(_exit_code(result, fail_on))
 
 
@@ -234,17 +232,14 @@ def _show_cluster(
             echo(f"warning: {warning}", err=True)
 
 
-def _write_report(result: "Survival", written: "WrittenPlan | None", folder: Path, case: "Case") -> None:
-    from gxsim.report.commands.survive import survive_answer
-    from gxsim.report.failures.written_plan import exception_instructions, plan_files, with_written_plan
+def _write_report(
+    result: "Survival", written: "WrittenPlan | None", folder: Path, case: "Case", changed_by: Sequence[str]
+) -> None:
+    from gxsim.report.failures.written_plan import exception_instructions, plan_files
+    from gxsim.report.files.survive_page import survive_files
     from gxsim.report.page import files
-    from gxsim.report.page.cluster_map import cluster_map_files
 
-    if written:
-        answer = with_written_plan(survive_answer(result, with_fixes=False), written, (), folder)
-        texts = cluster_map_files(result, replace(answer, next_command=())) | plan_files(written)
-    else:
-        texts = cluster_map_files(result)
+    texts = survive_files(result, written, changed_by) | (plan_files(written) if written else {})
     echo(f"Written: {files.summary(files.write_texts(texts, folder, case), folder)}", err=True)
     if written:
         echo_source_instructions(written.change, folder)

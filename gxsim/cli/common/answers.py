@@ -18,7 +18,7 @@ from gxsim.report.common import document
 from gxsim.report.common.answer import STATUS_WORDS, Answer
 from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.gaps import explain_gaps
-from gxsim.report.common.input_summary import input_summary_document
+from gxsim.report.common.input_summary import answer_document
 from gxsim.report.common.namespace_filter import NamespaceFilter
 from gxsim.report.terminal import DEFAULT_WIDTH, SCREEN_LINES, Screen, terminal_lines, verdict_lines
 from gxsim.report.text.terminal_table import line_text
@@ -133,10 +133,7 @@ def _warn_about_input(answer: Answer) -> None:
 
 def _show_data(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:
     """Print the tables of *answer* as CSV, YAML or JSON."""
-    content: dict[str, Any] = answer.json_document() | {"answer": [answer.headline, *answer.facts]}
-    if answer.beginning is not None:
-        notes = document.to_json_types(input_summary_document(answer.beginning, about=answer.about))
-        content = content | {name: value for name, value in notes.items() if name not in content}
+    content = answer_document(answer)
     tables = _select_tables(content["tables"], view, answer.main_table)
     if row_filter:
         tables = {name: row_filter.filter_table(table) for name, table in tables.items()}

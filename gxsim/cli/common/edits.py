@@ -31,6 +31,10 @@ class Edits(NamedTuple):
         """Return the values keyed by flag."""
         return {f"--{name.replace('_', '-')}": texts for name, texts in self.given.items()}
 
+    def list_flags(self, fixes: list[str] | None) -> list[str]:
+        """List the flags that change the input, including ``--with`` if it has any *fixes*."""
+        return [flag for flag, values in {**self.options, "--with": fixes}.items() if values]
+
     def changes(self, in_namespace: Callable[[str], str]) -> dict[str, Any]:
         """Return the arguments of ``whatif``, with workload names qualified by *in_namespace*."""
         from gxsim.loader.scenario.targets import is_cluster_scoped

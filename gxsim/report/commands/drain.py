@@ -172,13 +172,13 @@ def _fixes(plan: Plan, impacts: Sequence[Impact], simulated: Sequence[Fix]) -> l
     """
     safeguards = int(any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts))
     return [
-        *_remedies(impact for impact in impacts if impact.verdict is Verdict.DATA_LOSS),
+        *obstacle_fixes(impact for impact in impacts if impact.verdict is Verdict.DATA_LOSS),
         *simulated[:safeguards],
-        *_remedies(impact for impact in impacts if impact.verdict is Verdict.BLOCKED),
-        *_quorum_fixes(plan),
+        *obstacle_fixes(impact for impact in impacts if impact.verdict is Verdict.BLOCKED),
+        *quorum_fixes(plan, plan.quorums),
         *simulated[safeguards:],
         *overload_fixes(impacts),
-        *_remedies(impact for impact in impacts if impact.verdict < Verdict.BLOCKED),
+        *obstacle_fixes(impact for impact in impacts if impact.verdict < Verdict.BLOCKED),
     ]
 
 
@@ -329,7 +329,7 @@ def _quorum_summary(plan: UpgradePlan) -> str:
     return f"Quorum holds for {join_names([group['group'] for group in groups], 80)}."
 
 
-def _remedies(impacts: Iterable[Impact]) -> Iterator[Fix]:
+def obstacle_fixes(impacts: Iterable[Impact]) -> Iterator[Fix]:
     """Yield one fix per distinct remedy of the harmful *impacts*."""
     workloads = defaultdict(list)
     for impact in impacts:
@@ -344,14 +344,14 @@ def _remedies(impacts: Iterable[Impact]) -> Iterator[Fix]:
         yield Fix(f"For {join_names(names, max_length, shared_namespace(names))}, {remedy}.")
 
 
-def _quorum_fixes(plan: Plan) -> Iterator[Fix]:
-    """Yield fixes for the consensus groups that lose quorum during an upgrade. A plain drain yields none.
+def quorum_fixes(plan: Plan, groups: Table) -> Iterator[Fix]:
+    """Yield fixes for the consensus *groups* that lose quorum during an upgrade. A plain drain yields none.
 
     The API server and groups that never had a majority are skipped.
     """
     if isinstance(plan, DrainPlan):
         return
-    for group in filter(has_any_outage, plan.quorums.rows()):
+    for group in filter(has_any_outage, groups.rows()):
         name = group["group"]
         if name == API_SERVER or group["never_had_majority"]:
             continue

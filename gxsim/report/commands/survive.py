@@ -22,6 +22,7 @@ from gxsim.report.capacity.names import join_names
 from gxsim.report.commands.lose import loss_fixes
 from gxsim.report.common.advice import advice_caveats, as_sentence, no_fix_facts
 from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.common.unknown import groups_note
@@ -67,12 +68,17 @@ CRITICAL_EFFECTS = {
 
 
 def survive_answer(
-    result: Survival, *, options: Sequence[str] = (), command: Sequence[str] = (), with_fixes: bool = True
+    result: Survival,
+    *,
+    options: Sequence[str] = (),
+    command: Sequence[str] = (),
+    with_fixes: bool = True,
+    with_causes: bool = True,
 ) -> Answer:
     """Report what failures do to each application.
 
     *options* are added to the suggested ``gxsim lose``. *command* is the full command line of this run, which the fixes
-    repeat. Searching for fixes takes further runs, which *with_fixes* can turn off.
+    repeat. Fixes and the table of causes take further runs, which *with_fixes* and *with_causes* can turn off.
     """
     facts = list(_facts(result))
     worst = next(iter(result.single_points()), None) if with_fixes and result.has_advice else None
@@ -91,7 +97,11 @@ def survive_answer(
         fixes=fixes,
         next_command=_next_command(result, options, has_patches=bool(loss and advised_patches(loss.advice))),
         caveats=[*_caveats(result), *(advice_caveats(loss.advice) if loss else ()), *facts[MAX_FACTS:]],
-        details=lambda: [*detail_grids(result), *score_grids(result.score), _notes_grid(result)],
+        details=lambda: [
+            *detail_grids(result, with_causes=with_causes),
+            *score_grids(result.score),
+            _notes_grid(result),
+        ],
         document=lambda: _document(result),
         main_table=result.matrix.name,
         beginning=result.beginning,
@@ -274,7 +284,8 @@ def _facts(result: Survival) -> Iterator[str]:
     elif not (result.assessment.outcomes or result.judge.suite.relaxes):
         yield from _resilience(result)
     yield from overload_facts(_overloads(result))
-    yield from _unsafe_pairs(result)
+    if not has_assumed_nodes(result.beginning):
+        yield from _unsafe_pairs(result)
     missed = {judgement.impact.object for judgement in result.assessment.judgements if judgement.fails}
     down = (impact for damage in result.unsafe() for impact in damage.down)
     if paused := background_names(impact for impact in down if impact.object not in missed):
@@ -297,7 +308,11 @@ def _summary(result: Survival) -> Iterator[str]:
     """Yield sentences that count the applications without a row, and the single points of failure."""
     assessment = result.assessment
     others = len(assessment.applications) - len(assessment.outcomes)
-    if others and assessment.outcomes and not result.has_one_node:
+    accepted = len(assessment.applications_with(Status.ACCEPTED))
+    if accepted and assessment.has_targets and not result.verdict.is_error and not assessment.fails:
+        rest, total = len(assessment.applications) - accepted, counted(len(assessment.applications), "application")
+        yield f"{rest} of {total} {plural(rest, 'passes', 'pass')} without an exception, and {accepted} with one."
+    elif others and assessment.outcomes and not result.has_one_node:
         is_uncertain = result.inconclusive_nodes or result.lacks_nodes or _may_miss_races(result)
         outage = "known outage" if is_uncertain else "outage"
         yield f"{others} {plural(others, 'other has', 'others have')} no {outage}."
@@ -367,10 +382,11 @@ def _caveats(result: Survival) -> Iterator[str]:
 
 
 def _next_command(result: Survival, options: Sequence[str], *, has_patches: bool) -> list[str]:
-    """Suggest ``check`` during an outage, a plan if there are patches, or else ``lose`` for the worst failure."""
+    """Suggest ``check`` during an outage, a plan for patches or a missed target, or else the worst failure."""
     if result.already_down:
         return ["check"]
-    if has_patches:
+    missed = (item for item in result.assessment.judgements if item.status is Status.VIOLATED)
+    if has_patches or (result.planning and any(item.failure is not Disruption.DRAIN for item in missed)):
         return ["survive", *options, "--out", "plan"]
     if result.judge.suite and result.verdict is Verdict.OK:
         return []

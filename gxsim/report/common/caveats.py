@@ -74,9 +74,14 @@ def describe_planned(beginning: InputSummary) -> Iterator[str]:
         yield f"Not counted: {listed(names, 2)} (planned, no workload)."
 
 
+def has_assumed_nodes(beginning: InputSummary | None) -> bool:
+    """Return True if gxsim supplied the nodes, because the input has none."""
+    return beginning is not None and any(note.code is NoteCode.ASSUMED_NODES for note in beginning.notes)
+
+
 def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator[str]:
     """Yield a sentence each on assumed nodes, on skipped objects and on the kinds that the input lacks."""
-    if any(note.code is NoteCode.ASSUMED_NODES for note in beginning.notes):
+    if has_assumed_nodes(beginning):
         yield f"{CAPACITY_NOT_JUDGED}."
     left_out = [note for note in beginning.notes if note.category == LEFT_OUT]
     if invalid := next((note for note in left_out if note.code is NoteCode.INVALID_SELECTOR), None):

@@ -6,10 +6,21 @@ from typing import Any
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.service_status import ServiceStatus
 from gxsim.model.base.notes import Note
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import export_hint, missing_kinds, missing_kinds_caveat
+from gxsim.report.common.document import to_json_types
 from gxsim.report.common.gaps import gap_document
 
 PUBLIC_NOTE_FIELDS = ("category", "subject", "reason", "value", "source", "about", "missing")
+
+
+def answer_document(answer: Answer) -> dict[str, Any]:
+    """Return the JSON document of *answer* with its sentences and the description of its input."""
+    content = answer.json_document() | {"answer": [answer.headline, *answer.facts]}
+    if answer.beginning is not None:
+        notes = to_json_types(input_summary_document(answer.beginning, about=answer.about))
+        content |= {name: value for name, value in notes.items() if name not in content}
+    return content
 
 
 def input_summary_document(beginning: InputSummary, *, about: Collection[str] = ()) -> dict[str, Any]:

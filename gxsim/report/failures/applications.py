@@ -3,9 +3,11 @@
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.impact import Effect, Impact, is_election, is_route
+from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome, Assessment
 from gxsim.analysis.targets.exceptions import EXCEPTIONS, EXPIRED
 from gxsim.analysis.targets.judge import Judgement, Status, is_certain
@@ -42,7 +44,7 @@ def applications_grid(
 ) -> Grid:
     """Tabulate the applications that suffer anything, worst first. *owners* adds a column."""
     has_suite = bool(assessment.judge.suite)
-    leading = {next(iter(outcomes)) for outcomes in assessment.outcomes.values() if not _only_pauses(outcomes)}
+    leading = {next(iter(outcomes)) for outcomes in assessment.outcomes.values() if not only_pauses(outcomes)}
     columns = [Heading("Application", wrapping=Wrapping.NEVER)]
     for kind in assessment.kinds:
         is_optional = kind is Disruption.ZONE and Disruption.NODE in leading and not assessment.is_targeted(kind)
@@ -55,16 +57,16 @@ def applications_grid(
     columns.append(Heading("Cause", keep_if_constant=True, wrapping=Wrapping.WORDS))
 
     rows, narrow_rows, pinned = [], [], 0
-    for application, outcomes in sorted(assessment.outcomes.items(), key=lambda item: _only_pauses(item[1])):
+    for application, outcomes in sorted(assessment.outcomes.items(), key=lambda item: only_pauses(item[1])):
         worst = next(iter(outcomes.values())).worst
         cells = [Cell(assessment.judge.applications.label(application))]
-        cells += (_outcome_cell(assessment, outcomes.get(kind)) for kind in assessment.kinds)
+        cells += (outcome_cell(assessment, outcomes.get(kind)) for kind in assessment.kinds)
         if has_suite:
             cells.append(_target_cell(assessment, worst))
         if owners:
             impacts = (judgement.impact for outcome in outcomes.values() for judgement in outcome.judgements)
             cells.append(Cell(", ".join(owners(impacts)) or "–"))
-        rows.append(row(*cells, _explain_outcome(assessment, outcomes[worst.failure])))
+        rows.append(row(*cells, explain_outcome(assessment, outcomes[worst.failure])))
         narrow_rows.append(row(*cells, describe_cause(worst)))
         if worst.status is Status.VIOLATED or (assessment.counts(worst) and outcomes[worst.failure].stays_down):
             pinned = len(rows)
@@ -74,17 +76,19 @@ def applications_grid(
         columns=tuple(columns),
         rows=tuple(rows),
         min_rows=min(pinned, MAX_PINNED_ROWS),
-        minor_rows=sum(map(_only_pauses, assessment.outcomes.values())),
+        minor_rows=sum(map(only_pauses, assessment.outcomes.values())),
     )
     return replace(grid, narrow=replace(grid, rows=tuple(narrow_rows)))
 
 
-def _only_pauses(outcomes: Outcomes) -> bool:
+def only_pauses(outcomes: Outcomes) -> bool:
+    """Return True if *outcomes* are no worse than a pause of background software."""
     judgements = (judgement for outcome in outcomes.values() for judgement in outcome.judgements)
     return all(item.impact.is_background and not (item.fails or item.loses_data) for item in judgements)
 
 
-def _outcome_cell(assessment: Assessment, outcome: ApplicationOutcome | None) -> Cell:
+def outcome_cell(assessment: Assessment, outcome: ApplicationOutcome | None) -> Cell:
+    """Show the downtime or other harm of *outcome*, coloured if it counts against the verdict."""
     if outcome is None:
         return Cell("–", "quiet")
     worst = outcome.worst
@@ -101,9 +105,9 @@ def _find_timed(outcome: ApplicationOutcome) -> Judgement:
     return worst if has_duration else outcome.outage or worst
 
 
-def _explain_outcome(assessment: Assessment, outcome: ApplicationOutcome) -> str:
+def explain_outcome(assessment: Assessment, outcome: ApplicationOutcome) -> str:
     """Name the worst component and its cause, after those of the downtime if that belongs to another component."""
-    causes = {_name_component(assessment, item): describe_cause(item) for item in (_find_timed(outcome), outcome.worst)}
+    causes = {name_component(assessment, item): describe_cause(item) for item in (_find_timed(outcome), outcome.worst)}
     return "; ".join(f"{component}: {cause}" if component else cause for component, cause in causes.items())
 
 
@@ -145,6 +149,32 @@ def _target_cell(assessment: Assessment, worst: Judgement) -> Cell:
     return Cell(str(worst.status), "warn" if worst.fails else "good")
 
 
+def status_cell(assessment: Assessment, application: Application) -> Cell:
+    """Show the status of any *application* together with its target, as a page has room for both."""
+    outcome = next(iter(assessment.outcomes.get(application, {}).values()), None)
+    if outcome and assessment.counts(outcome.worst):
+        cell, target = _target_cell(assessment, outcome.worst), outcome.worst.target
+        if outcome.worst.status is Status.VIOLATED:
+            unit = " of writes" if target and target.measure != UNAVAILABLE else ""
+            return Cell(f"missed: {cell.text}{unit}", cell.tone)
+        if outcome.worst.status is not Status.MET or target is None:
+            return cell
+    else:
+        find_target = partial(assessment.judge.find_application_target, application, is_asked=assessment.is_asked)
+        target = next(filter(None, map(find_target, assessment.kinds)), None)
+    if target is None:
+        return Cell("none", "quiet")
+    if assessment.gaps or any(map(assessment.is_targeted, assessment.incomplete_kinds)):
+        return Cell(str(Status.UNDECIDED), "warn")
+    return Cell(f"met: {duration(target.limit_s)}", "good")
+
+
+def unharmed_cell(assessment: Assessment, kind: Disruption | None) -> Cell:
+    """Show that failures of a *kind* do no known harm, or that not all of them were evaluated."""
+    is_complete = kind in assessment.kinds and kind not in assessment.incomplete_kinds
+    return Cell("none found", "good") if is_complete and not assessment.gaps else Cell("unknown", "quiet")
+
+
 def _describe_limit(judgement: Judgement) -> str:
     target = judgement.target
     if target is None or (judgement.loses_data and target.measure == UNAVAILABLE):
@@ -152,7 +182,7 @@ def _describe_limit(judgement: Judgement) -> str:
     return duration(target.limit_s)
 
 
-def _name_component(assessment: Assessment, judgement: Judgement) -> str:
+def name_component(assessment: Assessment, judgement: Judgement) -> str:
     """Name the affected part without the prefix that it shares with its application; "" if it is the whole."""
     impact, application = judgement.impact, judgement.application.name
     if is_route(impact):

@@ -9,6 +9,7 @@ from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Status
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows, end_axis_at
 from gxsim.report.charts.canvas import Canvas, get_colour
+from gxsim.report.failures.applications import only_pauses
 from gxsim.util.units import human_duration
 
 Row = Mapping[str, Any]
@@ -19,6 +20,7 @@ KEYS = {
     Status.MET: Key("meets its target", "good"),
 }
 STAYS_DOWN, RECOVERS = Key("stays down (no target)", "warn"), Key("recovers (no target)", "arrived")
+PAUSES = Key("only pauses (background, not counted)", "line")
 TITLES = {"node": "A node fails", "zone": "A zone fails", "drain": "Nodes are drained"}
 OPEN_END = 1.3  # a permanent outage is drawn this many times longer than any finite one
 
@@ -38,9 +40,14 @@ def draw_downtimes(assessment: Assessment, canvas: Canvas) -> None:
     end_s = OPEN_END * max(60, *(row[name] or 0 for row in cells for name in ("downtime_s", "overload_s", "target_s")))
     unit, unit_s = choose_time_unit(end_s)
     labels = [*map(assessment.judge.applications.label, shown)]
+    paused = {
+        label for label, item in zip(labels, shown, strict=True) if only_pauses(assessment.outcomes.get(item, {}))
+    }
     panels = canvas.add_panels([count_lines(len(shown)) + 1], len(rows_by_failure), sharex=True, sharey=True)
     for ax, (failure, rows) in zip(panels, rows_by_failure.items(), strict=False):
-        bar_rows = [_build_row(label, row, end_s) for label, row in zip(labels, rows, strict=True)]
+        bar_rows = [
+            _build_row(label, row, end_s, is_pause=label in paused) for label, row in zip(labels, rows, strict=True)
+        ]
         draw_rows(canvas, ax, bar_rows, f"downtime ({unit})", unit=unit_s)
         if targets := {y: row["target_s"] / unit_s for y, row in enumerate(rows) if _has_downtime_target(row)}:
             ax.plot([*targets.values()], [*targets], "|", color=get_colour("ink"), ms=12, mew=2, label="target")
@@ -53,7 +60,7 @@ def _has_downtime_target(row: Row) -> bool:
     return row["target_s"] is not None and not row["data_lost"]
 
 
-def _build_row(label: str, row: Row, end_s: float) -> BarRow:
+def _build_row(label: str, row: Row, end_s: float, *, is_pause: bool) -> BarRow:
     """Build the bar of the longer of the downtime and the overload in a *row* of the table ``applications``."""
     downtime_s = math.inf if row["permanent"] else row["downtime_s"] or 0.0
     overload_s = math.inf if row["overload_permanent"] else row["overload_s"] or 0.0
@@ -66,7 +73,7 @@ def _build_row(label: str, row: Row, end_s: float) -> BarRow:
     elif not row["certain"]:
         text = f"maybe {text}"
     key = KEYS.get(row["status"], STAYS_DOWN if longest_s == math.inf else RECOVERS)
-    if row["status"] == Status.MET and row["target_s"] is None:  # a pause of background software
-        key = RECOVERS
+    if longest_s and (is_pause or (row["status"] == Status.MET and row["target_s"] is None)):
+        key = PAUSES
     bar = Bar(0, min(longest_s, end_s), key, is_open=longest_s == math.inf)
     return BarRow(label, [bar], f"{text}, data lost" if row["data_lost"] else text)

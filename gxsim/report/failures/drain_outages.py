@@ -256,7 +256,7 @@ def obstacle_cause(obstacle: Row) -> str:
 
 def impacts_grid(plan: Plan, impacts: Sequence[Impact]) -> Grid:
     """Tabulate the harmful *impacts*, with one row per effect and cause, and one for all background pauses."""
-    obstacles = {obstacle["pod"]: obstacle for obstacle in plan.obstacles.typed_rows() if _stops_pod(obstacle)}
+    obstacles = _find_stopped_pods(plan)
     groups = defaultdict[tuple[Verdict, object, str, str], list[Impact]](list)
     for impact in impacts:
         if impact.verdict is Verdict.OK or impact.object == CLUSTER or is_race(impact):
@@ -273,18 +273,39 @@ def impacts_grid(plan: Plan, impacts: Sequence[Impact]) -> Grid:
     )
     entries = []
     for (verdict, _, effect, cause), group in groups.items():
-        if downtimes_s := [time_s for impact in group if not impact.is_permanent for time_s in impact.downtimes_s]:
-            effect = f"{effect} {time_range(downtimes_s)}"
         if not cause:
             needed = (dependency_name(impact.dependency) for impact in group if impact.dependency)
             cause = f"depends on {join_names(list(needed), 23)}"
-        entries.append((group, Cell(effect, verdict_tone(verdict)), cause))
+        entries.append((group, Cell(_with_downtime(effect, group), verdict_tone(verdict)), cause))
     effect_width = max((len(effect.text) for _, effect, _ in entries), default=0)
     cause_width = max((len(cause) for _, _, cause in entries), default=0)
     name_width = max(MIN_NAME_WIDTH, TABLE_TEXT_WIDTH - effect_width - cause_width)
     rows = [row(_names_cell(group, name_width, namespace), effect, cause) for group, effect, cause in entries]
     columns = (Heading(title_with_namespace("Affected", namespace)), Heading("Impact"), Heading("Cause"))
     return Grid(name="impacts", title="Impact", columns=columns, rows=tuple(rows))
+
+
+def describe_impacts(plan: Plan, impacts: Sequence[Impact]) -> dict[Impact, tuple[str, str]]:
+    """Word the effect and the cause of each of *impacts* on its own."""
+    obstacles, texts = _find_stopped_pods(plan), {}
+    for impact in impacts:
+        if is_race(impact):
+            texts[impact] = "at risk", "depends on scheduling order"
+            continue
+        cause = _describe_cause(plan, impact, obstacles)
+        if impact.dependency and not cause:
+            cause = f"depends on {dependency_name(impact.dependency)}"
+        texts[impact] = _with_downtime("paused" if impact.is_pause else describe_effect(plan, impact), [impact]), cause
+    return texts
+
+
+def _find_stopped_pods(plan: Plan) -> dict[str, Row]:
+    return {obstacle["pod"]: obstacle for obstacle in plan.obstacles.typed_rows() if _stops_pod(obstacle)}
+
+
+def _with_downtime(effect: str, impacts: Sequence[Impact]) -> str:
+    downtimes_s = [time_s for impact in impacts if not impact.is_permanent for time_s in impact.downtimes_s]
+    return f"{effect} {time_range(downtimes_s)}" if downtimes_s else effect
 
 
 def _names_cell(impacts: Sequence[Impact], width: int, namespace: str) -> str:

@@ -32,10 +32,17 @@ def with_plan_summary(answer: Answer, plan: Plan, options: Sequence[str] = (), f
     decisions, details = decision_fixes(plan), answer.details
     if not plan.fixes:
         facts = [*answer.facts[: MAX_FACTS - 1], _describe_rest(plan)]
-        return replace(answer, facts=facts, fixes=decisions, details=lambda: [_decision_grid(plan), *details()])
+        next_command = () if folder and "--out" in answer.next_command else answer.next_command
+        return replace(
+            answer,
+            facts=facts,
+            fixes=decisions,
+            next_command=next_command,
+            details=lambda: [_decision_grid(plan), *details()],
+        )
     next_command = ["survive", *options, "--out", "plan"]
     if folder:
-        counts = Counter(fix.target.name for fix in plan.fixes if fix.kind == FixKind.ADD_NODE)
+        counts = Counter(list_models(plan))
         shapes = (f"like={name},count={count}".removesuffix(",count=1") for name, count in counts.items())
         added = [word for shape in shapes for word in ("--add-node", shape)]
         next_command = ["survive", *options, *(["--apply", str(folder / PATCHES)] if plan.patches else []), *added]
@@ -56,13 +63,18 @@ def change_grid(plan: Plan) -> Grid:
     for step in plan.steps:
         groups.setdefault(describe_step(step), []).append(_short_name(plan, step.target.key))
     rows = [row(change, str(len(names)), fit_names(names, MAX_NAMES_WIDTH)) for change, names in groups.items()]
-    if models := [fix.target.name for fix in plan.fixes if fix.kind == FixKind.ADD_NODE]:
+    if models := list_models(plan):
         like = fit_names(list(dict.fromkeys(models)), MAX_NAMES_WIDTH - len("like "))
         rows.insert(0, row("first add nodes (no patch)", str(len(models)), f"like {like}"))
     columns = tuple(
         Heading(title, numeric=title == "Count", keep_if_constant=True) for title in ("Plan", "Count", "For")
     )
     return Grid(name="plan", title="Plan", columns=columns, rows=tuple(rows))
+
+
+def list_models(plan: Plan) -> list[str]:
+    """Name the existing node that each new node of *plan* is like."""
+    return [fix.target.name for fix in plan.fixes if fix.kind == FixKind.ADD_NODE]
 
 
 def describe_step(step: Step) -> str:
@@ -85,10 +97,13 @@ def compare_standings(plan: Plan) -> Iterator[str]:
         return
     subject = "miss their target" if before.has_targets else "a node failure disrupts"
     counts = f"{len(before.failing_applications)} → {len(after.failing_applications)} of {before.applications}"
-    if before.undecided_applications or after.undecided_applications:
-        counts += f" (undecided: {len(before.undecided_applications)} → {len(after.undecided_applications)})"
     if plan.new_nodes:
         counts += f", with {counted(len(plan.new_nodes), 'new node')}"
+    were_undecided, undecided = len(before.undecided_applications), len(after.undecided_applications)
+    if undecided < were_undecided:
+        counts += f" (undecided: {were_undecided} → {undecided})"
+    elif undecided:  # a rise is progress if they missed their target before
+        counts += f"; {undecided} {plural(undecided, 'other is', 'others are')} undecided"
     yield f"Applications that {subject}: {counts}."
     if not before.has_targets:
         zones = f", {len(before.unsafe_zones)} → {len(after.unsafe_zones)} zones" if before.zones else ""
@@ -105,21 +120,22 @@ def plan_caveats(plan: Plan) -> Iterator[str]:
         yield f"For {listed(by_caveat[caveat], 2)}, {caveat}."
     if plan.after and plan.after.simulated_nodes < plan.after.nodes:
         simulated = f"{plan.after.simulated_nodes} of {plan.after.nodes} node failures"
-        yield f"The plan was simulated for {simulated}, and screened for the rest."
+        yield f"The plan was simulated for {simulated}, and checked on the dependency graph for the rest."
 
 
 def decision_fixes(plan: Plan) -> list[Fix]:
     """Word the decisions of *plan*, those with the same grounds together."""
     groups: dict[tuple[bool, str], list[str]] = {}
     for decision in plan.decisions:
-        groups.setdefault((_is_zonal(decision), str(decision.grounds)), []).append(_short_name(plan, decision.name))
+        groups.setdefault((is_zonal(decision), str(decision.grounds)), []).append(_short_name(plan, decision.name))
     return [
-        Fix(f"Decide on {listed(names, 3)}{' (zone failure)' if is_zonal else ''}: {grounds}.", is_decision=True)
-        for (is_zonal, grounds), names in sorted(groups.items(), key=lambda group: group[0][0])
+        Fix(f"Decide on {listed(names, 3)}{' (zone failure)' if only_zonal else ''}: {grounds}.", is_decision=True)
+        for (only_zonal, grounds), names in sorted(groups.items(), key=lambda group: group[0][0])
     ]
 
 
-def _is_zonal(decision: Decision) -> bool:
+def is_zonal(decision: Decision) -> bool:
+    """Return True if *decision* matters only when a whole zone fails."""
     return all(advice.failure.kind == FailureKind.ZONE for advice in decision.outages)
 
 
@@ -131,7 +147,7 @@ def _describe_rest(plan: Plan) -> str:
     if not count:
         return "Nothing else needs a fix." if plan.fixes else "Nothing needs a fix."
     subject = f"{counted(count, 'workload')} {plural(count, 'needs', 'need')} your decision"
-    if zonal := sum(map(_is_zonal, plan.decisions)):
+    if zonal := sum(map(is_zonal, plan.decisions)):
         subject += f" ({zonal} only for a zone failure)"
     if len(decision_fixes(plan)) > MAX_FIXES:
         subject += "; -v lists all"

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from gxsim.analysis.core.edit import Patch
-from gxsim.analysis.edits.at_source import SourceChange, WorkloadEdit
+from gxsim.analysis.edits.at_source import SourceChange
 from gxsim.analysis.remediation.plan import Plan
 from gxsim.loader.write_back.editor import BareChart, Place
 from gxsim.report.common.patch_files import (
@@ -48,7 +48,7 @@ def source_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
         releases = f"{plural(len(charts), 'release', 'releases')} {listed([chart.release for chart in charts], 3)}"
         yield f"Add {values} to the values of Helm {releases}."
     yield from source_caveats(change)
-    yield from _describe_previews([edit for edit in change.edits if edit.lacks_source and edit.release])
+    yield from describe_previews(change)
 
 
 def source_caveats(change: SourceChange) -> Iterator[str]:
@@ -66,8 +66,9 @@ def source_caveats(change: SourceChange) -> Iterator[str]:
         yield f"With the edited source alone, {listed(names, 3)} can still go down."
 
 
-def _describe_previews(edits: Sequence[WorkloadEdit]) -> Iterator[str]:
-    if releases := [*dict.fromkeys(edit.release.label for edit in edits if edit.release)]:
+def describe_previews(change: SourceChange) -> Iterator[str]:
+    """Yield a sentence on the patches to releases whose source is not in the input, if there are any."""
+    if releases := [*dict.fromkeys(edit.release.label for edit in change.edits if edit.lacks_source and edit.release)]:
         yield (
             f"{PATCHES}/ is only a preview for {listed(releases, 2)}: an upgrade or sync would undo or reject it. "
             "Add the chart or repository with -f to get the change at its source."

@@ -138,7 +138,7 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
     return drop_constant_columns(grid) if is_only_overload else grid
 
 
-def detail_grids(result: Survival) -> Iterator[Grid]:
+def detail_grids(result: Survival, *, with_causes: bool = True) -> Iterator[Grid]:
     """Yield the tables that ``-v`` adds."""
     yield _already_down_grid(result)
     yield exceptions_grid(result.assessment)
@@ -147,7 +147,8 @@ def detail_grids(result: Survival) -> Iterator[Grid]:
         yield _damage_grid(result, f"Failure of a {area_noun(result, kind)}", result.harmful(kind))
     legend = "Only what neither node takes down alone."
     yield _damage_grid(result, "Failure of two nodes", result.harmful_pairs(), legend)
-    yield _causes_grid(result)
+    if with_causes:
+        yield _causes_grid(result)
     yield _recovery_grid(result)
     yield _new_nodes_grid(result)
     rows = tuple(row(workload, why) for workload, why in result.never_replaced.items())
@@ -175,7 +176,7 @@ def _already_down_grid(result: Survival) -> Grid:
     return Grid(name="failing_before", title="Already down", columns=columns, rows=tuple(rows))
 
 
-def explain_outages(result: Survival, damage: Damage) -> dict[Vertex, ImpactRow]:
+def _explain_outages(result: Survival, damage: Damage) -> dict[Vertex, ImpactRow]:
     """Return what ``lose`` says about each outage of *damage*. That takes another run."""
     return outage_causes(result.explain(damage)) if damage.down and damage.method == EvaluationMethod.SIMULATED else {}
 
@@ -184,7 +185,7 @@ def _causes_grid(result: Survival) -> Grid:
     """Tabulate why each single node failure takes down what it does."""
     rows = []
     for number, damage in enumerate(result.harmful()):
-        impacts = explain_outages(result, damage) if number < MAX_EXPLAINED else {}
+        impacts = _explain_outages(result, damage) if number < MAX_EXPLAINED else {}
         details = {(vertex.kind, vertex.key): impact.detail for vertex, impact in impacts.items()}
         for failing in damage.causes:
             why = details.get((failing["kind"], failing["object"])) or failing["why"]
@@ -251,5 +252,5 @@ def coverage_caveats(result: Survival) -> list[str]:
             )
     if not parts:
         return []
-    rest = f"{inconclusive} are inconclusive" if inconclusive else "the rest were screened"
+    rest = f"{inconclusive} are inconclusive" if inconclusive else "the rest were checked on the dependency graph"
     return [f"Simulated {listed(parts)}; {rest} (--max-losses)."]

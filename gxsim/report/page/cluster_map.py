@@ -1,38 +1,26 @@
-"""The page of ``survive --out``: nodes by zone, coloured by the damage that their failure does."""
+"""The map on the page of ``survive``: nodes by zone, coloured by the damage that their failure does."""
 
-import math
 import shlex
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
-from typing import Any
 
 from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, Damage, EvaluationMethod, sort_worst_first
-from gxsim.analysis.outage.impact import Impact, is_route
 from gxsim.analysis.survive.result import Survival
+from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
+from gxsim.analysis.targets.judge import Judge, disruption_of
+from gxsim.analysis.targets.suite import Suite
 from gxsim.loader.scenario.targets import LABELS
 from gxsim.report.charts.short_labels import shorten_labels
-from gxsim.report.common import document
-from gxsim.report.common.answer import Answer
-from gxsim.report.common.gaps import explain_gaps
-from gxsim.report.common.input_summary import input_summary_document
-from gxsim.report.failures.impacts import entry_point_name, route_cause
-from gxsim.report.failures.lose import ImpactRow
-from gxsim.report.failures.survive import MAX_EXPLAINED, explain_outages
-from gxsim.report.page.files import DOCUMENT, PAGE, table_files
-from gxsim.report.page.templating import page_context, render_page
-from gxsim.report.render import render
-from gxsim.report.text.formatting import approximate_duration, counted, plural
+from gxsim.report.failures.applications import explain_outcome, only_pauses, outcome_cell
+from gxsim.report.page.cluster_report import share_rows
+from gxsim.report.text.formatting import counted, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE, Vertex
 from gxsim.simulation.reasons.causes import Cause, format_cause
-from gxsim.simulation.results.health import CHAIN_SEPARATOR
 
 MAX_LARGE_TILES = 18  # more nodes do not fit the first screen, and get small tiles
 LARGE_LABEL_LENGTH, SMALL_LABEL_LENGTH = 40, 10
-MAX_ROWS_IN_ALL = 5000  # of all failures together, which keeps the page near a megabyte
-MIN_ROWS, MAX_DETAIL_ROWS = 5, 300
 POD_CAUSES: dict[str, str] = {
     Cause.TERMINATION: "stuck Terminating on the failed node",
     Cause.VOLUME: "volume on the failed node",
@@ -83,33 +71,20 @@ class Zone:
     failure: MapItem | None
 
 
-def cluster_map_files(survival: Survival, answer: Answer | None = None) -> dict[str, str]:
-    """Return the contents of report.html, result.json and tables/*.csv by file name."""
-    answer = explain_gaps(answer) if answer else render(survival)
+def map_context(survival: Survival) -> dict[str, object]:
+    """Return the template variables of the map."""
     zones = map_zones(survival)
     nodes = [node for zone in zones for node in zone.nodes]
     failures = [*nodes, *(zone.failure for zone in zones if zone.failure)]
     levels = Counter(node.level for node in nodes)
-    context = page_context(answer)
-    context["answer"] = replace(answer, table=None)  # the map replaces it
-    page = render_page(
-        "cluster_map.html.j2",
-        name="survive",
-        question="Which node failures cause an outage?",
-        zones=zones,
-        failures=failures,
-        selected=next((node for node in nodes if node.id == "node-0"), None),
-        legend=[(level, levels[level]) for level in Level if any(item.level is level for item in failures)],
-        is_dense=len(nodes) > MAX_LARGE_TILES,
-        max_rows=max(MIN_ROWS, MAX_ROWS_IN_ALL // max(1, sum(bool(item.table) for item in failures))),
-        max_detail_rows=MAX_DETAIL_ROWS,
-        **context,
-    )
-    content = answer.json_document() | {"answer": [answer.headline, *answer.facts]}
-    if answer.beginning is not None:
-        notes = document.to_json_types(input_summary_document(answer.beginning, about=answer.about))
-        content |= {key: value for key, value in notes.items() if key not in content}
-    return {PAGE: page, DOCUMENT: document.format_json(content) + "\n"} | table_files(survival.tables)
+    return {
+        "zones": zones,
+        "failures": failures,
+        "selected": next((node for node in nodes if node.id == "node-0"), None),
+        "legend": [(level, levels[level]) for level in Level if any(item.level is level for item in failures)],
+        "is_dense": len(nodes) > MAX_LARGE_TILES,
+        "max_rows": share_rows(sum(bool(item.table) for item in failures)),
+    }
 
 
 def map_zones(survival: Survival) -> list[Zone]:
@@ -119,9 +94,7 @@ def map_zones(survival: Survival) -> list[Zone]:
     kind, zone_of = _find_zones(survival)
     members = defaultdict[str, list[MapItem]](list)
     for rank, (name, label) in enumerate(zip(ranked, _node_labels(ranked), strict=True)):
-        damage = singles.get(name)
-        impacts = explain_outages(survival, damage) if damage and rank < MAX_EXPLAINED else {}
-        members[zone_of.get(name, "")].append(_map_item(f"node-{rank}", name, label, damage, impacts))
+        members[zone_of.get(name, "")].append(_map_item(survival, f"node-{rank}", name, label, singles.get(name)))
 
     whole = {damage.failure.name: damage for damage in survival.damages if damage.kind == kind}
     zones = []
@@ -131,8 +104,7 @@ def map_zones(survival: Survival) -> list[Zone]:
             title = f"No {kind}" if len(members) > 1 else "Nodes"
         failure = None
         if name in whole:
-            impacts = explain_outages(survival, whole[name]) if number < MAX_EXPLAINED else {}
-            failure = _map_item(f"zone-{number}", f"{kind} {name}", f"Whole {kind}", whole[name], impacts)
+            failure = _map_item(survival, f"zone-{number}", f"{kind} {name}", f"Whole {kind}", whole[name])
         zones.append(Zone(title, members[name], failure))
     return zones
 
@@ -165,14 +137,18 @@ def _node_labels(names: Sequence[str]) -> list[str]:
     return [end if len(end) <= SMALL_LABEL_LENGTH else f"…{end[1 - SMALL_LABEL_LENGTH :]}" for end in ends]
 
 
-def _map_item(
-    item_id: str, name: str, label: str, damage: Damage | None, impacts: Mapping[Vertex, ImpactRow]
-) -> MapItem:
+def _map_item(survival: Survival, item_id: str, name: str, label: str, damage: Damage | None) -> MapItem:
     """Build the tile and detail panel of a node or zone. *damage* is None if its failure was not simulated."""
     if damage is None:
         facts = ["Single node failures were not simulated."]
         return MapItem(id=item_id, name=name, label=label, level=Level.UNKNOWN, summary="not simulated", facts=facts)
-    level = damage_level(damage)
+    level, assessment = damage_level(damage), _assess(survival, damage)
+    felt = [item for failure in assessment.failures for item in failure.judgements if item.impact.is_felt]
+    down = len({item.application for item in felt})
+    permanent = len({item.application for item in felt if item.impact.is_permanent})
+    summary = _summarise(damage, down, permanent)
+    if level is Level.SAFE and (name in survival.at_risk or name in survival.uncompared):
+        level, summary = Level.UNKNOWN, "depends on scheduling order"
     badges = {Level.SAFE: "", Level.UNKNOWN: "?"}
     target = name if damage.kind == ONE_NODE else f"{damage.kind}/{damage.failure.name}"
     return MapItem(
@@ -180,12 +156,22 @@ def _map_item(
         name=name,
         label=label,
         level=level,
-        summary=_summarise(damage),
-        badge=badges.get(level, str(len(damage.services) or "!")),
+        summary=summary,
+        badge=badges.get(level, str(down or "!")),
         facts=list(_facts(damage)),
-        table=_outage_grid(name, damage, impacts) if damage.down or damage.may_fail else None,
+        table=_outage_grid(name, assessment) if assessment.outcomes else None,
         command="" if level is Level.SAFE else shlex.join(["gxsim", "lose", target]),
     )
+
+
+def _assess(survival: Survival, damage: Damage) -> Assessment:
+    """Return the part of the assessment that is about *damage*. Regions have no targets, and so are not in it."""
+    name, kind = damage.failure.name, disruption_of(damage.failure.kind)
+    if kind is None:
+        judge = Judge(Suite(), survival.judge.classifier)
+        return Assessment(judge, (JudgedFailure(name, kind, judge.judge(damage.impacts, kind)),))
+    failures = (failure for failure in survival.assessment.failures if failure.name == name and failure.kind is kind)
+    return replace(survival.assessment, failures=tuple(failures))
 
 
 def damage_level(damage: Damage) -> Level:
@@ -199,23 +185,12 @@ def damage_level(damage: Damage) -> Level:
     return Level.UNKNOWN if damage.may_fail or damage.method == EvaluationMethod.INCONCLUSIVE else Level.SAFE
 
 
-def _summarise(damage: Damage) -> str:
-    """Describe the worst effect of a failure in a few words for its tile, such as ``2 Services down``."""
-    if damage.takes_down(CONTROL_PLANE.kind):
-        return "control plane down"
-    if damage.down and not damage.felt:
+def _summarise(damage: Damage, down: int, permanent: int) -> str:
+    """Describe a failure for its tile. It takes *down* so many applications, *permanent* of them until repair."""
+    if down:
+        return f"{counted(down, 'application')} down" + (f", {permanent} until repair" if permanent else "")
+    if damage.down:
         return "background pause"
-    hosts = list(filter(is_route, damage.felt))
-    for outages, noun in ((damage.services, "Service"), (damage.workloads, "workload")):
-        if outages and hosts:
-            return f"{counted(len(hosts), 'host')} and {counted(len(outages), noun)} down"
-        if outages:
-            permanent = sum(outage.is_permanent for outage in outages)
-            return f"{counted(len(outages), noun)} down" + (f", {permanent} until repair" if permanent else "")
-    if hosts:
-        return f"{counted(len(hosts), 'host')} down"
-    if damage.outages:
-        return "quorum lost" if damage.outages[0].vertex.kind == GROUP else "control plane down"
     if damage.pods_short:
         return f"{counted(damage.pods_short, 'pod')} missing"
     if damage.may_fail:
@@ -225,13 +200,13 @@ def _summarise(damage: Damage) -> str:
 
 def _facts(damage: Damage) -> Iterator[str]:
     """Yield the sentences for the detail panel of a failure: what goes down and which pods are not replaced."""
-    if services := damage.services:
+    if services := [impact for impact in damage.services if impact.is_felt]:
         yield f"{counted(len(services), 'Service')} {plural(len(services), 'goes', 'go')} down."
     elif not damage.down:
-        yield "No outage was found." if damage.method == EvaluationMethod.INCONCLUSIVE else "Nothing goes down."
+        yield "No outage was found."
     if permanent := sum(outage.is_permanent for outage in services):
         yield f"{permanent} {plural(permanent, 'stays', 'stay')} down until repair."
-    if workloads := len(damage.workloads):
+    if workloads := sum(impact.is_felt for impact in damage.workloads):
         yield f"{counted(workloads, 'workload')} without a Service {plural(workloads, 'goes', 'go')} down."
     if damage.pods_short:
         causes = [
@@ -244,47 +219,12 @@ def _facts(damage: Damage) -> Iterator[str]:
         yield "This failure was checked on the dependency graph, but not simulated."
 
 
-def _outage_grid(name: str, damage: Damage, impacts: Mapping[Vertex, ImpactRow]) -> Grid:
-    """Tabulate what goes down and why, worst first."""
-    causes = {(cause["kind"], cause["object"]): cause for cause in damage.causes}
-    rows = [row(entry_point_name(host), _downtime(host), route_cause(host)) for host in filter(is_route, damage.down)]
-    for outage in damage.outages:
-        cause = _cause(damage, outage.vertex, causes.get((outage.vertex.kind, outage.name)))
-        impact = impacts.get(outage.vertex)
-        rows.append(row(_title(outage.vertex), _downtime(outage), impact.cause if impact else cause))
-    for service in damage.may_fail:
-        why = causes[SERVICE, service]["why"] if (SERVICE, service) in causes else "uncertain dependency"
-        rows.append(row(service, Cell("at risk", "warn"), why))
-    columns = (Heading("Goes down"), Heading("Downtime"), Heading("Cause"))
+def _outage_grid(name: str, assessment: Assessment) -> Grid:
+    """Tabulate the applications that one failure affects, worst first."""
+    rows = []
+    for application, outcomes in assessment.outcomes.items():
+        (outcome,) = outcomes.values()
+        harm = Cell("paused", "quiet") if only_pauses(outcomes) else outcome_cell(assessment, outcome)
+        rows.append(row(assessment.judge.applications.label(application), harm, explain_outcome(assessment, outcome)))
+    columns = (Heading("Application"), Heading("Downtime"), Heading("Cause"))
     return Grid(name="outages", title=f"Outages if {name} fails", columns=columns, rows=tuple(rows))
-
-
-def _title(vertex: Vertex) -> str:
-    if vertex.kind == GROUP:
-        return f"{vertex.key} quorum"
-    return "control plane" if vertex == CONTROL_PLANE else vertex.key
-
-
-def _downtime(outage: Impact) -> Cell:
-    if outage.is_permanent:
-        return Cell(approximate_duration(math.inf), "bad")
-    return Cell(approximate_duration(outage.observed_s) if outage.observed_s else "unknown", "warn")
-
-
-def _cause(damage: Damage, vertex: Vertex, cause: Mapping[str, Any] | None) -> str:
-    """Explain in a few words why *vertex* goes down in the failure *damage*.
-
-    *cause* is its row of the table ``failing``. It is None for quorums, and for failures that were only screened on the
-    dependency graph.
-    """
-    if vertex.kind == GROUP:
-        return "too few members are left"
-    if vertex == CONTROL_PLANE:
-        return "too few control-plane nodes are left"
-    if cause is None:
-        return "its pods, or those of a dependency, run here"
-    failed_nodes = {Vertex(NODE, "", node).qualified_name for node in damage.nodes}
-    is_direct = cause["by_itself"] and len(cause["chain"].split(CHAIN_SEPARATOR)) == 2
-    if is_direct and cause["first_cause"] in failed_nodes:
-        return "no ready pod elsewhere"
-    return str(cause["why"])

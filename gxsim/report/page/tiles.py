@@ -126,9 +126,11 @@ def _data_loss(summary: RunSummary) -> Tile:
         return Tile(title, counted(len(lost), "store"), _names(summary, lost), "bad")
     if copies := [impact for impact in summary.caused if impact.effect is Effect.COPY_LOST]:
         return Tile(title, counted(len(copies), "replica"), _names(summary, copies), "warn")
-    if emptied := [impact for impact in summary.caused if impact.effect in (Effect.STARTS_EMPTY, Effect.LEAVES_FILES)]:
+    if emptied := [impact for impact in summary.caused if impact.effect is Effect.STARTS_EMPTY]:
         count = len({impact.name for impact in emptied})
-        return Tile(title, counted(count, "workload"), f"emptyDir or hostPath: {_names(summary, emptied)}", "warn")
+        return Tile(title, counted(count, "workload"), f"emptyDir: {_names(summary, emptied)}", "warn")
+    if moved := [impact for impact in summary.caused if impact.effect is Effect.LEAVES_FILES]:
+        return Tile(title, "left behind", f"hostPath: {_names(summary, moved)}", "warn")
     claims = find_pvcs_without_pv(result.state, result.case.cluster, sorted(find_pods_on_failed_nodes(result)))
     if why := why_data_is_unknown(result.state, len(claims)):
         return Tile(title, UNKNOWN, why, "warn")

@@ -1,0 +1,136 @@
+"""The parts that the pages of ``survive`` and ``drain`` share: heading, applications, accepted risks and capacity."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import PurePath
+from typing import Any, NamedTuple
+
+from gxsim.analysis.targets.applications import Application
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.kube.decode.pods import epoch_s
+from gxsim.loader.case import Case
+from gxsim.model.base.table import Table
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
+from gxsim.report.capacity.node_contents import UNUSABLE, NodeContents, collect_contents
+from gxsim.report.common import document
+from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.caveats import has_assumed_nodes
+from gxsim.report.common.input_summary import answer_document
+from gxsim.report.failures.applications import exceptions_grid
+from gxsim.report.page.files import DOCUMENT, PAGE, table_files
+from gxsim.report.page.templating import page_context, render_page
+from gxsim.report.text.formatting import counted, duration, listed
+from gxsim.report.text.grid import Cell
+from gxsim.util.units import human_bytes
+
+MAX_ROWS_IN_ALL = 5000  # of the tables behind all applications, or all nodes, which bounds the size of the page
+MIN_ROWS, MAX_ROWS = 3, 30
+
+
+class Finding(NamedTuple):
+    """The *effect* of a *failure* on a *component* of an application."""
+
+    component: str
+    effect: str
+    cause: str
+    failure: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ApplicationRow:
+    """A row that opens to its ``findings`` and ``fixes``. One that ``is_minor`` is shown only on request.
+
+    ``outcomes`` has a cell for each kind of failure, and ``planned`` the same once the plan is applied.
+    """
+
+    application: Application
+    outcomes: Sequence[Cell]
+    planned: Sequence[Cell] = ()
+    cause: str = ""
+    findings: Sequence[Finding] = ()
+    fixes: Sequence[Fix] = ()
+    target: Cell = Cell("")
+    owners: Sequence[str] = ()
+    loses_data: bool = False
+    is_minor: bool = False
+
+
+class Fullness(NamedTuple):
+    """The pods on some nodes, and their CPU and memory requests as a percentage and as text."""
+
+    name: str
+    condition: str
+    pods: int
+    percents: Sequence[int]
+    amounts: Sequence[str]
+
+
+def render_report(
+    template: str, answer: Answer, assessment: Assessment, rows: Sequence[ApplicationRow], **context: Any
+) -> str:
+    """Return the page of a *template* that extends ``cluster_report.html.j2``."""
+    classifier = assessment.judge.classifier
+    nodes = collect_contents(classifier.state).nodes
+    by_node = [_measure_fullness(node.name, [node], node.condition) for node in nodes]
+    has_real_nodes = not has_assumed_nodes(answer.beginning)
+    return render_page(
+        template,
+        name=_name_cluster(classifier.case),
+        subtitle=[*_describe_input(assessment), counted(len(nodes), "node" if has_real_nodes else "assumed node")],
+        applications=sorted(rows, key=lambda row: row.is_minor),
+        namespaces=sorted({row.application.namespace for row in rows} - {""}),
+        max_findings=share_rows(sum(bool(row.findings) for row in rows)),
+        has_suite=bool(assessment.judge.suite),
+        exceptions=exceptions_grid(assessment),
+        total=_measure_fullness("All Ready nodes", [node for node in nodes if node.condition not in UNUSABLE]),
+        fullness=sorted(by_node, key=lambda node: -max(node.percents)) if has_real_nodes else [],
+        **page_context(answer),
+        **context,
+    )
+
+
+def report_files(page: str, answer: Answer, tables: Mapping[str, Table]) -> dict[str, str]:
+    """Return the contents of report.html, result.json and tables/*.csv by file name."""
+    return {PAGE: page, DOCUMENT: document.format_json(answer_document(answer)) + "\n"} | table_files(tables)
+
+
+def share_rows(tables: int) -> int:
+    """Return how many rows each of so many *tables* may show."""
+    return min(MAX_ROWS, max(MIN_ROWS, MAX_ROWS_IN_ALL // max(1, tables)))
+
+
+def _name_cluster(case: Case) -> str:
+    """Return the kubectl context of the snapshot, or else the names of the inputs without their folders."""
+    names = [PurePath(path).name for path in case.paths if PurePath(path).name.strip(".-")]
+    return _find_header(case).context or listed(names or ["Cluster"], 2)
+
+
+def _find_header(case: Case) -> SnapshotHeader:
+    return next((item.origin for item in case.objects if item.origin), SnapshotHeader())
+
+
+def _describe_input(assessment: Assessment) -> Iterator[str]:
+    case = assessment.judge.classifier.case
+    taken_unix_s = case.cluster.taken_unix_s
+    with suppress(ValueError):  # a hand-written time may be malformed
+        taken_unix_s = epoch_s(_find_header(case).time) or taken_unix_s
+    if taken_unix_s:
+        yield f"snapshot of {datetime.fromtimestamp(taken_unix_s, UTC):%Y-%m-%d %H:%M} UTC"
+    else:
+        yield "no snapshot date"
+    if assessment.namespace:
+        yield f"namespace {assessment.namespace} only"
+    if default := assessment.judge.suite.default:
+        yield f"default recovery target {duration(default.limit_s)}"
+    elif not assessment.has_targets:
+        yield "no recovery targets"
+
+
+def _measure_fullness(name: str, nodes: Sequence[NodeContents], condition: str = "") -> Fullness:
+    requested = [sum(node.requested(resource) for node in nodes) for resource in (0, 1)]
+    allocatable = [sum(node.offered[resource] for node in nodes) for resource in (0, 1)]
+    percents = [round(100 * part / whole) if whole else 0 for part, whole in zip(requested, allocatable, strict=True)]
+    amounts = [f"{allocatable[0] / 1000:g} CPU", human_bytes(allocatable[1])]
+    return Fullness(name, condition, sum(len(node.blocks) for node in nodes), percents, amounts)
