@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import partial
 
+from gxsim.analysis.core.result import tables_by_name
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.outage.impact import CLUSTER, Impact
@@ -85,10 +86,10 @@ def _find_fixes(plan: Plan, impacts: Sequence[Impact]) -> list[Fix]:
     names = {str(ref) for impact in impacts for ref in (impact.object, impact.dependency) if ref}
     groups = plan.quorums.where(lambda row: row["group"] in names)
     fixes = [*obstacle_fixes(impacts), *quorum_fixes(plan, groups), *overload_fixes(impacts)]
-    if ADVICE.name in plan.advice:
-        advice = plan.advice[ADVICE.name]
-        subjects = zip(advice.columns["object"], advice.columns["workload"], strict=True)
-        advice = advice.select([not names.isdisjoint(subject) for subject in subjects])
-        tables = {ADVICE.name: advice, RECOVERY_ACTIONS.name: RECOVERY_ACTIONS.table(())}
-        fixes += advice_fixes(tables, endless=outage_end(plan))
+    advice = plan.advice.get(ADVICE.name) or ADVICE.table(())
+    pairs = [*zip(advice.columns["workload"], advice.columns["object"], strict=True)]
+    subjects = [None if names.isdisjoint(pair) else pair[0] or pair[1] for pair in pairs]
+    for subject in dict.fromkeys(filter(None, subjects)):  # one at a time, so that each fix names its workload
+        rows = advice.select([other == subject for other in subjects])
+        fixes += advice_fixes(tables_by_name(rows, RECOVERY_ACTIONS.table(())), endless=outage_end(plan))
     return fixes

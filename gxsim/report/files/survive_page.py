@@ -44,7 +44,7 @@ from gxsim.report.failures.written_plan import with_written_plan
 from gxsim.report.page.cluster_map import map_context
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report, report_files
 from gxsim.report.page.tiles import Tile
-from gxsim.report.text.formatting import counted, listed
+from gxsim.report.text.formatting import counted, duration, listed
 from gxsim.report.text.grid import Cell
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE
 from gxsim.simulation.reasons import brief_text
@@ -76,6 +76,7 @@ def survive_files(
         [*application_rows(survival, written)],
         outcome_titles=[TITLES[kind] for kind in survival.assessment.kinds],
         first_steps=[*_first_steps(survival, answer, written, steps)],
+        repaired_after="" if survival.duration_s is None else duration(survival.duration_s),
         written=written,
         changed_by=changed_by,
         steps=steps,
@@ -189,6 +190,7 @@ def _plan_context(written: WrittenPlan) -> dict[str, object]:
     plan, change = written.plan, written.change
     return {
         "node_step": _describe_node_step(plan) if plan.new_nodes else "",
+        "effect": next(compare_standings(plan), "") if plan.fixes else "",
         "standings": [*_standing_tiles(plan)] if plan.fixes else [],
         "source_files": [*source_files(change)],
         "conditions": [*plan_caveats(plan), *source_caveats(change), *describe_previews(change)],
@@ -236,13 +238,10 @@ def _first_steps(
     if plan.new_nodes:
         yield _describe_node_step(plan)
     if steps:
-        effect = next(compare_standings(plan), "") if plan.steps else ""
-        first = f"Change {steps[0].step.target.name}: {describe_step(steps[0].step)}."
-        if steps[1:]:
-            yield " ".join([first, *steps[0].conditions])
-            yield f"Apply the plan's changes to {counted(len(steps) - 1, 'more workload')}. {effect}"
-        else:
-            yield " ".join([first, *steps[0].conditions, effect])
+        first = steps[0]
+        yield " ".join([f"Change {first.step.target.name}: {describe_step(first.step)}.", *first.conditions])
+    if steps[1:]:
+        yield f"Apply the plan's changes to {counted(len(steps) - 1, 'more workload')}."
     if plan.decisions:
         names = [name_in(decision.name) for decision in plan.decisions]
         yield f"Decide on {listed(names, 3)}, which no safe patch fixes."

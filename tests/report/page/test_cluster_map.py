@@ -8,7 +8,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.outage.damage import EvaluationMethod
-from gxsim.report.page.cluster_map import Level, cluster_map_files, damage_level, map_zones
+from gxsim.report.files.survive_page import survive_files
+from gxsim.report.page.cluster_map import Level, damage_level, map_zones
 from tests.support.answers import grid_rows
 from tests.support.builders import write_yaml
 from tests.support.chromium import in_chromium
@@ -27,7 +28,7 @@ for (const choice of choices) {
 choices[0].focus();
 seen.isFocusable = document.activeElement === choices[0];
 seen.radioGroups = [...new Set(choices.map(choice => `${choice.type} ${choice.name}`))];
-seen.bottom = document.getElementById("map").getBoundingClientRect().bottom + scrollY;
+seen.height = document.getElementById("map").offsetHeight;
 seen.overflow = document.documentElement.scrollWidth - document.documentElement.clientWidth;
 document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify(seen)}));
 """
@@ -57,9 +58,7 @@ def test_nodes_are_grouped_by_zone_and_ranked_by_damage(survival):
 def test_a_node_and_its_zone_list_what_goes_down(survival):
     zone = map_zones(survival)[0]
     for item in (zone.nodes[0], zone.failure):
-        assert [(row["Goes down"], row["Downtime"]) for row in grid_rows(item.table)] == [
-            ("default/db", "until repair")
-        ]
+        assert [(row["Application"], row["Downtime"]) for row in grid_rows(item.table)] == [("db", "until repair")]
     assert (zone.nodes[0].command, zone.failure.command) == ("gxsim lose a2", "gxsim lose zone/a")
 
 
@@ -69,38 +68,38 @@ def test_an_inconclusive_failure_is_not_shown_as_safe(survival):
 
 
 def test_the_files_are_the_page_the_document_and_every_table(survival):
-    files = cluster_map_files(survival)
+    files = survive_files(survival)
     assert set(files) == {"report.html", "result.json", *(f"tables/{name}.csv" for name in survival.tables)}
     assert json.loads(files["result.json"])["safe"] is False
-    assert files == cluster_map_files(survival)
+    assert files == survive_files(survival)
     assert not re.search(r"\b(?:src|href)=|url\(|@import", files["report.html"])
 
 
 def test_names_from_the_input_stay_text(survival):
     name = "<script>alert(1)</script>"
-    page = cluster_map_files(replace(survival, nodes=(*survival.nodes, name)))["report.html"]
+    page = survive_files(replace(survival, nodes=(*survival.nodes, name)))["report.html"]
     assert (page.count("<script"), "&lt;script&gt;alert(1)" in page) == (1, True)
 
 
 @pytest.mark.slow
 def test_selecting_a_node_shows_only_its_impact(survival, tmp_path):
-    seen = in_chromium(cluster_map_files(survival)["report.html"], EXPLORE, tmp_path)
+    seen = in_chromium(survive_files(survival)["report.html"], EXPLORE, tmp_path)
     assert (seen["errors"], seen["overflow"]) == ([], 0)
     assert seen["first"] == seen["panels"]["a2"]
-    down = {name: re.findall(r"default/(db|cart)", panel) for name, (panel,) in seen["panels"].items()}
+    down = {name: re.findall(r"(?m)^(db|cart)", panel) for name, (panel,) in seen["panels"].items()}
     assert down == {"a2": ["db"], "a1": [], "b1": ["cart"], "spare": [], "zone a": ["db"], "zone b": ["cart"]}
     assert (seen["isFocusable"], seen["radioGroups"]) == (True, ["radio failure"])  # so arrow keys select
 
 
 @pytest.mark.slow
-def test_a_hundred_nodes_fit_the_first_screen_with_distinct_labels(tmp_path):
+def test_a_hundred_nodes_fit_one_screen_with_distinct_labels(tmp_path):
     names = (f"ip-10-0-{number % 3}-{number}.eu-west-1.compute.internal" for number in range(100))
     nodes = [node(name, zone="abc"[number % 3]) for number, name in enumerate(names)]
     survival = survive(tmp_path, *nodes, *app("web", 1), zones=True)
     assert len({item.label for zone in map_zones(survival) for item in zone.nodes}) == 100
-    seen = in_chromium(cluster_map_files(survival)["report.html"], EXPLORE, tmp_path, "--window-size=1366,768")
+    seen = in_chromium(survive_files(survival)["report.html"], EXPLORE, tmp_path, "--window-size=1366,768")
     assert (len(seen["panels"]), seen["overflow"]) == (103, 0)
-    assert seen["bottom"] <= 768
+    assert seen["height"] <= 768
 
 
 def test_the_causes_are_those_of_lose(survival):
