@@ -10,7 +10,7 @@ from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.core.work_budget import WorkBudget
 from gxsim.analysis.outage.comparison import find_regressions
-from gxsim.analysis.outage.damage import ONE_NODE, unknown_notes
+from gxsim.analysis.outage.damage import ONE_NODE
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact import Effect, Impact, object_ref
 from tests.support import builders
@@ -45,7 +45,7 @@ def test_what_the_budget_leaves_out_is_unknown(tmp_path):
     budget = WorkBudget(sweep.estimate_work(nodes[0]))
     damages = sweep.cover(nodes, budget, decides_verdict=False)
     assert [damage.verdict for damage in damages] == [Verdict.DEGRADED, *3 * [Verdict.UNKNOWN]]
-    assert [node.name for node in unknown_notes(damages)[0].gap.objects] == ["b", "c", "d"]
+    assert [damage.label for damage in damages if damage.is_unknown] == ["b", "c", "d"]
     assert budget.remaining == 0
 
 
