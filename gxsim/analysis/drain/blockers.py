@@ -53,7 +53,7 @@ from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, member_count
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
-from gxsim.simulation.reasons.causes import ADD_NODE, ADMISSION_CAUSES
+from gxsim.simulation.reasons.causes import ADD_NODE, ADMISSION_CAUSES, MATCH_NODE_SELECTOR
 from gxsim.simulation.results.pod_reasons import PodReasons
 from gxsim.simulation.results.pods import pod_key_in_row
 from gxsim.util.kernels.intervals import at
@@ -85,7 +85,6 @@ OBSTACLES = TableSchema(
 )
 RESOLVED_BY_UNCORDON = (NO_CAPACITY, "volume", "volume zone")  # causes that end when the node is uncordoned
 UNCORDON_DOES_NOT_HELP = "resolve the cause first; uncordoning {node} does not help"
-MATCH_NODE_SELECTOR = "add a node that matches its node selector"
 SATISFY_POD_RULES = "add a node that the pod affinity rules allow; larger nodes do not help"
 SPREAD_MEMBERS = "spread at least three members across nodes"
 PINNED_BY_OPERATOR = "none: its operator pins it to this node"

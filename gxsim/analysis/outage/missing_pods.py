@@ -57,7 +57,9 @@ PERMANENT_CAUSES = (
 )
 # These are permanent only if they persist after the repair.
 PLACEMENT_CAUSES = (Cause.UNSCHEDULABLE, Cause.MISSING_PVC, Cause.IMAGE_NEVER_PULLED, Cause.LOCAL_IMAGE)
-NODE_BOUND_CAUSES = (Cause.VOLUME, Cause.TERMINATION, Cause.TOLERATION, Cause.NODE_NAME)
+START_CAUSES = (Cause.HOST_PATH, Cause.IMAGE, Cause.IMAGE_DISK, Cause.REGISTRY, Cause.POD_NETWORK)  # on the new node
+BLOCKING_CAUSES = frozenset((*PERMANENT_CAUSES, *ADMISSION_CAUSES, *PLACEMENT_CAUSES, *START_CAUSES))
+NODE_BOUND_CAUSES = (Cause.VOLUME, Cause.VOLUME_ZONE, Cause.TERMINATION, Cause.TOLERATION, Cause.NODE_NAME)
 CAUSE_BY_STAGE = {
     ADMISSION: Cause.ADMISSION,
     SCHEDULER: Cause.UNSCHEDULABLE,
@@ -133,7 +135,7 @@ class _MissingPodFinder:
             cause, denial = (reason.cause, reason.denial) if reason else (unrecovered["cause"], None)
             if obstacle and not denial:
                 cause = CAUSE_BY_STAGE[obstacle.stage]
-            if not (is_repaired or obstacle or cause in (*PERMANENT_CAUSES, *ADMISSION_CAUSES, *PLACEMENT_CAUSES)):
+            if not (is_repaired or obstacle or cause in BLOCKING_CAUSES):
                 continue
             if cause == Cause.UNSCHEDULABLE and (pinned := self._pinned_by_operator(unrecovered)):
                 reason, cause = pinned, pinned.cause

@@ -36,8 +36,7 @@ from gxsim.report.text.formatting import approximate_duration, counted, duration
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
-from gxsim.simulation.reasons import Cause, Reason, brief_text
-from gxsim.simulation.reasons.causes import ADD_NODE
+from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.simulation.results.ranges import DURATION
 from gxsim.util.units import duration_argument, human_bytes, human_duration
 
@@ -410,8 +409,7 @@ def _pod_fixes(result: LossAnswer) -> Iterator[Fix]:
     by_remedy: dict[str, dict[str, None]] = {}
     for pods in result.missing_pods.typed_rows():
         if not pods["is_outage"] and isinstance(pods["why"], Reason):
-            remedy = ADD_NODE if pods["cause"] == Cause.UNSCHEDULABLE else pods["why"].remedy
-            by_remedy.setdefault(remedy, {})[name_in(pods["workload"])] = None
+            by_remedy.setdefault(pods["why"].remedy, {})[name_in(pods["workload"])] = None
     yield from (Fix(f"For {listed([*names], 2)}, {remedy}.") for remedy, names in by_remedy.items() if remedy)
 
 

@@ -15,6 +15,7 @@ from gxsim.simulation.reasons.catalogue import ReasonCode
 from gxsim.simulation.reasons.causes import (
     ADD_MATCHING_NODE,
     ADD_NODE,
+    MATCH_NODE_SELECTOR,
     REMEDIES,
     STILL_WRITES,
     UNDO_ROLLOUT,
@@ -24,6 +25,11 @@ from gxsim.util.units import counted, human_duration, listed
 
 MAX_NODE_NAMES = 3
 MAX_NODE_NAME_LENGTH = 16
+REMEDIES_BY_CODE = {
+    ReasonCode.NO_NODES: ADD_NODE,
+    ReasonCode.NO_NODE_FITS: ADD_NODE,
+    ReasonCode.SELECTOR_MATCHES_NO_NODE: MATCH_NODE_SELECTOR,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +92,9 @@ class Reason(TypedCell):
             return ""
         if self.denial and self.denial.rule == POD_SECURITY and self.denial.advice and not is_managed:
             return f"change the pod template: {self.denial.advice}"
-        remedy = REMEDIES.get(self.cause, "")
+        if self.details.get("is_blocked_by_pod_rules"):
+            return ADD_MATCHING_NODE
+        remedy = REMEDIES_BY_CODE.get(self.code) or REMEDIES.get(self.cause, "")
         if self.cause is Cause.UNSCHEDULABLE and self.fit_error:
             if self.fit_error.is_blocked_by_pod_rules:
                 remedy = ADD_MATCHING_NODE

@@ -9,6 +9,7 @@ from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.core.work_budget import WorkBudget
+from gxsim.analysis.lose.lose import rerun_as_scenario
 from gxsim.analysis.outage.comparison import find_regressions
 from gxsim.analysis.outage.damage import ONE_NODE
 from gxsim.analysis.outage.failure_sweep import FailureSweep
@@ -104,3 +105,29 @@ def missing(pods, severity=None):
 )
 def test_regressions(before, after, is_worse):
     assert [regression.after for regression in find_regressions(before, [after])] == ([after] if is_worse else [])
+
+
+def without_registry():
+    registry = builders.deployment("registry", containers=[builders.container(image="localhost:31999/registry:2")])
+    service = builders.service("default/registry", type="NodePort", ports=[{"port": 80, "nodePort": 31999}])
+    container = builders.container(image="localhost:31999/web:1", imagePullPolicy="Always")
+    return [*builders.running(registry, on="a"), service, *workload("web", "ab", containers=[container])]
+
+
+def with_zonal_volumes():
+    objects = [*builders.running(builders.stateful_set("web", storage=builders.pvc_spec("1Gi")), on="ab")]
+    for ordinal, zone in enumerate("ab"):
+        term = {"matchExpressions": [{"key": "topology.kubernetes.io/zone", "operator": "In", "values": [zone]}]}
+        pv = builders.local_pv(zone, zone, nodeAffinity={"required": {"nodeSelectorTerms": [term]}})
+        pv["spec"]["csi"] = {"driver": "ebs.csi.aws.com", "volumeHandle": pv["spec"].pop("local")["path"]}
+        objects += [pv, builders.pvc(f"default/data-web-{ordinal}", bound_to=zone)]
+    return objects
+
+
+@pytest.mark.parametrize(("build", "verdict"), [(without_registry, Verdict.DEGRADED), (with_zonal_volumes, Verdict.OK)])
+def test_lose_and_run_judge_a_missing_pod_alike(tmp_path, build, verdict):
+    snapshot = builders.snapshot(*(builders.node(name, zone=name, ready=True) for name in "abc"), *build())
+    lost = gxsim.lose(builders.write_list(tmp_path / "cluster.json", snapshot), "zone/a", advise=False)
+    for result in (lost, rerun_as_scenario(lost)):
+        verdicts = {impact.name: impact.verdict for impact in result.impacts if impact.effect is Effect.PODS_MISSING}
+        assert verdicts["default/web"] is verdict

@@ -62,6 +62,7 @@ def test_full_node_does_not_hide_a_rule(tmp_path: Path, pod_spec: Object, constr
     assert reason.fit_error.constraints == {Constraint.TAINT, constraint}
     assert "2 Insufficient cpu" in reason.fit_error.message
     assert reason.remedy == (ADD_MATCHING_NODE if pod_spec else ADD_NODE)
+    assert [row["why"].remedy for row in answer.missing_pods.typed_rows()] == [reason.remedy]
     texts = [brief_text(reason), *answer.missing_pods.columns["why"]]
     texts += gxsim.drain(path, ["a"]).obstacles.columns["why"]
     assert [label in text for text in texts] == [True] * 3
