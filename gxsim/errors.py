@@ -1,8 +1,12 @@
 """The exceptions of gxsim: ScenarioError for invalid input, and InvariantError for bugs in gxsim itself."""
 
 import re
+from collections.abc import Iterable
+from copy import copy
 from dataclasses import dataclass
 
+MAX_ERRORS = 50  # checking stops here
+_FILE_AND_LINE = re.compile(r"(.*?):(\d+)(?::|$)")
 _LONG_NUMBER = re.compile(r"\d(?:,?\d){39,}", re.ASCII)  # no real amount has this many digits
 
 
@@ -27,6 +31,15 @@ class Argument:
         return f"{self.function}(…, {text})" if self.function else text
 
 
+@dataclass(frozen=True, slots=True)
+class InvalidField:
+    """The field at *path* of the document that starts at *source*. A misspelled field has the *intended* name."""
+
+    source: str
+    path: tuple[str | int, ...]
+    intended: str = ""
+
+
 class ScenarioError(GxsimError):
     """The input or an argument is invalid.
 
@@ -42,6 +55,9 @@ class ScenarioError(GxsimError):
     path, problem : str
         The same as text. ``args`` keeps the separate parts, so that the command line can show options instead of
         arguments. Text attached with ``add_note``, such as a command to run, is printed on separate lines.
+    errors : tuple of ScenarioError
+        Every problem that was found, by file and line. `path` and `problem` describe the first, and ``str()`` has a
+        line for each.
 
     Examples
     --------
@@ -52,13 +68,71 @@ class ScenarioError(GxsimError):
     fail_on
     """
 
+    invalid_field: InvalidField | None = None
+    _errors: tuple["ScenarioError", ...] = ()
+
     def __init__(self, path: str | Argument, *problem: str | Argument):
         super().__init__(path, *problem)
         self.path = str(path)
         self.problem = abbreviate_long_numbers("".join(map(str, problem)))
 
+    @property
+    def errors(self) -> tuple["ScenarioError", ...]:
+        return self._errors or (self,)
+
     def __str__(self) -> str:
-        return f"{self.path}: {self.problem}" if self.path else self.problem
+        return "\n".join(f"{error.path}: {error.problem}" if error.path else error.problem for error in self.errors)
+
+
+def combine_errors(errors: Iterable[ScenarioError]) -> ScenarioError:
+    """Return one exception for all distinct *errors*. It has the type and the attributes of the first by line."""
+    distinct = {str(error): error for group in errors for error in group.errors}.values()
+    positions, files = dict[ScenarioError, tuple[int, int]](), dict[str, int]()
+    for error in distinct:
+        match = _FILE_AND_LINE.match(error.path)
+        file, line = match.groups() if match else ("", "0")
+        positions[error] = files.setdefault(file, len(files)), int(line)
+    first, *others = sorted(distinct, key=positions.__getitem__)
+    if not others:
+        return first
+    combined = copy(first)
+    combined._errors = (first, *others)[:MAX_ERRORS]
+    return combined
+
+
+class ErrorCollector:
+    """Gathers the errors of independent checks. Each ``with collector:`` block ends at its own ScenarioError."""
+
+    def __init__(self) -> None:
+        self.errors: list[ScenarioError] = []
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        if not isinstance(error, ScenarioError):
+            return False
+        self.add(error)
+        return True
+
+    def add(self, error: ScenarioError) -> None:
+        """Record *error*. Raise everything once there are MAX_ERRORS."""
+        self.errors += error.errors
+        if len(self.errors) >= MAX_ERRORS:
+            self.raise_if_any()
+
+    def raise_if_any(self) -> None:
+        """Raise the recorded errors as one ScenarioError."""
+        if self.errors:
+            raise combine_errors(self.errors) from None
+
+
+def raise_all(errors: Iterable[ScenarioError]) -> None:
+    """Raise *errors* as one ScenarioError, if there are any."""
+    collector = ErrorCollector()
+    for error in errors:
+        collector.add(error)
+    collector.raise_if_any()
 
 
 class ExpectationError(ScenarioError):

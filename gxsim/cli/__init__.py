@@ -23,8 +23,9 @@ from gxsim.cli.common.prometheus import COMMANDS_WITH_CALLS_ONLY, COMMANDS_WITH_
 from gxsim.cli.common.rendering import with_rendering
 from gxsim.cli.common.view import Command, parameters_of, set_parameters
 from gxsim.cli.common.warnings import printed_warnings
+from gxsim.cli.habits import reject_habitual_command, reject_leading_option
 from gxsim.cli.help import ENTRIES, CommandWithHelp, write_overview
-from gxsim.errors import Argument, GxsimError, InvariantError, ScenarioError
+from gxsim.errors import MAX_ERRORS, Argument, GxsimError, InvariantError, ScenarioError, combine_errors
 from gxsim.loader.files.skipped_files import skipped_files
 from gxsim.model.base.notes import Note
 from gxsim.report.progress import shown_progress
@@ -62,6 +63,12 @@ class Help(TyperGroup):
         with _exit_on_signal():
             return super().make_context(*args, **extra)
 
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Parse *args*, and explain an option that belongs to the subcommand."""
+        if not ctx.resilient_parsing:
+            reject_leading_option(args)
+        return super().parse_args(ctx, args)
+
     def invoke(self, ctx: Any) -> Any:
         """Run the subcommand, and reword errors about function arguments in terms of its options."""
         try:
@@ -71,13 +78,17 @@ class Help(TyperGroup):
             close_output()
             raise typer.Exit(CLOSED_PIPE) from None
         except ScenarioError as error:
-            command = self.commands[str(ctx.invoked_subcommand)]
-            reworded = ScenarioError(*(_as_option(part, command) for part in error.args))
+            command = self.commands.get(str(ctx.invoked_subcommand), self)
+            reworded = combine_errors(
+                ScenarioError(*(_as_option(part, command) for part in single.args)) for single in error.errors
+            )
             reworded.__notes__ = getattr(error, "__notes__", [])
             raise reworded from None
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Look up the subcommand by its name or an alias."""
+        if not ctx.resilient_parsing:
+            reject_habitual_command(args[0])
         return super().resolve_command(ctx, [COMMAND_ALIASES.get(args[0], args[0]), *args[1:]])
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
@@ -189,12 +200,19 @@ def main() -> None:
                 sys.stdout.flush()  # so that a full disk is reported below
     except Exception as error:
         message, code = _describe_error(error)
-        if message:
-            echo(f"error: {message}", err=True)
         if isinstance(error, ScenarioError):
-            for line in (*getattr(error, "__notes__", ()), *_skipped_lines(skipped, message)):
+            for line in (*_error_lines(error), *_skipped_lines(skipped, message)):
                 echo(line, err=True)
+        elif message:
+            echo(f"error: {message}", err=True)
         sys.exit(code)
+
+
+def _error_lines(error: ScenarioError) -> Iterator[str]:
+    yield from (f"error: {single}" for single in error.errors)
+    yield from getattr(error, "__notes__", ())
+    if len(error.errors) == MAX_ERRORS:
+        yield f"Stopped after {MAX_ERRORS} errors."
 
 
 def _skipped_lines(notes: list[Note], message: str) -> list[str]:

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from typer.core import TyperCommand
 
+from gxsim.cli.habits import normalize_arguments, takes_only_paths
 from gxsim.model.k8s.export_command import SNAPSHOT
 
 
@@ -166,8 +167,14 @@ METAVARS = {
 class CommandWithHelp(TyperCommand):
     """A subcommand whose help groups the options and ends with examples."""
 
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Parse *args*, in which an input needs no ``-f`` if it cannot be anything else."""
+        return super().parse_args(ctx, args if ctx.resilient_parsing else normalize_arguments(self, args))
+
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
         """Return the words that follow the command's name in its usage line."""
+        if takes_only_paths(self):
+            return ["[PATH...]", "[OPTIONS]"]
         arguments = [parameter for parameter in self.params if parameter.param_type_name == "argument"]
         return [*map(_argument_usage, arguments), "[OPTIONS]"]
 

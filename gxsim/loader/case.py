@@ -2,14 +2,16 @@
 
 import dataclasses
 import math
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import partial
+from itertools import chain, combinations, product
 from pathlib import Path
 from typing import Any
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import ScenarioError, raise_all
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.loader.apply.existing import existing_objects, with_kept_objects
 from gxsim.loader.apply.feature_gates import drop_gated_fields
@@ -65,7 +67,7 @@ from gxsim.loader.snapshot.outdated import drop_outdated
 from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.loader.usage.baseline import with_usage_baseline
 from gxsim.loader.usage.workload_usage import notes_on_excessive_usage
-from gxsim.model.base.notes import GapReason, Note, NoteCode, missing_kind_note
+from gxsim.model.base.notes import ABOUT_DELAYS, ASSUMED, GapReason, Note, NoteCode, missing_kind_note
 from gxsim.model.base.origin import OwningRelease
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
 from gxsim.model.k8s.devices import CLAIM_TEMPLATE, RESOURCE_CLAIM
@@ -197,8 +199,8 @@ class Case:
         Also check that consensus groups and request volumes are within the input limits.
         """
         with self.located():
-            for path, problem in find_run_problems(self.model, self.cluster, data_planes):
-                raise ScenarioError(dotted_path(path), problem)
+            problems = find_run_problems(self.model, self.cluster, data_planes)
+            raise_all(ScenarioError(dotted_path(path), problem) for path, problem in problems)
             check_members(self.model, self.cluster)
             if data_planes:
                 check_requests(self.model, self.scenario.horizon_s)
@@ -221,6 +223,7 @@ def load_case(
     former_nodes: Collection[str] = (),
     missing_nodes: MissingNodes = MissingNodes.REJECT,
     allow_all_rejected: bool = False,
+    diagnose: Callable[[ScenarioError, ParsedInput, Callable[[ParsedInput], Case]], None] | None = None,
 ) -> Case:
     """Load *inputs* into a Case.
 
@@ -244,23 +247,31 @@ def load_case(
         What to do with pods on any other node that the input lacks.
     allow_all_rejected
         Accept an input without a valid object.
+    diagnose
+        Called with an error, the input and a function that builds a Case, to raise all other errors along with it.
 
     Raises
     ------
     ScenarioError
         If the input is invalid.
     """
-    reading = with_referenced_files(read_paths(inputs, variables))
-    case = build_case(
-        reading,
-        node_shapes,
-        scheduler,
+    reading = read_paths(inputs, variables)
+    build = partial(
+        build_case,
+        node_shapes=node_shapes,
+        scheduler=scheduler,
         strict=strict,
         former_nodes=former_nodes,
         missing_nodes=missing_nodes,
         allow_all_rejected=allow_all_rejected,
     )
-    return with_file_names(case, reading)
+    try:
+        complete = with_referenced_files(reading)
+        return with_file_names(build(complete), complete)
+    except ScenarioError as error:
+        if diagnose:
+            diagnose(error, reading, build)
+        raise
 
 
 def with_file_names(case: Case, reading: ParsedInput) -> Case:
@@ -303,14 +314,14 @@ def build_case(
     files = check_same_cluster(
         [document for document in inputs.objects if id(document) not in overlay_ids], inputs.notes
     )
-    partial = find_partial_kinds(inputs.objects)  # includes files whose pods a newer file supersedes
+    partial_kinds = find_partial_kinds(inputs.objects)  # includes files whose pods a newer file supersedes
     inputs.objects = drop_outdated(inputs.objects, inputs.notes, files)
     inputs.objects = with_generated_objects(inputs.objects, notes=inputs.notes)
     inputs.objects = with_kept_objects(inputs.objects, inputs.releases, inputs.notes)
     inputs.objects, node_shapes = expand_node_clones(inputs.objects, node_shapes)
     manifests = [manifest for manifest in inputs.objects if id(manifest) not in overlay_ids]
     cluster = build_cluster(manifests, overlays=overlays, strict=strict, allow_all_rejected=allow_all_rejected)
-    cluster = in_canonical_order(replace(cluster, partial_kinds=partial), {key[1:] for key in existing_objects()})
+    cluster = in_canonical_order(replace(cluster, partial_kinds=partial_kinds), {key[1:] for key in existing_objects()})
     if removed_nodes := set(former_nodes if cluster.nodes else ()).difference(node.name for node in cluster.nodes):
         cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod.node_name not in removed_nodes))
     cluster, notes = _with_nodes(cluster, node_shapes, missing_nodes)
@@ -505,7 +516,7 @@ def _load_model(
             *notes_on_unmatched_entries(model, cluster, document),
             *notes_on_shadowed_entries(model, document),
         ]
-        inputs.notes += notes_on_closed_loop_users(model)
+        inputs.notes += [*notes_on_closed_loop_users(model), *_notes_on_missing_coordinates(model)]
         inputs.notes += notes_on_excessive_usage(model, cluster.nodes, document)
     extra_dependencies = [needs for needs in inputs.needs if not (document and needs.source == document.source)]
     model = with_dependencies_from(model, [*filter(None, [document]), *extra_dependencies])
@@ -513,12 +524,27 @@ def _load_model(
     return model, (*request_notes, *assumed, *control_plane_notes)
 
 
+def _notes_on_missing_coordinates(model: Model) -> Iterator[Note]:
+    """Yield one note for all regions and populations whose delay follows from neither coordinates nor a link."""
+    if (network := model.network) is None:
+        return
+    links = {frozenset(link.between) for link in network.links if network.delays == "links"}
+    regions = (pair for pair in combinations(network.regions, 2) if {pair[0].name, pair[1].name} not in links)
+    pairs = chain(regions, product(model.populations, network.regions))
+    if names := dict.fromkeys(place.name for pair in pairs for place in pair if place.latitude is None):
+        reason = "same as within a region, so latency may be too low; add latitude and longitude"
+        yield Note(
+            category=ASSUMED, subject=f"network delay to {listed([*names], 3)}", reason=reason, about=ABOUT_DELAYS
+        )
+
+
 def _load_placement(document: Document, cluster: Cluster, removed_nodes: Collection[str]) -> Placement | None:
     """Read the Placement, or return None if it names one of the *removed_nodes*. Other unknown names raise."""
     placement: Placement = read_kind(document, "Placement")
     missing = [*find_unknown_references(placement, known_names(cluster, Model()))]
-    for wrong in (wrong for wrong in missing if wrong.name not in removed_nodes):
-        raise document.error(("spec", *wrong.path), wrong.problem)
+    raise_all(
+        document.error(("spec", *wrong.path), wrong.problem) for wrong in missing if wrong.name not in removed_nodes
+    )
     return None if missing else placement
 
 

@@ -231,7 +231,7 @@ HEAD = "apiVersion: gxsim/v1alpha1\nkind: Model\nspec:\n  "
             "model.yaml:4: spec.dns.ttl: expected a duration such as 250ms, 5m or 2h, got 300",
         ),
         (
-            "dns: {name: a, ttl: 5m}",
+            "dns: {ttl: 5m}",
             "model.yaml:4: spec.dns: ...'source'...",
         ),
         (

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import ErrorCollector, ScenarioError
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.reader import read_documents
 from gxsim.loader.scenario.kinds import check_header, scenario_names
@@ -79,10 +79,13 @@ def read_claims(path: str | Path) -> ClaimsFile:
         inputs, record = _resolve_files(root["spec"]["input"]), _resolve_files(root["spec"]["record"])
         record_note = root["spec"]["recordNote"].text()
     claims: dict[str, DocumentedClaim] = {}
+    errors = ErrorCollector()
     for entry in entries:
-        claim = _parse_claim(entry)
-        if claims.setdefault(claim.id, claim) is not claim:
-            raise entry["id"].error(f"duplicate id {claim.id!r}, first used at {claims[claim.id].source}")
+        with errors:
+            claim = _parse_claim(entry)
+            if claims.setdefault(claim.id, claim) is not claim:
+                raise entry["id"].error(f"duplicate id {claim.id!r}, first used at {claims[claim.id].source}")
+    errors.raise_if_any()
     if not claims:
         raise ScenarioError(str(path), "expected a list of statements, each with id, value and measure")
     for reference in (reference for claim in claims.values() for reference in claim.follows_from.entries()):

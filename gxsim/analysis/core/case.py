@@ -1,6 +1,6 @@
 """Load the input of a command as a Case, including the rollout of manifests that change a snapshot."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Protocol
@@ -14,6 +14,7 @@ from gxsim.loader.files.files import STDIN
 from gxsim.loader.files.in_memory import Document, Frame, InMemoryInputs, OneOrMoreDocuments, accepts_in_memory
 from gxsim.loader.node_pools.pools import ABOUT_NODE_POOLS, without_node_pools
 from gxsim.loader.objects.hpa import with_replicas_for_demand
+from gxsim.loader.reading import ParsedInput
 from gxsim.loader.render.options import use_render_options
 from gxsim.loader.render.unrendered import unrendered_error
 from gxsim.loader.scenario.kinds import find_scenario
@@ -78,12 +79,20 @@ def resolve_case(
             former_nodes=former_nodes,
             missing_nodes=missing_nodes,
             allow_all_rejected=allow_all_rejected,
+            diagnose=_diagnose,
         )
         if policy:
             case = replace(case, profile=with_policy(case.profile, policy))
         case = case if allow_unrendered else _require_workloads(case)
         case = case if autoscaling else without_autoscaling(case)
         return complete_case(case, variables or {}, strict=strict, rolls_out=rolls_out)
+
+
+def _diagnose(error: ScenarioError, parsed: ParsedInput, build: Callable[[ParsedInput], Case]) -> None:
+    if error.invalid_field:
+        from gxsim.analysis.core.input_errors import raise_all_load_errors  # deferred for a faster start-up
+
+        raise_all_load_errors(error, parsed, build)
 
 
 def _require_workloads(case: Case) -> Case:

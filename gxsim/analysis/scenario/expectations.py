@@ -21,7 +21,7 @@ from gxsim.analysis.scenario.alert_delays import (
     longest_bounds_s,
     soonest_bounds_s,
 )
-from gxsim.errors import ExpectationError
+from gxsim.errors import ExpectationError, raise_all
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
@@ -88,20 +88,22 @@ def evaluate_expectations(
     Expectations that are not among *measures*, or that match nothing in *scope*, are skipped. One that holds for the
     whole cluster, such as ``moved == 10``, holds for every namespace.
     """
-    verdicts = []
+    verdicts, errors = [], []
     for position, expectation in enumerate(expectations):
         if expectation.measure not in measures:
             continue
         try:
             verdict = _evaluate(tables, expectation)
         except LookupError as error:
-            raise ExpectationError(f"expect[{position}]", f"{expectation.text}: ", str(error.args[0])) from None
+            errors.append(ExpectationError(f"expect[{position}]", f"{expectation.text}: ", str(error.args[0])))
+            continue
         if scope is None or not scope.namespace:
             verdicts.append(verdict)
             continue
         with suppress(LookupError):
             scoped_verdict = _evaluate(_scoped_tables(tables, scope, expectation), expectation)
             verdicts.append(verdict if verdict.holds and not scoped_verdict.holds else scoped_verdict)
+    raise_all(errors)
     return tuple(verdicts)
 
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.core.case import Input, load
 from gxsim.analysis.core.initial_state import build_initial_state, tie_breaker
+from gxsim.analysis.core.input_errors import reporting_all_errors
 from gxsim.analysis.core.input_summary import SingleRun, missing_storage_class_notes, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preempted
 from gxsim.analysis.core.replay_case import prepare_replay
@@ -121,11 +122,12 @@ def simulate_case(
 ) -> Result:
     """Do the work of ``simulate`` for a loaded *case*. *awaits_restore* is that of ``RunSpec``."""
     case = prepare_replay(case) if case.scenario.replay else case
-    case.check_names(*case.scenario.data_plane)
+    with reporting_all_errors(case):
+        case.check_names(*case.scenario.data_plane)
     scope = resolve_scope(case, namespace)
     measure = partial(_measure_seed, case, scope, awaits_restore=awaits_restore)
     with start_extra_runs(measure, case.scenario.seed, runs) as extra_runs:
-        with case.located():
+        with reporting_all_errors(case):
             result = _simulate_scenario(case, case.scenario.seed, progress, scope=scope, awaits_restore=awaits_restore)
         by_seed = (
             {result.seed: _RunSummary.from_run(result.tables, result.verdicts, result.timeline)} if runs > 1 else {}

@@ -12,7 +12,7 @@ from gxsim.loader.files.fields import as_list, read_fields
 from gxsim.loader.files.files import STDIN, stat_large_file
 from gxsim.loader.files.reader import read_documents
 from gxsim.loader.scenario.inputs import Input
-from gxsim.loader.scenario.kinds import CLUSTER, check_header
+from gxsim.loader.scenario.kinds import CLUSTER, collect_header_errors
 from gxsim.model.base.notes import Note
 from gxsim.model.spec.study import KIND, Study
 
@@ -36,8 +36,11 @@ def find_study(paths: Sequence[Input], notes: list[Note]) -> tuple[Document | No
 
 def read_study(document: Document) -> Study:
     """Decode *document* as a Study. Raises ScenarioError."""
-    check_header(document, KIND)
-    return read_fields(Study, document, ("spec",))
+    errors = collect_header_errors(document, KIND)
+    with errors:
+        study: Study = read_fields(Study, document, ("spec",))
+    errors.raise_if_any()
+    return study
 
 
 def study_name(document: Document) -> str:

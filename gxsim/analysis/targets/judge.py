@@ -5,7 +5,6 @@ import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
-from fnmatch import fnmatchcase
 from functools import cached_property
 
 from gxsim.analysis.core.failures import FailureKind
@@ -16,8 +15,8 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Application, Applications, is_comparable
 from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker
 from gxsim.analysis.targets.suite import CATCH_ALL, Suite, Target
+from gxsim.errors import raise_all
 from gxsim.kube.datastores.catalog import has_store_files
-from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.objects.ingresses import find_backends
 from gxsim.model.base.notes import Gap
 from gxsim.model.base.object_ref import ObjectRef
@@ -200,16 +199,12 @@ class Judge:
 
     def check_targets(self) -> None:
         """Raise ScenarioError, with file and line, if a target matches nothing."""
-        for target in self.unmatched_targets():
-            raise target.error(self.explain_no_match(target))
+        raise_all(target.error(self.explain_no_match(target)) for target in self.unmatched_targets())
 
     def explain_no_match(self, target: Target) -> str:
         """Say that *target* matches nothing, and suggest the nearest name."""
         names = sorted({name for ref in self.applications.objects for name in self._names_for(target, ref)})
-        problem = f"{target.pattern!r} matches nothing" if target.relaxes else "no Service matches"
-        if target.measure == WRITES_LOST:
-            problem = f"{target.pattern!r} matches no workload that keeps data"
-        return f"{problem}; {suggest_name(target.pattern, names)}"
+        return target.explain_no_match(names)
 
     def open_gaps(self, gaps: Iterable[Gap]) -> tuple[Gap, ...]:
         """Return *gaps* without the objects for which an exception names the gap's own rule."""
@@ -356,8 +351,7 @@ class Judge:
         return impact.dependency if proxies.isdisjoint(self.applications.workloads(impact.dependency)) else None
 
     def _matches(self, target: Target, ref: ObjectRef) -> bool:
-        names = self._names_for(target, ref)
-        return any(fnmatchcase(name, target.pattern) for name in names if is_comparable(target.pattern, name))
+        return target.matches(self._names_for(target, ref))
 
     def _names_for(self, target: Target, ref: ObjectRef) -> Sequence[str]:
         if target.measure == WRITES_LOST:

@@ -2,22 +2,28 @@
 
 import math
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.core.arguments import parse_seconds
-from gxsim.errors import Argument, ScenarioError
+from gxsim.analysis.core.initial_state import build_unscheduled_state
+from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.targets.applications import Applications, is_comparable
+from gxsim.errors import Argument, ErrorCollector, ScenarioError, raise_all
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
+from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.in_memory import InMemoryInputs
 from gxsim.loader.files.reader import read_documents
+from gxsim.loader.files.repair import repair
 from gxsim.loader.scenario.inputs import resolve_input_path
 from gxsim.loader.scenario.suites import SuiteFile, parse_suite
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.spec.suite import BENCH_SUITE, SUITE, UNAVAILABLE, Accepted, Disruption, is_target
+from gxsim.model.spec.suite import BENCH_SUITE, SUITE, UNAVAILABLE, WRITES_LOST, Accepted, Disruption, is_target
 from gxsim.util.git_commit import find_commit
 from gxsim.util.memory_files import LIVE_FILE, is_live, mounted
 from gxsim.util.units import human_duration
@@ -45,6 +51,17 @@ class Target:
     def allows(self, duration_s: float) -> bool:
         """Return True if *duration_s* meets the target."""
         return duration_s < self.limit_s or (self.is_inclusive and duration_s == self.limit_s)
+
+    def matches(self, names: Iterable[str]) -> bool:
+        """Return True if the pattern matches one of the *names*."""
+        return any(fnmatchcase(name, self.pattern) for name in names if is_comparable(self.pattern, name))
+
+    def explain_no_match(self, names: Sequence[str]) -> str:
+        """Say that the pattern matches none of the *names*, and suggest the nearest."""
+        problem = f"{self.pattern!r} matches nothing" if self.relaxes else "no Service matches"
+        if self.measure == WRITES_LOST:
+            problem = f"{self.pattern!r} matches no workload that keeps data"
+        return f"{problem}; {suggest_name(self.pattern, names)}"
 
     def error(self, problem: str) -> ScenarioError:
         """Build an error with the file and line of the target."""
@@ -109,8 +126,22 @@ def resolve_suite(case: Case | None, suite: SuiteInput = None, max_downtime: flo
         return suite
     documents = [*(case.suites if case else ()), *_read_documents(suite)]
     distinct = {(os.path.realpath(document.file), document.line): document for document in documents}
-    files = [SuiteFile(parse_suite(document), document) for document in distinct.values()]
+    errors = ErrorCollector()
+    valid = [repair(document, parse_suite, errors) for document in distinct.values()]
+    files = [SuiteFile(parse_suite(document), document) for document in valid if document]
+    if errors.errors and case:
+        with errors:
+            _check_patterns(files, case)
+    errors.raise_if_any()
     return merge_suites(files, max_downtime, uses_today=case is not None and LIVE_FILE in case.paths)
+
+
+def _check_patterns(files: Sequence[SuiteFile], case: Case) -> None:
+    """Raise ScenarioError for the targets that name no object of *case*. For a valid suite, the Judge does this."""
+    applications = Applications(ImpactClassifier(case, build_unscheduled_state(case)))
+    names = sorted({name for ref in applications.objects for name in applications.affected_names(ref)})
+    targets = (target for file in files for target in _list_targets(file))
+    raise_all(target.error(target.explain_no_match(names)) for target in targets if not target.matches(names))
 
 
 def merge_suites(

@@ -8,7 +8,7 @@ from typing import Any
 
 import msgspec
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import InvalidField, ScenarioError
 from gxsim.kube.apiserver.kinds import Identity, identity
 from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.files.files import FileRange, InputText
@@ -168,11 +168,28 @@ class Document:
             nodes.append(node)
         return nodes
 
+    def describe_location(self, path: Sequence[str | int]) -> str:
+        """Return ``file:line: field.path`` for the field at *path*, as the user wrote it."""
+        dotted = dotted_path(self.written_at(path)[1])
+        return f"{self.at(path)}: {dotted}" if dotted else self.at(path)
+
     def error(self, path: Sequence[str | int], problem: str) -> ScenarioError:
         """Build a ScenarioError with the file, line and path of a field."""
-        where = self.at(path)
-        dotted = dotted_path(self.written_at(path)[1])
-        return ScenarioError(f"{where}: {dotted}" if dotted else where, problem)
+        error = ScenarioError(self.describe_location(path), problem)
+        error.invalid_field = InvalidField(self.source, tuple(path))
+        return error
+
+    def key_error(self, path: Sequence[str | int], problem: str) -> ScenarioError:
+        """Build an error at the key of the field at *path*. A nested value starts on a later line than its key."""
+        error, (document, there) = self.error(path, problem), self.written_at(path)
+        nodes = document._nodes_along(there)
+        for key, value in nodes[-2].value if len(nodes) > len(there) else ():
+            if value is nodes[-1]:
+                line = document.line + key.start_mark.line - nodes[0].start_mark.line
+                at_key = ScenarioError(f"{document.file}:{line}: {dotted_path(there)}", problem)
+                at_key.invalid_field = error.invalid_field
+                return at_key
+        return error
 
 
 class PodDocument(Document):

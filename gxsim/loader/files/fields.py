@@ -8,13 +8,13 @@ import dataclasses
 import math
 import types
 import typing
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from difflib import get_close_matches
 from functools import cache, partial
 from pathlib import PurePath
 from typing import Any
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import ErrorCollector, InvalidField, ScenarioError
 from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.documents import Document
 from gxsim.model.base.fields import unit_of, yaml_name
@@ -36,6 +36,26 @@ from gxsim.util.units import (
 Path = tuple[str | int, ...]
 MAX_QUANTITY = 2**63 - 1  # of a quantity (k8s.io/apimachinery pkg/api/resource/quantity.go)
 MAX_LISTED_NAMES = 40  # listed in an error if none is close
+MIN_TYPO_SIMILARITY = 0.8  # from here on, an unknown field is checked as the field that it resembles
+SYNONYMS = {  # the fields that a name from another tool may stand for
+    "duration": ("horizon",),
+    "description": ("question",),
+    "cluster": ("manifests",),
+    "snapshot": ("manifests",),
+    "files": ("manifests",),
+    "failures": ("faults",),
+    "events": ("faults",),
+    "expectations": ("expect",),
+    "targets": ("expect", "selector"),
+    "dependencies": ("needs",),
+    "type": ("kind",),
+    "start": ("at",),
+    "for": ("duration",),
+    "service": ("step", "object", "workload"),
+    "expires": ("lastDay",),
+    "until": ("lastDay",),
+    "rps": ("rate",),
+}
 _UNITS = {
     "duration": (duration_s, "a duration such as 250ms, 5m or 2h"),
     "bytes": (parse_bytes, "a quantity such as 512Mi or 20G"),
@@ -50,7 +70,7 @@ _PLAIN = {str: "a string", int: "an integer", float: "a number", bool: "true or 
 def read_fields(cls: type, document: Document, path: Path = ()) -> Any:
     """Decode the value at *path* of *document* as the dataclass *cls*. Omitted fields get their defaults.
 
-    Raises ScenarioError with file, line and path for an unknown, missing or invalid field.
+    Raises ScenarioError with file, line and path for every unknown, missing or invalid field.
     """
     try:
         return _read_object(cls, _value_at(document, path), document, path)
@@ -60,7 +80,8 @@ def read_fields(cls: type, document: Document, path: Path = ()) -> Any:
 
 def suggest_name(name: object, known: Collection[str]) -> str:
     """Return an error hint for an unknown *name*: the closest of the *known* names, or else a list of them."""
-    close = nearest_name(name, known)
+    namesakes = (other for other in known if str(other).endswith(f"/{name}"))
+    close = nearest_name(name, known) or min(namesakes, key=len, default="")
     return f"did you mean {close!r}?" if close else expected_names(known)
 
 
@@ -103,29 +124,81 @@ def _read_object(cls: type, value: Any, document: Document, path: Path) -> Any:
 def _read_object_uncached(cls: type, value: Any, document: Document, path: Path) -> Any:
     """Decode the mapping *value* at *path* as the dataclass *cls*.
 
-    Raises ScenarioError for an unknown, missing or invalid field. A ValueError from *cls* of the form ``field:
+    Raises ScenarioError for every unknown, missing or invalid field. A ValueError from *cls* of the form ``field:
     problem`` is reported at that field.
     """
     if not isinstance(value, dict):
         raise document.error(path, f"expected a mapping of {cls.__name__} fields, got {_quoted(value)}")
     hints, declared = _declaration(cls)
-    for name in value:
-        if name not in declared:
-            raise document.error((*path, name), f"unknown field; {suggest_name(name, list(declared))}")
-    values = {}
+    values, errors, suggested = {}, ErrorCollector(), set[str]()
+    for name, part in value.items():
+        with errors:
+            if field := declared.get(name):
+                values[field.name] = _read_value(hints[field.name], part, field, document, (*path, name))
+            else:
+                suggested.add(guess_field(cls, name))
+                _reject_unknown_field(cls, value, document, (*path, name))
     for name, field in declared.items():
-        if name in value:
-            values[field.name] = _read_value(hints[field.name], value[name], field, document, (*path, name))
-        elif field.default is dataclasses.MISSING and field.default_factory is dataclasses.MISSING:
-            raise document.error(
-                path, f"missing field {name!r}: {field.metadata['doc'][0].lower()}{field.metadata['doc'][1:]}"
-            )
+        is_required = field.default is dataclasses.MISSING and field.default_factory is dataclasses.MISSING
+        if is_required and name not in value and name not in suggested:
+            doc = field.metadata["doc"]
+            errors.add(document.error(path, f"missing field {name!r}: {doc[0].lower()}{doc[1:]}"))
+    errors.raise_if_any()
     try:
         return cls(**values)
     except ValueError as error:
         name, _, problem = str(error).partition(": ")  # "field: problem", or a problem across fields
         where, text = ((*path, name), problem) if name in declared else (path, str(error))
         raise document.error(where, text) from None
+
+
+def guess_field(cls: type, name: object) -> str:
+    """Return the field of *cls* that *name* may mean, or one a level down such as ``selector.nodes``, or ""."""
+    hints, declared = _declaration(cls)
+    for synonym in SYNONYMS.get(str(name), ()):
+        if synonym in declared and name not in declared:
+            return synonym
+    nearest = nearest_name(name, declared)
+    if _is_typo(name, nearest):
+        return nearest
+    for parent, field in declared.items():
+        if dataclasses.is_dataclass(hints[field.name]):
+            child = nearest_name(name, _declaration(hints[field.name])[1])
+            if _is_typo(name, child):
+                return f"{parent}.{child}"
+    return nearest
+
+
+def _is_typo(name: object, known: str) -> bool:
+    return bool(get_close_matches(str(name), [known], cutoff=MIN_TYPO_SIMILARITY))
+
+
+def _reject_unknown_field(cls: type, mapping: dict[Any, Any], document: Document, path: Path) -> None:
+    """Raise ScenarioError for the key of *mapping* that ends *path*. For an evident typo, also check its value."""
+    hints, declared = _declaration(cls)
+    name, errors = path[-1], ErrorCollector()
+    guess = guess_field(cls, name)
+    hint = f"did you mean {guess!r}?" if guess else expected_names(declared)
+    unknown = document.key_error(path, f"unknown field; {hint}")
+    errors.add(unknown)
+    is_evident = guess in SYNONYMS.get(str(name), ()) or _is_typo(name, guess)
+    if is_evident and guess not in mapping and (field := declared.get(guess)):
+        unknown.invalid_field = InvalidField(document.source, path, guess)
+        with errors:
+            _read_value(hints[field.name], mapping[name], field, document, path)
+    errors.raise_if_any()
+
+
+def _read_items(
+    items: Iterable[tuple[Any, Any, Any]], field: dataclasses.Field, document: Document, path: Path
+) -> dict[str, Any]:
+    """Decode each (key or index, type, value) in *items*. Raises ScenarioError with the errors of all."""
+    values, errors = {}, ErrorCollector()
+    for step, hint, value in items:
+        with errors:
+            values[str(step)] = _read_value(hint, value, field, document, (*path, step))
+    errors.raise_if_any()
+    return values
 
 
 def _read_value(hint: Any, value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
@@ -142,7 +215,7 @@ def _read_value(hint: Any, value: Any, field: dataclasses.Field, document: Docum
     if origin is not None and issubclass(origin, Mapping):
         if not isinstance(value, dict):
             raise document.error(path, f"expected a mapping, got {_quoted(value)}")
-        return {str(k): _read_value(arguments[1], v, field, document, (*path, k)) for k, v in value.items()}
+        return _read_items(((key, arguments[1], part) for key, part in value.items()), field, document, path)
     if hint is Expectation and not isinstance(value, str):
         return _read_cited(value, document, path)
     if dataclasses.is_dataclass(hint) and isinstance(hint, type):
@@ -185,16 +258,24 @@ def _read_union(hints: list[Any], value: Any, field: dataclasses.Field, document
 def _read_tuple(hints: tuple[Any, ...], value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
     """Decode a list as a tuple whose type arguments are *hints*, of fixed length or ending in ``...``."""
     if not isinstance(value, list):
-        is_range = hints == (float, float) and isinstance(value, str | int | float)
-        hint = f"; give both ends of the range, as in [{value}, {value}]" if is_range else ""
-        raise document.error(path, f"expected a list, got {_quoted(value)}{hint}")
+        raise document.error(path, f"expected a list, got {_quoted(value)}{_list_hint(hints, value)}")
     if len(hints) == 2 and hints[1] is Ellipsis:
-        return tuple(_read_value(hints[0], v, field, document, (*path, i)) for i, v in enumerate(value))
+        hints = hints[:1] * len(value)
     if len(value) != len(hints):
         raise document.error(path, f"expected {len(hints)} values, got {len(value)}")
-    return tuple(
-        _read_value(h, v, field, document, (*path, i)) for i, (h, v) in enumerate(zip(hints, value, strict=True))
-    )
+    items = zip(range(len(value)), hints, value, strict=True)
+    return tuple(_read_items(items, field, document, path).values())
+
+
+def _list_hint(hints: tuple[Any, ...], value: Any) -> str:
+    """Say how to turn *value* into a list of the types *hints*."""
+    if value is None:
+        return "; add an entry, or remove the field"
+    if isinstance(value, dict):
+        return "; start each entry with a dash"
+    if hints == (float, float):
+        return f"; give both ends of the range, as in [{value}, {value}]"
+    return f"; write [{_quoted(value)}]" if hints in ((str, ...), (Expectation, ...)) else ""
 
 
 def _read_scalar(hint: Any, value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
@@ -233,11 +314,16 @@ def _require_type(hint: type, value: Any) -> Any:
 
 
 def _check_bounds(value: Any, field: dataclasses.Field, document: Document, path: Path) -> None:
-    """Raise ScenarioError if *value* is outside the choices or numeric bounds that *field* declares."""
+    """Raise ScenarioError if *value* is outside the choices, format or bounds that *field* declares."""
     declared = field.metadata
     choices = declared.get("choices")
     if choices and value not in choices:
         raise document.error(path, f"unknown value {value!r}; {suggest_name(value, choices)}")
+    if check := declared.get("check"):
+        try:
+            check(value)
+        except ValueError as error:
+            raise document.error(path, str(error)) from None
     if isinstance(value, str):
         return
     for bound, fits, words in (

@@ -14,7 +14,7 @@ from importlib import resources
 from pathlib import Path
 from typing import Any
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import ErrorCollector, ScenarioError, combine_errors
 from gxsim.loader.files.documents import Document, split_path
 from gxsim.loader.files.fields import read_fields, suggest_name
 from gxsim.loader.files.files import STDIN
@@ -25,22 +25,23 @@ from gxsim.model.spec.dependencies import LocatedNeed
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import Scenario
+from gxsim.model.spec.suite import BENCH_SUITE, SUITE, BenchSuite
 from gxsim.util.units import parse_time_of_day_s
 
 DAY_S = 86_400
 _AM_PM_TIME = re.compile(r"[\d:]+\s*[ap]m", re.ASCII | re.IGNORECASE)
 
 
-def resolve_times_of_day(scenario: Document) -> Document:
-    """Replace each time-of-day ``at`` with the offset until the clock first shows it. Raises ScenarioError."""
+def _resolve_times_of_day(scenario: Document, errors: ErrorCollector) -> Document:
+    """Replace each time-of-day ``at`` with the offset until the clock first shows it, or with 0 on *errors*."""
     spec = scenario.value["spec"]
     if not isinstance(spec, dict) or not isinstance(spec.get("faults"), list):
         return scenario
-    faults = [_with_offset(fault, index, scenario) for index, fault in enumerate(spec["faults"])]
+    faults = [_with_offset(fault, index, scenario, errors) for index, fault in enumerate(spec["faults"])]
     return scenario.with_value({**scenario.value, "spec": {**spec, "faults": faults}})
 
 
-def _with_offset(fault: Any, index: int, scenario: Document) -> Any:
+def _with_offset(fault: Any, index: int, scenario: Document, errors: ErrorCollector) -> Any:
     """Return *fault* with a time-of-day ``at`` converted to seconds from the start.
 
     *index* is its position, for errors.
@@ -49,10 +50,12 @@ def _with_offset(fault: Any, index: int, scenario: Document) -> Any:
     if not isinstance(at, str) or not _AM_PM_TIME.fullmatch(at.strip()):
         return fault
     path, spec = ("spec", "faults", index, "at"), scenario.value["spec"]
-    if "clock" not in spec:
-        problem = f"{at!r} is a time of day, but the scenario has no clock; add one, such as clock: '09:00'"
-        raise scenario.error(path, f"{problem}, or use an offset from the start, such as 5m")
-    after_s = _clock_s(at, scenario, path) - _clock_s(spec["clock"], scenario, ("spec", "clock"))
+    after_s = 0
+    with errors:
+        if "clock" not in spec:
+            problem = f"{at!r} is a time of day, but the scenario has no clock; add one, such as clock: '09:00'"
+            raise scenario.error(path, f"{problem}, or use an offset from the start, such as 5m")
+        after_s = _clock_s(at, scenario, path) - _clock_s(spec["clock"], scenario, ("spec", "clock"))
     return {**fault, "at": f"{after_s % DAY_S}s"}
 
 
@@ -70,6 +73,8 @@ BUNDLED_SUITE = f"{CLUSTER}/suite"  # the recovery targets of that cluster
 BEFORE = f"{CLUSTER}/before/"  # name prefix of the state on the day before an incident
 BEFORE_FOLDER = "gx/overlays/history/day-before"
 KINDS = {"Scenario": Scenario, "Model": Model, "Placement": Placement}
+HEADER_FIELDS = ("apiVersion", "kind", "metadata", "spec")
+_SPECS = {**KINDS, SUITE: BenchSuite, BENCH_SUITE: BenchSuite}
 
 
 @cache
@@ -138,13 +143,16 @@ def scenario_questions() -> dict[str, str]:
 
 def read_kind(document: Document, kind: str) -> Any:
     """Decode *document* as a Scenario, Model or Placement (*kind*). Raises ScenarioError with file, line and path."""
-    check_header(document, kind)
+    errors = collect_header_errors(document, kind)
     metadata = document.value.get("metadata") or {}
     if not isinstance(metadata, dict) or set(metadata) - {"name"}:
-        raise document.error(("metadata",), "metadata must contain only a name")
-    if kind == "Scenario":
-        check_steps(document)
-    result = read_fields(KINDS[kind], resolve_times_of_day(document) if kind == "Scenario" else document, ("spec",))
+        errors.add(document.error(("metadata",), "metadata must contain only a name"))
+    with errors:
+        if kind == "Scenario":
+            check_steps(document)
+            document = _resolve_times_of_day(document, errors)
+        result = read_fields(KINDS[kind], document, ("spec",))
+    errors.raise_if_any()
     return dataclasses.replace(result, name=str(metadata.get("name") or Path(document.file).stem))
 
 
@@ -154,11 +162,18 @@ def locate_errors(*documents: Document) -> Iterator[None]:
     try:
         yield
     except ScenarioError as error:
-        path = [] if ":" in error.path else split_path(error.path)
-        for document in documents:
-            if path and path[0] in python_names(KINDS[document.value["kind"]]):
-                raise document.error(("spec", *path), error.problem) from None
-        raise
+        located = tuple(_locate(part, documents) for part in error.errors)
+        if located == error.errors:
+            raise
+        raise combine_errors(located) from None
+
+
+def _locate(error: ScenarioError, documents: Iterable[Document]) -> ScenarioError:
+    path = [] if ":" in error.path else split_path(error.path)
+    for document in documents:
+        if path and path[0] in python_names(KINDS[document.value["kind"]]):
+            return document.error(("spec", *path), error.problem)
+    return error
 
 
 @contextmanager
@@ -174,18 +189,29 @@ def attribute_errors_to(scenario: Document, field: str) -> Iterator[None]:
 
 def check_header(document: Document, kind: str) -> None:
     """Raise ScenarioError unless *document* is a gxsim file of this *kind* with a ``spec``."""
-    value = document.value
+    collect_header_errors(document, kind).raise_if_any()
+
+
+def collect_header_errors(document: Document, kind: str) -> ErrorCollector:
+    """Return the errors outside ``spec``. Raise them if *document* has no ``spec`` of this *kind* to check next."""
+    value, errors = document.value, ErrorCollector()
     if not isinstance(value, dict):
         raise document.error((), f"expected a {kind} (apiVersion: {API_VERSION}), got {type(value).__name__}")
     for name, expected in (("apiVersion", API_VERSION), ("kind", kind)):
         if value.get(name) != expected:
-            raise document.error((name,), f"expected {expected!r}, got {value.get(name)!r}")
-    known = ("apiVersion", "kind", "metadata", "spec")
-    for name in value:
-        if name not in known:
-            raise document.error((name,), f"unknown field; {suggest_name(name, known)}")
+            errors.add(document.error((name,), f"expected {expected!r}, got {value.get(name)!r}"))
+            if document.kind != kind:
+                errors.raise_if_any()
+    spec_fields = python_names(_SPECS[kind]) if kind in _SPECS else {}
+    unknown = [name for name in value if name not in HEADER_FIELDS]
+    for name in unknown:
+        hint = "move it under spec" if name in spec_fields else suggest_name(name, HEADER_FIELDS)
+        errors.add(document.key_error((name,), f"unknown field; {hint}"))
     if "spec" not in value:
-        raise document.error((), "missing field 'spec'")
+        if not unknown:
+            errors.add(document.error((), "missing field 'spec'"))
+        errors.raise_if_any()
+    return errors
 
 
 def has_only_dependencies(document: Document) -> bool:
@@ -197,7 +223,7 @@ def has_only_dependencies(document: Document) -> bool:
 def with_dependencies_from(model: Model, documents: Iterable[Document]) -> Model:
     """Return *model* with the ``needs`` of all Models in *documents*, each with its location. Raises ScenarioError."""
     needs = [
-        LocatedNeed(**asdict(need), at=f"{document.at(('spec', 'needs', index))}: spec.needs[{index}]")
+        LocatedNeed(**asdict(need), at=document.describe_location(("spec", "needs", index)))
         for document in documents
         if document.value["spec"].get("needs")
         for index, need in enumerate(read_kind(document, "Model").needs)

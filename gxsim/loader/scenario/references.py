@@ -5,7 +5,7 @@ run needs it. Otherwise it is noted as having no effect.
 """
 
 import dataclasses
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
 from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
@@ -24,6 +24,7 @@ from gxsim.model.spec.users import Edge, Population
 from gxsim.util.glob_patterns import GlobPatterns
 
 NO_LABELS = "its labels match nothing in the input"
+DEFINED_IN = {"region": "network", "Service or edge": "edges", "consensus group": "consensusGroups"}  # Model fields
 Path = tuple[str | int, ...]
 KnownNames = Mapping[str, Collection[str]]  # valid names by category, as in spec(names=...)
 
@@ -68,21 +69,28 @@ def known_names(cluster: Cluster, model: Model) -> KnownNames:
         "region": [region.name for region in model.network.regions] if model.network else [],
         "Service": services,
         "Service or edge": [*services, *(edge.name for edge in model.edges)],
-        "workload": _workload_keys(cluster) if model.ledgers else [],
+        "workload": list_workload_keys(cluster) if model.ledgers else [],
         "namespace": list(cluster.namespaces),
         "consensus group": [group.name for group in model.consensus_groups],
     }
     return {kind: dict.fromkeys(names) for kind, names in known.items()}
 
 
-def find_run_problems(model: Model, cluster: Cluster, data_planes: Collection[str]) -> Iterator[tuple[Path, str]]:
+def find_run_problems(
+    model: Model, cluster: Cluster, data_planes: Collection[str], incomplete: Set[str] = frozenset()
+) -> Iterator[tuple[Path, str]]:
     """Yield the field path and message of each unknown or duplicate name in the Model parts that a run uses.
 
-    *data_planes* names what the run simulates besides the cluster, such as ``traffic``.
+    *data_planes* names what the run simulates besides the cluster, such as ``traffic``. Names that the *incomplete*
+    fields of the Model may define are not checked.
     """
     known, first = known_names(cluster, model), dict[tuple[str | int, str], Path]()
+    reported = set[Path]()
     for path, part in _parts_used_in_run(model, cluster, data_planes):
-        yield from ((wrong.path, wrong.problem) for wrong in find_unknown_references(part, known, path))
+        for wrong in find_unknown_references(part, known, path):
+            if DEFINED_IN.get(wrong.kind) not in incomplete:
+                reported.add(wrong.path)
+                yield wrong.path, wrong.problem
         if isinstance(part, ConsensusGroup | Edge | Ledger | Population):
             other = first.setdefault((path[0], part.name), path)
             if other != path:
@@ -95,7 +103,8 @@ def find_run_problems(model: Model, cluster: Cluster, data_planes: Collection[st
     yield from _find_conflicts(("network", "links"), links)
     if "traffic" in data_planes:
         yield from _find_conflicts(("paths",), ((route.name, route) for route in model.paths))
-        yield from _find_step_problems(model)
+        if incomplete.isdisjoint(("paths", "stations", "edges")):
+            yield from (problem for problem in _find_step_problems(model, known) if problem[0] not in reported)
 
 
 def _find_conflicts(list_path: Path, entries: Iterable[tuple[str, Any]]) -> Iterator[tuple[Path, str]]:
@@ -107,23 +116,29 @@ def _find_conflicts(list_path: Path, entries: Iterable[tuple[str, Any]]) -> Iter
             yield (*list_path, index), f"conflicts with {dotted_path((*list_path, other))}, which also defines {name}"
 
 
-def _find_step_problems(model: Model) -> Iterator[tuple[Path, str]]:
+def _find_step_problems(model: Model, known: KnownNames) -> Iterator[tuple[Path, str]]:
     """Yield the field path and message of each problem with the steps of the Model's request paths.
 
     These are misspelled step names, steps without a service time under ``stations``, and populations whose ``edge``
     node does not run the first step.
     """
+    unknown_steps = {
+        wrong.name for route in model.paths if route.share > 0 for wrong in find_unknown_references(route, known)
+    }
+    explained = set[str]()  # steps whose missing station is already reported
     for wrong in _unmatched_steps(model):
-        if nearest_name(wrong.name, wrong.known):
+        if wrong.nearest and wrong.nearest not in unknown_steps:
+            explained.add(wrong.nearest)
             yield wrong.path, wrong.problem
     for index, route in enumerate(model.paths):
         for number, step in enumerate(route.steps if route.share > 0 else ()):
-            if model.find_station(step) is None:
+            if model.find_station(step) is None and step not in explained:
+                explained.add(step)
                 problem = f"step {step!r} has no service time; add an entry under stations"
                 yield ("paths", index, "steps", number), problem
         first = next((edge for edge in model.edges if edge.name == route.steps[0]), None)
         for number, population in enumerate(model.populations if first and route.share > 0 else ()):
-            if first and population.edge not in first.nodes:
+            if first and population.edge not in first.nodes and not any(find_unknown_references(first, known)):
                 lacks = (
                     f"does not run on {population.edge!r}" if population.edge else "requires a node for this population"
                 )
@@ -139,7 +154,9 @@ def _parts_used_in_run(model: Model, cluster: Cluster, data_planes: Collection[s
     yield ("network",), model.network
     yield ("controlPlane",), model.control_plane
     for index, group in enumerate(model.consensus_groups):
-        yield ("consensusGroups", index), group
+        # The loader copies controlPlane.servers into the group of etcd.
+        unchecked = tuple("" if node in model.control_plane.servers else node for node in group.nodes)
+        yield ("consensusGroups", index), dataclasses.replace(group, nodes=unchecked) if group.control_plane else group
     steps = {step for route in model.paths if route.share > 0 for step in route.steps}
     for index, route in enumerate(model.paths if "traffic" in data_planes else ()):
         if route.share > 0:
@@ -176,24 +193,17 @@ def notes_on_unmatched_entries(model: Model, cluster: Cluster, document: Documen
 
     Entries for namespaces outside the input get none unless they look misspelled, because the input may be partial.
     """
-    workloads = _workload_keys(cluster)
+    workloads = list_workload_keys(cluster)
     namespaces = {workload.partition("/")[0] for workload in workloads}
-    parts: Mapping[str, Sequence[Usage | Growth | Backup | Store]] = {
-        "usage": model.usage,
-        "growth": model.growth,
-        "backups": model.backups,
-        "stores": model.stores,
+    named = {
+        entry.namespace for entries in (*_workload_parts(model).values(), model.consensus_groups) for entry in entries
     }
-    named = {entry.namespace for entries in (*parts.values(), model.consensus_groups) for entry in entries}
     elsewhere = {
         namespace for namespace in named - namespaces - {""} if not nearest_name(namespace, namespaces - named)
     }
-    for part, entries in parts.items():
-        patterns = [f"{entry.namespace}/{entry.workload}" for entry in entries]
-        unmatched = _unmatched(patterns, workloads, (part, "workload"), "workload")
-        yield from (
-            reference.note(document) for reference in unmatched if reference.name.partition("/")[0] not in elsewhere
-        )
+    for reference in find_unmatched_workloads(model, workloads):
+        if reference.name.partition("/")[0] not in elsewhere:
+            yield reference.note(document)
     yield from _notes_on_pods_with_data(model, cluster, document)
     yield from (reference.note(document) for reference in _unmatched_steps(model))
     host_parts: Mapping[str, Sequence[HostUsage | HostGrowth]] = {
@@ -210,6 +220,17 @@ def notes_on_unmatched_entries(model: Model, cluster: Cluster, document: Documen
             path, reason = ("consensusGroups", index), NO_LABELS
             source = document.at(("spec", *path))
             yield Note(category=NO_EFFECT, subject=dotted_path(path), reason=reason, source=source)
+
+
+def _workload_parts(model: Model) -> Mapping[str, Sequence[Usage | Growth | Backup | Store]]:
+    return {"usage": model.usage, "growth": model.growth, "backups": model.backups, "stores": model.stores}
+
+
+def find_unmatched_workloads(model: Model, workloads: Collection[str]) -> Iterator[UnknownReference]:
+    """Yield the entries of *model* whose pattern matches none of the *workloads*."""
+    for part, entries in _workload_parts(model).items():
+        patterns = [f"{entry.namespace}/{entry.workload}" for entry in entries]
+        yield from _unmatched(patterns, workloads, (part, "workload"), "workload")
 
 
 def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:
@@ -316,7 +337,7 @@ def _is_present(group: ConsensusGroup, cluster: Cluster) -> bool:
     return bool(group.nodes or group.outside) or any(group.selects_node(node.labels) for node in cluster.nodes)
 
 
-def _workload_keys(cluster: Cluster) -> list[str]:
+def list_workload_keys(cluster: Cluster) -> list[str]:
     """Return ``namespace/name`` of each workload and bare pod, including workloads known only from their pods."""
     keys = [workload.full_key for workload in cluster.workloads]
     described = set(keys)

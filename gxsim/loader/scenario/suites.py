@@ -1,18 +1,21 @@
 """Read and validate Suite and BenchSuite documents."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 from fnmatch import fnmatchcase
+from itertools import chain
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from msgspec import Struct
 
+from gxsim.errors import ScenarioError, raise_all
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import read_fields, suggest_name
 from gxsim.loader.files.reader import read_one
+from gxsim.loader.files.repair import FieldPath
 from gxsim.loader.files.typed_values import read_typed
-from gxsim.loader.scenario.kinds import check_header
+from gxsim.loader.scenario.kinds import collect_header_errors
 from gxsim.model.spec.suite import (
     BENCH_SUITE,
     RULE_IDS,
@@ -55,39 +58,55 @@ def read_suite(path: str | Path) -> BenchSuite:
 
 def parse_suite(document: Document) -> BenchSuite:
     """Decode and validate the suite in *document*. Raises ScenarioError if it is invalid."""
-    check_header(document, BENCH_SUITE if document.kind == BENCH_SUITE else SUITE)
-    suite: BenchSuite = read_fields(BenchSuite, document, ("spec",))
-    names = [case.name for case in suite.cases]
-    for i, case in enumerate(suite.cases):
-        if names.index(case.name) != i:
-            raise document.error(("spec", "cases", i, "name"), f"{case.name!r} is the name of another case already")
-        if bool(case.files) == bool(case.trace_nodes and case.trace_pods):
-            raise document.error(("spec", "cases", i), "expected either files, or traceNodes and tracePods")
-        _check_tolerance(document, case.tolerance, ("spec", "cases", i, "tolerance"))
-        _check_expectations(document, case.expect, ("spec", "cases", i, "expect"))
-    _check_tolerance(document, suite.tolerance, ("spec", "tolerance"))
-    _check_expectations(document, suite.expect, ("spec", "expect"))
-    for i, exception in enumerate(suite.exceptions):
-        if not any(fnmatchcase(rule, exception.rule) for rule in RULE_IDS):
-            problem = f"unknown rule {exception.rule!r}; {suggest_name(exception.rule, sorted(RULE_IDS))}"
-            raise document.error(("spec", "exceptions", i, "rule"), problem)
-    metadata = read_typed(_Metadata, document, document.value.get("metadata") or {}, ("metadata",))
+    errors = collect_header_errors(document, BENCH_SUITE if document.kind == BENCH_SUITE else SUITE)
+    with errors:
+        metadata = read_typed(_Metadata, document, document.value.get("metadata") or {}, ("metadata",))
+    with errors:
+        suite: BenchSuite = read_fields(BenchSuite, document, ("spec",))
+        raise_all(_find_case_errors(document, suite))
+    raise_all(chain(errors.errors, _find_name_errors(document)))
     return replace(suite, name=str(metadata.name or Path(document.file).stem))
 
 
-def _check_tolerance(document: Document, tolerance: Mapping[str, float], path: tuple[str | int, ...]) -> None:
-    for metric in with_current_names(tolerance):
-        if metric not in TOLERATED:
-            raise document.error((*path, metric), f"unknown metric; {suggest_name(metric, TOLERATED)}")
+def _find_case_errors(document: Document, suite: BenchSuite) -> Iterator[ScenarioError]:
+    names = [case.name for case in suite.cases]
+    for i, case in enumerate(suite.cases):
+        if names.index(case.name) != i:
+            yield document.error(("spec", "cases", i, "name"), f"{case.name!r} is the name of another case already")
+        if bool(case.files) == bool(case.trace_nodes and case.trace_pods):
+            yield document.error(("spec", "cases", i), "expected either files, or traceNodes and tracePods")
 
 
-def _check_expectations(document: Document, texts: Sequence[str], path: tuple[str | int, ...]) -> None:
-    """Raise an error for the first of *texts* that is no valid expectation. *path* locates the list in *document*."""
-    for position, text in enumerate(texts):
-        try:
-            expectation = read_expectation(text)
-        except ValueError as error:
-            raise document.error((*path, position), str(error)) from None
-        needs_bound = expectation.measure == UNAVAILABLE and (document.kind == SUITE or expectation.failure)
-        if needs_bound and not is_target(expectation):
-            raise document.error((*path, position), "expected an upper bound, such as < 2m or == 0s")
+def _find_name_errors(document: Document) -> Iterator[ScenarioError]:
+    """Check the metrics, expectations and rules as written, so that an invalid field beside them hides nothing."""
+    spec = document.value["spec"]
+    parts: list[tuple[FieldPath, Any]] = [(("spec",), spec)]
+    parts += [(("spec", "cases", i), case) for i, case in enumerate(_get(spec, "cases", list))]
+    for path, part in parts:
+        for metric in with_current_names(_get(part, "tolerance", dict)):
+            if metric not in TOLERATED:
+                yield document.error((*path, "tolerance", metric), f"unknown metric; {suggest_name(metric, TOLERATED)}")
+        for i, text in enumerate(_get(part, "expect", list)):
+            if isinstance(text, str) and (problem := _find_expectation_problem(text, document.kind)):
+                yield document.error((*path, "expect", i), problem)
+    for i, exception in enumerate(_get(spec, "exceptions", list)):
+        pattern = exception.get("rule") if isinstance(exception, dict) else None
+        if isinstance(pattern, str) and not any(fnmatchcase(rule, pattern) for rule in RULE_IDS):
+            problem = f"unknown rule {pattern!r}; {suggest_name(pattern, sorted(RULE_IDS))}"
+            yield document.error(("spec", "exceptions", i, "rule"), problem)
+
+
+def _get(mapping: Any, name: str, kind: type) -> Any:
+    """Return the field *name* of *mapping* if it has the type *kind*, or else an empty value of that type."""
+    value = mapping.get(name) if isinstance(mapping, dict) else None
+    return value if isinstance(value, kind) else kind()
+
+
+def _find_expectation_problem(text: str, kind: str) -> str:
+    """Say why *text* is no valid expectation in a document of this *kind*, or return ""."""
+    try:
+        expectation = read_expectation(text)
+    except ValueError as error:
+        return str(error)
+    needs_bound = expectation.measure == UNAVAILABLE and (kind == SUITE or expectation.failure)
+    return "expected an upper bound, such as < 2m or == 0s" if needs_bound and not is_target(expectation) else ""

@@ -1,6 +1,6 @@
 """Declare a document field once, with its default, unit, bounds and documentation."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import MISSING, field, fields
 from functools import cache
 from typing import Any
@@ -27,6 +27,7 @@ def spec(
     ge: float | None = None,
     le: float | None = None,
     choices: Sequence[str] | None = None,
+    check: Callable[[Any], object] | None = None,
     name: str | None = None,
     names: str = "",
     no_effect: str = "",
@@ -46,6 +47,8 @@ def spec(
         Bounds for a number.
     choices
         The valid values of a string.
+    check
+        A function that raises ValueError for a malformed value.
     name
         The YAML name. Defaults to camelCase without the unit suffix: ``start_delay_s`` becomes ``startDelay``.
     names
@@ -61,9 +64,20 @@ def spec(
     """
     metadata = {"doc": doc, "gt": gt, "ge": ge, "le": le, "choices": choices, "name": name, "names": names}
     metadata |= {"no_effect": no_effect, "small": small, "time_of_day": time_of_day, "endless": endless}
+    metadata["check"] = check
     if factory is not MISSING:
         return field(default_factory=factory, metadata=metadata)
     return field(default=default, metadata=metadata)
+
+
+def check_fields(value: Any) -> None:
+    """Apply the ``check`` of each field of the dataclass instance *value*. Raises ValueError as ``field: problem``."""
+    for declared in fields(value):
+        if check := declared.metadata.get("check"):
+            try:
+                check(getattr(value, declared.name))
+            except ValueError as error:
+                raise ValueError(f"{yaml_name(declared.name)}: {error}") from None
 
 
 @cache

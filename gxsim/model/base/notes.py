@@ -30,6 +30,7 @@ ABOUT_ETCD = "etcd"  # when its database is full
 ABOUT_USAGE = "usage"  # measured CPU and memory
 ABOUT_REQUESTS = "requests"  # the request rate on the Model's paths
 ABOUT_PATHS = "paths"  # defaults for missing paths, populations or stations
+ABOUT_DELAYS = "delays"  # network delays between regions and to users
 ABOUT_SIMULATION = "playing"  # how faults are simulated, in an answer that combines several scenarios
 # Every answer about Service outages depends on these, whatever the cause.
 ABOUT_OUTAGES = (ABOUT_SERVICES, ABOUT_START_UPS, ABOUT_PULLS, ABOUT_ATTACHMENTS, ABOUT_USAGE)

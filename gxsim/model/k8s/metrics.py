@@ -31,7 +31,7 @@ class Usage:
     memory_per_day_bytes: int = spec(
         0, doc="Daily growth of the working set since container start, to model a memory leak", ge=0
     )
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,7 +44,7 @@ class HostUsage:
     node_selector: Mapping[str, str] = spec(doc="Node labels to match. Empty matches all nodes", factory=dict)
     cpu_milli: int = spec(doc="Total CPU usage", ge=0)
     memory_bytes: int = spec(doc="Total memory usage", ge=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 class Series(NamedTuple):

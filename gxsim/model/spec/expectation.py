@@ -134,10 +134,20 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
         "peak percentage of a node's cpu or memory that is requested, or of its disk at the end",
     ),
 }
+SERVICE_METRICS = ("unavailable", "no_endpoint", "degraded", "undetected", "fewest")
+WORKLOAD_METRICS = ("without", "ready", "not_ready", "restarts", "stuck_rollouts", "data_lost", "writes_lost")
+GROUP_METRICS = ("quorum", "quorum_lost", "tolerates_members", "tolerates_nodes", "members", "write_gap", "elections")
 ALERT_METRICS = ("fires", "notified")
 CONSENSUS_METRICS = ("commit", "members")  # read from the consensus_groups table
 SCRAPE_METRIC = "targets_down"
 NEVER = "never"  # the delay of an event that does not happen
+SYNONYMS = {
+    "downtime": "unavailable",
+    "outage": "unavailable",
+    "rto": "unavailable",
+    "rpo": "writes_lost",
+    "latency": "p99",
+}
 WORDS = ("kept", "lost")
 EXAMPLES = {
     "duration": "a duration such as 90s",
@@ -168,7 +178,7 @@ class Expectation:
             raise ValueError(f"expected a comparison such as 'pending == 0' or 'quorum(etcd) == kept', got {text!r}")
         measure, argument, comparison, value = match.groups()
         if measure not in measures:
-            near = get_close_matches(measure, measures, n=1)
+            near = get_close_matches(SYNONYMS.get(measure.lower(), measure), measures, n=1)
             hint = f"did you mean {near[0]!r}?" if near else f"expected one of {', '.join(measures)}"
             raise ValueError(f"unknown metric {measure!r}; {hint}")
         takes_argument, unit, _ = measures[measure]

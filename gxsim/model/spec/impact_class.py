@@ -30,4 +30,4 @@ class PlannedServices:
     """
 
     services: tuple[str, ...] = spec(doc="Services, as namespace/name", names="Service")
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")

@@ -231,7 +231,7 @@ class Ledger:
     projection_age_s: float = spec(0.0, doc="Age of the projector's latest event at the start of the run", ge=0)
     costs: LedgerCosts = spec(doc="Processing time of each stage", factory=LedgerCosts)
     patience: LedgerPatience = spec(doc="Timeouts and retry intervals", factory=LedgerPatience)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         for peer in self.state_databases:

@@ -1,4 +1,4 @@
-"""The Model document: facts that manifests lack. Each entry has a ``source`` for its values."""
+"""The Model document: facts that manifests lack. An entry may cite a ``source`` for its values."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 
 from gxsim.model.base.declared_software import DeclaredSoftware
-from gxsim.model.base.fields import INFORMATIONAL, spec
+from gxsim.model.base.fields import INFORMATIONAL, check_fields, spec
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.k8s.metrics import HostUsage, Usage
 from gxsim.model.k8s.node import Node
@@ -17,7 +17,7 @@ from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.node_pools import DeclaredPool
 from gxsim.model.spec.request_paths import Callers, Path, Station
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, MeanWrites, SampleStore, StorageStatement, Store
-from gxsim.model.spec.users import Dns, Edge, Population
+from gxsim.model.spec.users import Dns, Edge, Population, check_coordinates
 from gxsim.util.glob_patterns import GlobPatterns
 
 ROLE = "node-role.kubernetes.io/"  # for these labels only the key matters
@@ -32,9 +32,14 @@ class Region:
 
     name: str = spec(doc="Value of the nodes' region label")
     place: str = spec("", doc="Name of the location", no_effect=INFORMATIONAL)
-    latitude: float = spec(doc="Latitude in degrees north", ge=-90, le=90)
-    longitude: float = spec(doc="Longitude in degrees east", ge=-180, le=180)
-    source: str = spec(doc="Source of these values")
+    latitude: float | None = spec(
+        None, doc="Latitude in degrees north. Without coordinates or a link, sameRegionDelay applies", ge=-90, le=90
+    )
+    longitude: float | None = spec(None, doc="Longitude in degrees east", ge=-180, le=180)
+    source: str = spec("", doc="Source of these values")
+
+    def __post_init__(self) -> None:
+        check_coordinates(self.latitude, self.longitude)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,7 +48,7 @@ class Link:
 
     between: tuple[str, str] = spec(doc="Regions at the two ends", names="region")
     delay_s: float = spec(doc="One-way delay", ge=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,7 +67,7 @@ class Network:
         choices=("links", "distance"),
     )
     links: tuple[Link, ...] = spec((), doc="Measured or documented delays")
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 def find_usage(usage: Sequence[Usage], namespace: str, workload: str) -> Usage | None:
@@ -83,7 +88,7 @@ class NodeUsage:
     node: str = spec(doc="Name of the node", names="node")
     cpu_milli: int = spec(doc="Total CPU usage", ge=0)
     memory_bytes: int = spec(doc="Total memory usage", ge=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -121,7 +126,7 @@ class ConsensusGroup:
     check_quorum: bool | None = spec(
         None, doc="Whether a leader steps down when it cannot reach a quorum. Defaults to true"
     )
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         heartbeat_s = self.heartbeat_s or HEARTBEATS_S[self.protocol]
@@ -200,7 +205,7 @@ class FailureRate:
     )
     mtbf_s: float | None = spec(None, doc="Mean time between failures, if known", gt=0)
     mttr_s: tuple[float, float] = spec(doc="Minimum and maximum time to repair", ge=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     @property
     def without_effect(self) -> Mapping[str, str]:
@@ -217,7 +222,7 @@ class AlertRule:
     expr: str = spec(doc="PromQL expression")
     for_s: float = spec(0.0, doc="Time that the expression must hold before the alert fires", ge=0)
     labels: Mapping[str, str] = spec(doc="Labels such as severity", factory=dict)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -303,7 +308,9 @@ class Model:
     monitoring: Monitoring | None = spec(None, doc="Prometheus and Alertmanager settings")
     alerts: tuple[AlertRule, ...] = spec((), doc="Alerting rules")
     kubernetes: str = spec(
-        "", doc="Kubernetes version that supplies the defaults, such as v1.33.5+k3s1. Defaults to the nodes' version"
+        "",
+        doc="Kubernetes version that supplies the defaults, such as v1.33.5+k3s1. Defaults to the nodes' version",
+        check=lambda text: text and Release.parse(text),
     )
     control_plane: ControlPlane = spec(doc="Control-plane settings and timings", factory=ControlPlane)
     kubelet: Kubelet = spec(doc="Kubelet settings and timings", factory=Kubelet)
@@ -319,8 +326,4 @@ class Model:
         return GlobPatterns(station.step for station in self.stations)
 
     def __post_init__(self) -> None:
-        if self.kubernetes:
-            try:
-                Release.parse(self.kubernetes)
-            except ValueError as error:
-                raise ValueError(f"kubernetes: {error}") from None
+        check_fields(self)

@@ -71,7 +71,7 @@ class PodRateLimit:
         doc="Name under which identical limits share a counter across the paths of a step. By default each limit "
         "is separate",
     )
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -117,7 +117,7 @@ class Path:
         le=1,
     )
     writes: bool = spec(False, doc="Whether the request is a write, such as a POST, and ends in the outbox")
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         if not self.steps:
@@ -188,7 +188,7 @@ class StationChange:
         choices=(FINISHED, RESUMED, RESTARTED, LOST),
     )
     keeps_queue: bool = spec(True, doc="Whether queued requests are kept when in-flight requests are lost")
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -217,7 +217,7 @@ class Upstream:
     tries: int = spec(0, doc="Maximum number of pods to try. 0 tries each pod once", ge=0)
     try_for_s: float = spec(0.0, doc="Time limit for trying other pods. 0 means no limit", ge=0)
     read_timeout_s: float = spec(60.0, doc="Response timeout", gt=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -234,7 +234,7 @@ class CallRetries:
     jitter: float = spec(0.0, doc="Maximum fraction by which a back-off is randomly shortened", ge=0, le=1)
     after_errors: bool = spec(True, doc="Whether calls that failed further downstream are retried")
     writes: bool = spec(False, doc="Whether writes that may already have taken effect are retried")
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -311,7 +311,7 @@ class Station:
     request_bytes: int = spec(1_000, doc="Request size, for bandwidth faults", ge=0, small=True)
     answer_bytes: int = spec(10_000, doc="Response size, for bandwidth faults", ge=0, small=True)
     changes: tuple[StationChange, ...] = spec((), doc="Scheduled pauses, capacity changes and crashes of its pods")
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         if self.places is not None and self.places < self.servers:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from gxsim.model.base.fields import spec
+from gxsim.model.base.fields import check_fields, spec
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.fault import Fault
 from gxsim.util.units import parse_date, parse_time_of_day_s
@@ -57,9 +57,13 @@ class Scenario:
         "sample, and ends with the last unless a horizon is set",
     )
     horizon_s: float = spec(86400.0, doc="Simulated duration", gt=0)
-    date: str = spec("2026-01-01", doc="Start date, used by CronJobs. Defaults to the date of the snapshot, if any")
+    date: str = spec(
+        "2026-01-01", doc="Start date, used by CronJobs. Defaults to the date of the snapshot, if any", check=parse_date
+    )
     clock: str = spec(
-        "00:00", doc="Start time of day in UTC. If no date is set either, defaults to the time of the snapshot"
+        "00:00",
+        doc="Start time of day in UTC. If no date is set either, defaults to the time of the snapshot",
+        check=parse_time_of_day_s,
     )
     seed: int = spec(DEFAULT_SEED, doc="Seed for all random streams", ge=0)
     faults: tuple[Fault, ...] = spec((), doc="Faults to inject")
@@ -70,11 +74,7 @@ class Scenario:
     )
 
     def __post_init__(self) -> None:
-        for name, read in (("clock", parse_time_of_day_s), ("date", parse_date)):
-            try:
-                read(getattr(self, name))
-            except ValueError as error:
-                raise ValueError(f"{name}: {error}") from None
+        check_fields(self)
 
     @property
     def clock_s(self) -> int:

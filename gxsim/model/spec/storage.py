@@ -65,7 +65,7 @@ class Growth:
     saved: bool = spec(True, doc="Whether backups include this data. Set it to false for a WAL, for example")
     retention_s: float | None = spec(None, doc="Retention period. By default data is kept forever", gt=0)
     purge_every_s: float = spec(86400.0, doc="Interval at which expired data is purged", gt=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         _check_ranges(self)
@@ -90,7 +90,7 @@ class MeanWrites:
     """
 
     rate: float = spec(doc="Writes per second, averaged over months", gt=0)
-    source: str = spec(doc="Source of this value")
+    source: str = spec("", doc="Source of this value")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -113,7 +113,7 @@ class HostGrowth:
     )
     per_day_bytes: tuple[int, int] = spec((0, 0), doc="Minimum and maximum growth per day", ge=0)
     retention_s: float | None = spec(None, doc="Retention period. By default data is kept forever", gt=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         _check_ranges(self)
@@ -142,7 +142,7 @@ class Backup:
     replicated: bool = spec(False, doc="Whether other members hold the same data")
     off_node: bool = spec(False, doc="Whether backups survive the failure of the volume's node")
     reserved_bytes: int | None = spec(None, doc="Space reserved for backups, if any", gt=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         _check_ranges(self)
@@ -212,7 +212,7 @@ class Store:
         doc="Time after which the slot of a failed replica is dropped, as Patroni does. By default it is kept",
         gt=0,
     )
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         _check_ranges(self)
@@ -264,7 +264,7 @@ class StorageStatement:
     time_s: tuple[float, float] | None = spec(None, doc="Minimum and maximum documented time", ge=0)
     share: tuple[float, float] | None = spec(None, doc="Minimum and maximum documented fraction", ge=0)
     of_bytes: int | None = spec(None, doc="Base size for relativeGrowth. Defaults to the nodes' disks", gt=0)
-    source: str = spec(doc="Source of the statement")
+    source: str = spec("", doc="Source of the statement")
 
     def __post_init__(self) -> None:
         _check_ranges(self)
@@ -283,7 +283,7 @@ class Series:
     )
     targets: int = spec(1, doc="Number of targets, if each is target", ge=1)
     count: tuple[int, int] = spec(doc="Minimum and maximum number of series per unit", ge=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         _check_ranges(self)
@@ -300,7 +300,7 @@ class SampleStore:
         (1.0, 2.0), doc="Minimum and maximum size of a stored sample", gt=0, small=True
     )
     series: tuple[Series, ...] = spec(doc="Stored series")
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         _check_ranges(self)

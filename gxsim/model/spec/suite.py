@@ -8,7 +8,7 @@ from enum import StrEnum
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from gxsim.model.base.fields import spec
+from gxsim.model.base.fields import check_fields, spec
 from gxsim.model.base.notes import GapReason
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.placement_metrics import HIGHER, METRICS, OPTIMALITY_METRICS, SIMULATED_METRICS
@@ -57,25 +57,32 @@ class Disruption(StrEnum):
     DRAIN = "drain"
 
 
+def _check_reason(text: str) -> None:
+    if not text.strip():
+        raise ValueError("is empty; say why the finding is accepted")
+
+
+def _check_day(text: str) -> None:
+    try:
+        date.fromisoformat(text)
+    except ValueError:
+        raise ValueError(f"expected a date such as 2027-01-31, got {text!r}") from None
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Accepted:
     """An exception: an outage or a finding that does not fail the command."""
 
     object: str = spec(doc="What is affected, such as shop/api, a host or app:shop; * is a wildcard")
     rule: str = spec(doc="Rule ID, such as node-loss; * is a wildcard, except for lost data and gaps")
-    reason: str = spec(doc="Why it is accepted")
-    last_day: str = spec(doc="Last day on which the exception applies, such as 2027-01-31")
+    reason: str = spec(doc="Why it is accepted", check=_check_reason)
+    last_day: str = spec(doc="Last day on which the exception applies, such as 2027-01-31", check=_check_day)
     failure: str = spec("", doc="Accept only what this kind of failure causes", choices=tuple(map(str, Disruption)))
     max_downtime_s: float | None = spec(None, doc="Accept only downtime up to this duration", ge=0)
     indirect: bool = spec(False, doc="Accept only outages that a dependency causes, and none of its own pods")
 
     def __post_init__(self) -> None:
-        if not self.reason.strip():
-            raise ValueError("reason: is empty; say why the finding is accepted")
-        try:
-            date.fromisoformat(self.last_day)
-        except ValueError:
-            raise ValueError(f"lastDay: expected a date such as 2027-01-31, got {self.last_day!r}") from None
+        check_fields(self)
 
     def names(self, name: str) -> bool:
         """Return True if ``object`` matches *name*. It may write ``shop/api`` as ``api`` or as ``shop/deploy/api``."""

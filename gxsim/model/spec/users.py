@@ -44,7 +44,7 @@ class Dns:
     publish_s: float = spec(0.0, doc="Time for name servers to publish the change", ge=0)
     overstaying: float = spec(0.0, doc="Fraction of clients whose resolvers ignore the TTL", ge=0, le=1)
     overstay_s: float = spec(0.0, doc="Time that those resolvers keep the old record", ge=0)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         if self.change_s is not None and (self.check_interval_s is not None or self.operator_s or self.publish_s):
@@ -83,7 +83,7 @@ class Edge:
         doc="Health checks of a load balancer in front of these nodes. By default users stay with the node that "
         "DNS returns",
     )
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
         if not self.nodes:
@@ -149,7 +149,13 @@ class Retries:
     jitter: float = spec(0.0, doc="Maximum fraction by which a back-off is randomly shortened", ge=0, le=1)
     connect_timeout_s: float = spec(10.0, doc="Connection timeout for an unreachable address", gt=0)
     failures: tuple[str, ...] = spec((), doc="Failure types that are retried. Defaults to all", choices=FAILURES)
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
+
+
+def check_coordinates(latitude: float | None, longitude: float | None) -> None:
+    """Raise ValueError if only one of the two is set."""
+    if (latitude is None) != (longitude is None):
+        raise ValueError("set both latitude and longitude, or neither")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -157,8 +163,10 @@ class Population:
     """The users in one region, and the edge node that DNS sends them to."""
 
     name: str = spec(doc="Name of the population")
-    latitude: float = spec(doc="Latitude in degrees north", ge=-90, le=90)
-    longitude: float = spec(doc="Longitude in degrees east", ge=-180, le=180)
+    latitude: float | None = spec(
+        None, doc="Latitude in degrees north. Without coordinates, the users are next to every node", ge=-90, le=90
+    )
+    longitude: float | None = spec(None, doc="Longitude in degrees east", ge=-180, le=180)
     edge: str = spec(
         "", doc="Node that DNS resolves to. By default a load balancer spreads requests over all nodes", names="node"
     )
@@ -173,9 +181,10 @@ class Population:
     bursts: tuple[Burst, ...] = spec((), doc="Periods with a higher or lower rate")
     trace: Trace | None = spec(None, doc="Recorded requests that replace rate, profile and bursts")
     retries: Retries | None = spec(None, doc="Retry policy of users. By default they do not retry")
-    source: str = spec(doc="Source of these values")
+    source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
+        check_coordinates(self.latitude, self.longitude)
         if self.trace is not None and (self.profile or self.bursts):
             raise ValueError("trace: cannot be combined with profile or bursts; remove them")
         if self.users and (self.rate or self.trace is not None or self.profile or self.bursts):

@@ -95,18 +95,17 @@ def load_growth_answer(growth: LoadForecast, base: Answer, start: date | None) -
 
 
 def _load_headline(growth: LoadForecast, start: date | None) -> str:
-    """Say when the load is too high with all nodes up, and with the first failure for which that is earlier."""
-    months = growth.first_months
-    if NOW in months:
-        outcome = f"load is too high {_month_text(months[NOW], start)}"
-    else:
-        outcome = f"load is carried beyond {_horizon_text(growth.months, start)}"
-    for situation, failure in FAILURES.items():
-        if months.get(situation, growth.months + 1) < months.get(NOW, growth.months + 1):
-            verb = "" if NOW in months else "too high "
-            outcome += f"; with {failure} down, {verb}{_month_text(months[situation], start)}"
-            break
-    return f"{_subject(growth.rate)}, {outcome}."
+    """Say when the load is first too high. If that takes a failure, add the time with all nodes up."""
+    months, subject = growth.first_months, _subject(growth.rate)
+    beyond = f"beyond {_horizon_text(growth.months, start)}"
+    if not months:
+        return f"{subject}, load is carried {beyond}."
+    first = min((situation for situation in (NOW, *FAILURES) if situation in months), key=months.__getitem__)
+    headline = f"{subject}, load is too high {_month_text(months[first], start)}"
+    if first == NOW:
+        return f"{headline}."
+    all_up = _month_text(months[NOW], start) if NOW in months else beyond
+    return f"{headline} with {FAILURES[first]} down; otherwise {all_up}."
 
 
 def _subject(rate: GrowthRate) -> str:
@@ -139,7 +138,7 @@ def _capacity_outcome(growth: PodGrowthForecast, start: date | None) -> str:
     if n_minus_1 is None or n_minus_1.month in (None, month):
         return f"capacity {outcome}"
     earlier = f"runs out {_month_text(n_minus_1.month, start)}" if n_minus_1.month else "is already gone"
-    return f"capacity {outcome}; N-1 capacity {earlier}"
+    return f"N-1 capacity {earlier}; capacity {outcome}"
 
 
 def _new_node_predictions(growth: PodGrowthForecast) -> list[NewNodePrediction]:

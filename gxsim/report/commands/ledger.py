@@ -8,7 +8,7 @@ from gxsim.analysis.scenario.ledger import LedgerAnswer
 from gxsim.analysis.scenario.traffic_problems import format_rate
 from gxsim.fabric.backlog import STALLED
 from gxsim.fabric.series import LedgerSeries
-from gxsim.model.base.notes import ABOUT_SERVICES
+from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_SERVICES
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
@@ -67,7 +67,7 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
         ),
         main_table="ledger_latency",
         beginning=run.beginning,
-        about=(ABOUT_SERVICES,),
+        about=(ABOUT_SERVICES, ABOUT_DELAYS),
         cluster_wide_parts="the latency and capacity of shared channels",
         has_own_rows=True,
     )

@@ -11,7 +11,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.remediation.request_remedies import REMEDIES, SEE_ADVICE
 from gxsim.analysis.scenario.paths import PLANNED_PATHS, PathConcern, PathsAnswer
 from gxsim.analysis.scenario.traffic_problems import Problem, format_rate, step_name, table_rows
-from gxsim.model.base.notes import ABOUT_PATHS, ABOUT_SERVICES
+from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES
 from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, as_sentence
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import describe_planned
@@ -83,7 +83,7 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
         document=lambda: tables_document("PathsResult", tables.values(), scenario=result.case.scenario.name),
         main_table="paths",
         beginning=result.beginning,
-        about=(ABOUT_SERVICES, ABOUT_PATHS),
+        about=(ABOUT_SERVICES, ABOUT_PATHS, ABOUT_DELAYS),
         cluster_wide_parts="request rates, capacity and utilisation",
         has_own_rows=True,
     )

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.scenario.quorum import QuorumAnswer
+from gxsim.model.base.notes import ABOUT_DELAYS
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.sections import quorum
@@ -36,6 +37,7 @@ def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
         ],
         next_command=["lose", first_node] if first_node else (),
         caveats=list(_caveats(tables, groups)),
+        about=(ABOUT_DELAYS,),
         details=lambda: [
             quorum.groups_grid(tables),
             refusals_grid(denials, 0.0),

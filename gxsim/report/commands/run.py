@@ -10,7 +10,13 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.scenario.impacts import SYMPTOMS
 from gxsim.analysis.scenario.result import Result
-from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_ETCD, ABOUT_NODE_FAILURE, ABOUT_OUTAGES
+from gxsim.model.base.notes import (
+    ABOUT_CONTROL_PLANE_NODES,
+    ABOUT_DELAYS,
+    ABOUT_ETCD,
+    ABOUT_NODE_FAILURE,
+    ABOUT_OUTAGES,
+)
 from gxsim.model.base.table import SOONEST_S
 from gxsim.report.common.advice import advice_caveats, advice_fixes, as_sentence
 from gxsim.report.common.answer import Answer, Fix
@@ -71,7 +77,7 @@ def summary_answer(summary: RunSummary, *, command: Sequence[str] | None = None,
         document=lambda: result_document(result, headline, facts),
         main_table="services",
         beginning=result.beginning,
-        about=about_run(result),
+        about=(*about_run(result), ABOUT_DELAYS),
         reports_baseline=True,
         cluster_wide_parts="the timeline and the tables of nodes",
         scope=summary.scope,

@@ -10,6 +10,7 @@ from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.service_status import ServiceStatus
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.model.base.notes import (
+    ABOUT_DELAYS,
     ABOUT_SERVICES,
     ABOUT_START_UPS,
     ASSUMED,
@@ -175,10 +176,12 @@ def _baseline_problems(beginning: InputSummary) -> Iterator[str]:
 
 
 def _uncertainties(beginning: InputSummary, about: Collection[str]) -> Iterator[str]:
-    """Yield caveats on simulated pod placement and on unknown dependencies."""
+    """Yield caveats on simulated pod placement, assumed network delays and unknown dependencies."""
     is_simulated = beginning.placed and not (beginning.running or beginning.given)
     if ABOUT_START_UPS in about and (is_simulated or beginning.keeps_simulated_nodes):
         yield "Pod placement is simulated and may differ in a real cluster."
+    if ABOUT_DELAYS in about:
+        yield from (_summarise(note.category, [note]) for note in beginning.notes if note.about == ABOUT_DELAYS)
     unknown, workloads = beginning.unknown_needs
     if unknown:
         yield f"Dependencies of {unknown} of {counted(workloads, 'workload')} are unknown."

@@ -53,9 +53,9 @@ def model_lines(subjects: ScaffoldTargets, needs: GraphAnswer) -> Iterator[str]:
         f"name: {scalar(key)}, {_workload(key)}, level: [0Gi, 0Gi], perDay: [0Mi, 0Mi]" for key in subjects.stores
     ]
     yield from _entries("growth", _with_source(growth))
-    yield from ("", "  ## Location of users and their requests per second. Used by paths.")
+    yield from ("", "  ## Users and their requests per second. Used by paths.")
     yield "  ## Run gxsim paths -o model for matching request paths and service times."
-    yield from _entries("populations", _with_source(["name: users, latitude: 0, longitude: 0, rate: 0"]))
+    yield from _entries("populations", _with_source(["name: users, rate: 0"]))
     yield from ("", "  ## Nodes that fail together, such as a rack. Simulate one with gxsim lose domain/NAME.")
     yield from _entries("failureDomains", _with_source([f"name: rack-1, nodes: [{scalar(subjects.node.name)}]"]))
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from msgspec import Struct
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import ErrorCollector, ScenarioError, combine_errors
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.scenario.targets import ObjectTarget, matches_target
 from gxsim.model.base.notes import NO_EFFECT, Note
@@ -63,18 +63,23 @@ def resolve_declared_dependencies(
     sources = _index_by_name([*workloads.owners, *(vertex for vertex in later if vertex.kind != SERVICE)])
     targets = _index_by_name([*workloads.backends, *groups, *(vertex for vertex in later if vertex.kind == SERVICE)])
     locations: dict[Dependency, str] = {}
+    errors = ErrorCollector()
     for index, need in enumerate(needs):
         location = need.at if isinstance(need, LocatedNeed) else f"needs[{index}]"
         is_inferred = need.label in kinds.UNCONFIRMED_LABELS and need.kind in INFERRED_KINDS
-        try:
+        unresolved, namespace = ErrorCollector(), None
+        with unresolved:
             source = _resolve_name(need.workload, sources, f"{location}.from", "workload")
-            target = None if need.to == NOTHING else _resolve_target(need, source, targets, sources, f"{location}.to")
-        except ScenarioError as error:
-            if not is_inferred:
-                raise
-            declared.notes.append(
-                _no_effect_note(location, error.problem)
-            )  # the generated list is older than the cluster
+            namespace = source.namespace
+        with unresolved:
+            target = (
+                None if need.to == NOTHING else _resolve_target(need, namespace, targets, sources, f"{location}.to")
+            )
+        if unresolved.errors:
+            if is_inferred:  # the generated list is older than the cluster
+                declared.notes.append(_no_effect_note(location, unresolved.errors[0].problem))
+            else:
+                errors.add(combine_errors(unresolved.errors))
             continue
         if target is None:
             declared.complete.add(source)
@@ -87,6 +92,7 @@ def resolve_declared_dependencies(
             locations[dependency] = location
             if probe := _missing_probe(dependency, workloads):
                 declared.notes.append(_no_effect_note(location, f"{source.title} has no {probe.replace('_', ' ')}"))
+    errors.raise_if_any()
     corrected = {(d.source, d.target, d.kind) for d in locations if d.origin == FROM_MODEL}
     corrected |= {
         (source, target, kind) for source, target in declared.excluded for kind in (*INFERRED_KINDS, kinds.DEGRADES)
@@ -119,8 +125,8 @@ def _index_by_name(vertices: Sequence[Vertex]) -> ByName:
     return named
 
 
-def _resolve_target(need: Need, source: Vertex, targets: ByName, workloads: ByName, location: str) -> Vertex:
-    """Resolve ``need.to`` to a vertex. Without a namespace, prefer that of *source*, or else a unique match.
+def _resolve_target(need: Need, near: str | None, targets: ByName, workloads: ByName, location: str) -> Vertex:
+    """Resolve ``need.to`` to a vertex. Without a namespace, prefer *near*, or else a unique match.
 
     *targets* holds the Services, consensus groups and projections. Only an entry with ``olderThan`` may name one of the
     *workloads*. Raise ScenarioError at *location* if there is no unique match.
@@ -136,13 +142,13 @@ def _resolve_target(need: Need, source: Vertex, targets: ByName, workloads: ByNa
         return _resolve_name(need.to, _index_by_name(projections), location, "projection")
     workload_kinds = {vertex.kind for vertices in workloads.values() for vertex in vertices}
     if need.older_than_s is not None and workload_kinds.intersection(need.to.split("/")[-2:-1]):
-        return _resolve_name(need.to, workloads, location, "workload", need.namespace, near=source.namespace)
-    return _resolve_name(
-        need.to, targets, location, "Service or consensus group", need.namespace, near=source.namespace
-    )
+        return _resolve_name(need.to, workloads, location, "workload", need.namespace, near=near)
+    return _resolve_name(need.to, targets, location, "Service or consensus group", need.namespace, near=near)
 
 
-def _resolve_name(text: str, known: ByName, location: str, noun: str, namespace: str = "", *, near: str = "") -> Vertex:
+def _resolve_name(
+    text: str, known: ByName, location: str, noun: str, namespace: str = "", *, near: str | None = ""
+) -> Vertex:
     """Return the vertex in *known* that *text* refers to, within *namespace* if given, preferring the namespace *near*.
 
     Raise ScenarioError at *location* if there is no unique match. *noun* names the expected kind in the message.
@@ -152,7 +158,7 @@ def _resolve_name(text: str, known: ByName, location: str, noun: str, namespace:
         v for v in namesakes if matches_target(text, ObjectTarget(kind=v.kind, name=v.name, namespace=v.namespace))
     ]
     matches = [vertex for vertex in matches if vertex.namespace == near] or matches
-    if len(matches) > 1:
+    if len(matches) > 1 and near is not None:  # None: the namespace that would decide is unknown
         choices = " or ".join(vertex.qualified_name for vertex in matches[:4])
         raise ScenarioError(location, f"{text!r} matches {len(matches)} objects; use {choices}")
     if not matches:

@@ -1,5 +1,7 @@
 """One-way network delays between nodes, and between users and nodes, derived from their locations."""
 
+from collections.abc import Sequence
+
 import numpy as np
 from numpy.typing import NDArray
 
@@ -26,7 +28,7 @@ def region_delays(network: Network) -> NDArray:
 
     Delays follow from distance. If ``network.delays`` is ``links``, a configured link overrides the distance.
     """
-    delays = _delays_from_distance(network, [(r.latitude, r.longitude) for r in network.regions])
+    delays = _delays_from_distance(network, network.regions)
     np.fill_diagonal(delays, network.same_region_delay_s)
     index = {region.name: i for i, region in enumerate(network.regions)}
     for link in network.links if network.delays == "links" else ():
@@ -58,15 +60,15 @@ def user_delays(network: Network | None, populations: tuple[Population, ...], no
     if network is None:
         return np.zeros((len(populations), len(nodes)))
     regions = [_find_region(network, node)[1] for node in nodes]
-    coordinates = [(p.latitude, p.longitude) for p in populations] + [(r.latitude, r.longitude) for r in regions]
-    delays = _delays_from_distance(network, coordinates)[: len(populations), len(populations) :]
+    delays = _delays_from_distance(network, [*populations, *regions])[: len(populations), len(populations) :]
     return np.maximum(delays, network.same_region_delay_s)
 
 
-def _delays_from_distance(network: Network, coordinates: list[tuple[float, float]]) -> NDArray:
-    """Return the pairwise one-way delays in seconds between (latitude, longitude) *coordinates* in degrees."""
-    degrees = np.array(coordinates, float).reshape(-1, 2)
-    return great_circle_km(degrees[:, 0], degrees[:, 1]) * network.route_factor / network.fibre_speed_km_per_s
+def _delays_from_distance(network: Network, places: Sequence[Population | Region]) -> NDArray:
+    """Return the pairwise one-way delays in seconds. A place without coordinates is as near as the same region."""
+    degrees = np.array([(place.latitude, place.longitude) for place in places], float).reshape(-1, 2)
+    delays = great_circle_km(degrees[:, 0], degrees[:, 1]) * network.route_factor / network.fibre_speed_km_per_s
+    return np.where(np.isnan(delays), network.same_region_delay_s, delays)
 
 
 def _find_region(network: Network, node: Node) -> tuple[int, Region]:

@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import ErrorCollector, ScenarioError
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.kube.state.fault_runs import FaultKey
 from gxsim.loader.files.size_limits import MAX_PODS
@@ -120,18 +120,20 @@ def build_injections(
     state: ClusterState, faults: Sequence[Fault], domains: Sequence[FailureDomain] = ()
 ) -> list[Injection]:
     """Validate *faults* and return their injections, one per common cause. Raise ScenarioError for an invalid fault."""
-    result = []
+    result, errors = [], ErrorCollector()
     names: dict[str, int] = {}
     replicas = {row: owner.replicas for row, owner in enumerate(state.owners) if owner.parent == NO_OWNER}
     for i, fault in enumerate(faults):
         path = f"faults[{i}]"
         name = fault_name(fault, i)
         if name in names:
-            raise ScenarioError(f"{path}.name", f"{name!r} is already the name of faults[{names[name]}]")
-        names[name] = i
-        for injection in _validate_and_split(state, replace(fault, name=name), domains, path):
-            _check_replicas(injection, replicas, path)
-            result += _normalize_occurrences(injection)
+            errors.add(ScenarioError(f"{path}.name", f"{name!r} is already the name of faults[{names[name]}]"))
+        names.setdefault(name, i)
+        with errors:
+            for injection in _validate_and_split(state, replace(fault, name=name), domains, path):
+                _check_replicas(injection, replicas, path)
+                result += _normalize_occurrences(injection)
+    errors.raise_if_any()
     return result
 
 
@@ -143,11 +145,12 @@ def _check_replicas(injection: Injection, replicas: dict[int, int], path: str) -
     for i, step in enumerate(injection.steps):
         _check_replicas(step, replicas, f"{path}.steps[{i}]")
     if injection.kind is not None and injection.kind.action == "scale":
-        replicas |= {row: max(replicas[row], injection.parameters.replicas) for row in injection.rows}
-        pods = sum(replicas.values())
+        scaled = {row: max(replicas[row], injection.parameters.replicas) for row in injection.rows}
+        pods = sum((replicas | scaled).values())
         if pods > MAX_PODS:
             problem = f"this would bring the cluster to {pods:,} pods; gxsim simulates {format_limit(MAX_PODS)}"
             raise ScenarioError(f"{path}.parameters.replicas", problem)
+        replicas |= scaled
 
 
 def _normalize_occurrences(injection: Injection) -> list[Injection]:
@@ -179,24 +182,33 @@ def _validate_and_split(
     state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str
 ) -> list[Injection]:
     """Validate one fault or workflow and return an injection for each of its common causes."""
-    check_times(fault, path)
+    errors = ErrorCollector()
+    with errors:
+        check_times(fault, path)
     if fault.kind == WORKFLOW and fault.action in WORKFLOW_ACTIONS:
         if fault.action != "suspend" and not fault.steps:
-            raise ScenarioError(f"{path}.steps", f"required for a {fault.action} {WORKFLOW}")
-        return [
-            Injection(
-                fault, steps=[_build_step(state, fault, i, domains=domains, path=path) for i in range(len(fault.steps))]
-            )
-        ]
-    kind = find_fault_kind(fault, path)
-    _check_duration(fault, kind, path)
-    if fault.steps:
-        raise ScenarioError(f"{path}.steps", f"only a {WORKFLOW} has steps")
-    check_selector(state, fault.selector, f"{path}.selector")
-    if fault.target is not None:
-        check_selector(state, fault.target, f"{path}.target")
-    _check_mode(fault, path)
-    _check_link(fault, path)
+            errors.add(ScenarioError(f"{path}.steps", f"required for a {fault.action} {WORKFLOW}"))
+        steps = []
+        for i in range(len(fault.steps)):
+            with errors:
+                steps.append(_build_step(state, fault, i, domains=domains, path=path))
+        errors.raise_if_any()
+        return [Injection(fault, steps=steps)]
+    with errors:
+        kind = find_fault_kind(fault, path)
+        if not errors.errors:
+            _check_duration(fault, kind, path)
+        if fault.steps:
+            raise ScenarioError(f"{path}.steps", f"only a {WORKFLOW} has steps")
+        _check_link(fault, path)
+        read_parameters(kind, fault, path)
+    for name, selector in (("selector", fault.selector), ("target", fault.target)):
+        if selector is not None:
+            with errors:
+                check_selector(state, selector, f"{path}.{name}")
+    with errors:
+        _check_mode(fault, path)
+    errors.raise_if_any()
     if fault.selector.failure_domains and kind.targets in ("components", "workloads", "the cluster"):
         raise ScenarioError(f"{path}.selector.failureDomains", f"{kind.action} targets {kind.targets}, not nodes")
     return [_build_injection(state, part, kind, path) for part in split_by_common_cause(state, fault, domains, path)]

@@ -1,12 +1,12 @@
 """Resolve the targets of a fault: its selector picks nodes or pods, and its mode picks how many."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.errors import ScenarioError
+from gxsim.errors import ScenarioError, raise_all
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASES, ClusterState
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.problems import raise_if_left_out
@@ -149,25 +149,34 @@ def parse_mode_value(fault: Fault) -> float:
 
 def check_selector(state: ClusterState, selector: FaultSelector, path: str) -> None:
     """Raise ScenarioError if *selector* names a node, namespace, label, workload or pod that does not exist."""
+    raise_all(_find_selector_errors(state, selector, path))
+
+
+def _find_selector_errors(state: ClusterState, selector: FaultSelector, path: str) -> Iterator[ScenarioError]:
     names = [node.name for node in state.nodes]
     for i, name in enumerate(selector.nodes):
-        _require(name, names, f"{path}.nodes[{i}]", "node")
-    check_node_labels(selector.node_selectors, state.nodes, f"{path}.nodeSelectors")
+        yield from _find_unknown(name, names, f"{path}.nodes[{i}]", "node")
+    try:
+        check_node_labels(selector.node_selectors, state.nodes, f"{path}.nodeSelectors")
+    except ScenarioError as error:
+        yield error
     if not selects_pods(selector):
         return
     namespaces = sorted({*state.cluster.namespaces, *(t.namespace for t in state.templates)})
     for i, name in enumerate(selector.namespaces):
-        _require(name, namespaces, f"{path}.namespaces[{i}]", "namespace")
-    _check_pods(state, selector, path, namespaces)
+        yield from _find_unknown(name, namespaces, f"{path}.namespaces[{i}]", "namespace")
+    yield from _find_pod_errors(state, selector, path, namespaces)
 
 
-def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespaces: Sequence[str]) -> None:
-    """Raise ScenarioError if the labels, workloads or pod names in *selector* match nothing."""
-    if selector.label_selectors or selector.expression_selectors:
+def _find_pod_errors(
+    state: ClusterState, selector: FaultSelector, path: str, namespaces: Sequence[str]
+) -> Iterator[ScenarioError]:
+    """Yield an error for the labels, and each workload or pod name, in *selector* that match nothing."""
+    if (selector.label_selectors or selector.expression_selectors) and set(selector.namespaces) <= set(namespaces):
         templates = (*state.templates, *(owner.template for owner in state.owners if owner.template is not None))
         if not any(_matches_template(selector, template) for template in templates):
             field = "labelSelectors" if selector.label_selectors else "expressionSelectors"
-            raise ScenarioError(f"{path}.{field}", "matches no pod of any workload in these namespaces")
+            yield ScenarioError(f"{path}.{field}", "matches no pod of any workload in these namespaces")
     for i, name in enumerate(selector.workloads):
         if not any(matches_workload(name, owner) for owner in state.owners):
             raise_if_left_out(state.cluster.notes, name)
@@ -179,17 +188,19 @@ def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespa
             owners = list(
                 dict.fromkeys([*owners, *(f"{candidate.kind}/{candidate.name}" for candidate in state.owners)])
             )
-            _require(name, owners, f"{path}.workloads[{i}]", "workload")
+            yield from _find_unknown(name, owners, f"{path}.workloads[{i}]", "workload")
     for namespace, pods in selector.pods.items():
-        _require(namespace, namespaces, f"{path}.pods", "namespace")
+        if namespace not in namespaces:
+            yield from _find_unknown(namespace, namespaces, f"{path}.pods", "namespace")
+            continue
         is_inside = np.zeros(len(state.templates), bool)
         is_inside[list(state.templates_in(namespace))] = True
         names = [state.pod_names[pod] for pod in np.flatnonzero(is_inside[state.pod_template]).tolist()]
         for i, name in enumerate(pods):
-            _require(name, names, f"{path}.pods.{namespace}[{i}]", "pod")
+            yield from _find_unknown(name, names, f"{path}.pods.{namespace}[{i}]", "pod")
 
 
-def _require(name: str, names: Sequence[str], path: str, noun: str) -> None:
-    """Raise ScenarioError at *path* unless *name* is in *names*. *noun* is the kind of object, such as "node"."""
+def _find_unknown(name: str, names: Sequence[str], path: str, noun: str) -> Iterator[ScenarioError]:
+    """Yield an error at *path* unless *name* is in *names*. *noun* is the kind of object, such as "node"."""
     if name not in names:
-        raise ScenarioError(path, f"{noun} {name!r} not found; {suggest_name(name, names)}")
+        yield ScenarioError(path, f"{noun} {name!r} not found; {suggest_name(name, names)}")

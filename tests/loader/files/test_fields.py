@@ -54,7 +54,10 @@ def test_units_are_resolved_and_defaults_filled() -> None:
     ("value", "message"),
     [
         ({"station": []}, "line.yaml:1: station: unknown field; did you mean 'stations'?"),
-        ({"stations": [{"server": 1}]}, "line.yaml:1: stations[0].server: unknown field; did you mean 'servers'?"),
+        (
+            {"stations": [{"serviceTime": "1s", "server": 1}]},
+            "line.yaml:1: stations[0].server: unknown field; did you mean 'servers'?",
+        ),
         ({"stations": [{}]}, Like("line.yaml:1: stations[0]: ...'serviceTime': mean service time")),
         (
             {"stations": [{"serviceTime": 20}]},
@@ -82,7 +85,7 @@ def test_units_are_resolved_and_defaults_filled() -> None:
             {"stations": [{"serviceTime": "1s", "discipline": "fifi"}]},
             "line.yaml:1: stations[0].discipline: unknown value 'fifi'; did you mean 'fifo'?",
         ),
-        ({"stations": {"a": 1}}, "line.yaml:1: stations: expected a list, got {'a': 1}"),
+        ({"stations": {"a": 1}}, "line.yaml:1: stations: expected a list, got {'a': 1}; start each entry with a dash"),
         ({"span": [1]}, "line.yaml:1: span: expected 2 values, got 1"),
         ({"labels": []}, "line.yaml:1: labels: expected a mapping, got []"),
         ([], Like("line.yaml:1: ...Line...[]")),

@@ -23,6 +23,7 @@ from gxsim.analysis.review.suite.expectations import ExpectationEvaluator, badne
 from gxsim.analysis.targets.exceptions import RULE_FAILURES
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.suite import Suite
+from gxsim.errors import raise_all
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.expectation import Expectation
@@ -122,15 +123,16 @@ def with_target_fixes(findings: Sequence[Finding]) -> Iterator[Finding]:
 
 def _list_expectations(suite: Suite, sides: Sequence[ExpectationEvaluator]) -> list[Expectation]:
     """List the expectations of *suite* and ``--max-downtime``. Raises ScenarioError if one fits none of *sides*."""
-    expectations = []
+    expectations, errors = [], []
     for file in suite.files:
         for position, expectation in enumerate(file.suite.expectations):
             if expectation.measure in METRICS and has_assumed_nodes(sides[0].state.cluster):
                 problem = f"{expectation.measure} depends on the nodes; add them with -f or --node-shape"
-                raise file.document.error(("spec", "expect", position), problem)
-            if not any(side.matching_objects(expectation) for side in sides):
-                raise file.document.error(("spec", "expect", position), sides[0].explain_no_match(expectation))
+                errors.append(file.document.error(("spec", "expect", position), problem))
+            elif not any(side.matching_objects(expectation) for side in sides):
+                errors.append(file.document.error(("spec", "expect", position), sides[0].explain_no_match(expectation)))
             expectations.append(expectation)
+    raise_all(errors)
     if default := suite.default:
         expectations.append(
             Expectation(text=default.text, measure=UNAVAILABLE, argument="*", comparison="<=", value=default.limit_s)
