@@ -232,7 +232,7 @@ HEAD = "apiVersion: gxsim/v1alpha1\nkind: Model\nspec:\n  "
         ),
         (
             "dns: {ttl: 5m}",
-            "model.yaml:4: spec.dns: ...'source'...",
+            "model.yaml:4: spec.dns: ...'name'...",
         ),
         (
             "consensusGroups: [{name: a, protocol: rafft, source: b}]",
