@@ -266,8 +266,8 @@ def load_case(
         allow_all_rejected=allow_all_rejected,
     )
     try:
-        complete = with_referenced_files(reading)
-        return with_file_names(build(complete), complete)
+        reading = with_referenced_files(reading)
+        return with_file_names(build(reading), reading)
     except ScenarioError as error:
         if diagnose:
             diagnose(error, reading, build)

@@ -62,7 +62,7 @@ def raise_all_load_errors(first: ScenarioError, parsed: ParsedInput, build: Call
     """Raise *first*, at which loading *parsed* stopped, together with the other errors in gxsim's documents."""
     errors = ErrorCollector()
     errors.add(first)
-    written = _read_referenced_files(parsed, errors)
+    written = parsed if parsed.files else _read_referenced_files(parsed, errors)
     valid = _repair_documents(written, errors)
     lost = _find_incomplete_fields(valid.scenario, "Scenario") if parsed.scenario else set()
     case = _build_valid_part(valid, build, errors) if written.files and lost.isdisjoint(CLUSTER_FIELDS) else None

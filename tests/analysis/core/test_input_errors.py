@@ -1,5 +1,6 @@
 """One run reports every mistake in gxsim's own documents, and nothing that only follows from one."""
 
+import io
 import pickle
 import random
 from pathlib import Path
@@ -119,6 +120,11 @@ def test_misspelled_field_is_located_at_its_key_and_still_checked():
 def test_names_from_a_missing_file_are_not_reported(file):
     error = run_with((file, "absent.yaml"), ("pod-kill", "pod-kil"))
     assert [single.invalid_field.path[1] for single in error.errors][1:] == ["faults"]
+
+
+def test_standard_input_is_read_once(monkeypatch):
+    monkeypatch.setattr("sys.stdin", io.StringIO(Path(SHOP).read_text()))
+    assert locations(run_with((SHOP, "-"), ("20ms", "fast"))) == ["model.yaml:13: spec.stations[0].serviceTime"]
 
 
 def test_checking_stops_at_the_limit():
