@@ -27,6 +27,8 @@ def padding(pods):
     """Build a tainted pool with so many idle *pods*, which have nothing to do with the rest of the cluster."""
     taint, pool = {"key": "padding", "effect": "NoSchedule"}, {"pool": "padding"}
     nodes = [b.node(f"padding{index}", pods="1000", labels=pool, ready=True, taints=[taint]) for index in range(4)]
+    for node in nodes:  # Topology spread would count each as an empty domain, whatever its taints.
+        node["metadata"]["labels"].pop(b.HOSTNAME, None)
     pod_spec = {"nodeSelector": pool, "tolerations": [taint | {"operator": "Exists"}]}
     idle = measured(b.deployment("padding/idle", pod_spec=pod_spec), [f"padding{pod % 4}" for pod in range(pods)], 0)
     return b.snapshot(b.resource("Namespace", "padding"), *nodes, *idle)
