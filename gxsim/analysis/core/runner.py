@@ -12,6 +12,7 @@ from functools import cached_property
 
 from gxsim.analysis.core.initial_state import build_initial_state, tie_breaker
 from gxsim.analysis.core.tables import RunTables
+from gxsim.analysis.core.work_budget import CONSOLIDATION_PERIOD_S, CONSOLIDATION_WORK
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.disruption.pdb import CurrentPDBs
 from gxsim.kube.demand.workloads import get_demand
@@ -19,6 +20,7 @@ from gxsim.kube.kubelet.disks import DiskContents
 from gxsim.kube.kubelet.image_disk import build_image_index
 from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
+from gxsim.kube.node_pools.removal import RemovalSetup
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.trial_state import build_scheduler_indexes
 from gxsim.kube.state import ClusterState, pod_top_owners
@@ -322,16 +324,19 @@ def create_simulation(
     every_job: bool = False,
     routine_jobs_s: Mapping[int, float] | None = None,
     routine_jobs_until_s: float = math.inf,
+    removal: RemovalSetup | None = None,
 ) -> Simulation:
     """Set up a simulation of *faults* on *state*, a copy of the initial state, without running it.
 
     With ``follows_load=False``, HPAs ignore the Model's load. Routine CronJob runs may be only counted, so that they
     appear in the Job tables but have no pods or Events. Pass *every_job* if these are needed. For
-    *routine_jobs_s* and *routine_jobs_until_s*, see ``Setup``.
+    *routine_jobs_s*, *routine_jobs_until_s* and *removal*, see ``Setup``.
     """
     case = start.case
     # A load that changes by itself can meet a Job on a busy node, and a custom filter may reject its pod.
     every_job = every_job or bool(case.model.populations) or case.profile.has_custom_filter
+    if removal is None and state.cluster.is_replay:
+        removal = RemovalSetup(CONSOLIDATION_WORK, min(case.scenario.horizon_s, CONSOLIDATION_PERIOD_S))
     return Simulation(
         state,
         framework=start.create_scheduler(state),
@@ -355,6 +360,7 @@ def create_simulation(
             counts_routine_jobs=has_only_node_faults(faults) and not every_job,
             routine_jobs_until_s=routine_jobs_until_s,
             routine_jobs_s=routine_jobs_s or {},
+            removal=removal,
         ),
         faults=faults,
     )

@@ -1,15 +1,25 @@
-"""Tabulate which nodes the autoscalers remove, and describe what keeps the others."""
+"""Find which nodes the autoscalers remove, and describe what keeps the others."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import NamedTuple
 
+from gxsim.analysis.core.runner import SimulationStart, create_simulation
+from gxsim.analysis.core.work_budget import DEFAULT_WORK
+from gxsim.analysis.placement.place import Placed
 from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
 from gxsim.kube.node_pools.disruption import Action, Blocker, KeepCause, NodeDecision, pods_to_move
 from gxsim.kube.node_pools.group_scale_down import SYSTEM_NAMESPACE
-from gxsim.kube.node_pools.scale_down import find_eviction_blockers
+from gxsim.kube.node_pools.removal import MAX_DRAIN_S, Consolidation, RemovalSetup
+from gxsim.kube.node_pools.scale_down import find_eviction_blockers, plan_scale_down
 from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.kube.state.node_pools import PoolActivity, ScaleDownActivity
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.node import Node
+from gxsim.model.k8s.node_pool import Scaler
+from gxsim.util.rng import Streams
 from gxsim.util.units import counted
 
 SCALE_DOWN = TableSchema(
@@ -58,10 +68,46 @@ PHRASES = {
 }
 # Without a known autoscaler these are left out, because they prevent emptying the node in the first place.
 _DRAIN_CAUSES = (KeepCause.NOT_REPLICATED, KeepCause.PDB)
+MAX_SETTLING_S, QUIET_S = 86_400.0, 2 * MAX_DRAIN_S  # By then a drain has ended, and its pods are Ready again.
 
 
-def build_scale_down_table(state: ClusterState, decisions: Sequence[NodeDecision]) -> Table:
-    """Build the ``scale_down`` table from the *decisions* on the nodes of *state*."""
+class ScaleDown(NamedTuple):
+    """The ``decisions`` on all nodes, their ``table``, and the ``nodes`` that are left."""
+
+    decisions: list[NodeDecision]
+    table: Table
+    nodes: list[Node]
+
+
+def predict_scale_down(placed: Placed) -> ScaleDown:
+    """Find what the autoscalers do with the nodes of *placed* if nothing else changes."""
+    has_karpenter = any(pool.scaler is Scaler.KARPENTER for pool in placed.state.cluster.node_pools)
+    settled = _simulate_consolidation(placed) if has_karpenter else placed.state
+    decisions = plan_scale_down(placed.state, settled, placed.framework.profile)
+    removed = {decision.node for decision in decisions if not decision.blockers}
+    nodes = [node for row, node in enumerate(settled.nodes) if settled.node_exists[row] and row not in removed]
+    return ScaleDown(decisions, _build_table(placed.state, settled, decisions), nodes)
+
+
+def _simulate_consolidation(placed: Placed) -> ClusterState:
+    """Return the state in which Karpenter comes to rest, while HPAs and CronJobs stand still and Jobs keep running."""
+    start, state = SimulationStart(placed.case, state=placed.state).with_endless_jobs(), placed.state.copy()
+    for owner in state.owners:
+        if owner.kind == "CronJob" and owner.workload.cron:
+            owner.workload = replace(owner.workload, cron=replace(owner.workload.cron, suspend=True))
+    removal = RemovalSetup(2 * DEFAULT_WORK, is_settling=True)
+    run = create_simulation(start, state, Streams(start.seed), (), follows_load=False, every_job=True, removal=removal)
+
+    def has_settled(now: float) -> bool:
+        is_busy = state.records.read(ScaleDownActivity).removing or state.records.read(PoolActivity).starting
+        return not is_busy and now > state.records.read(Consolidation).last_command_s + QUIET_S
+
+    run.run(MAX_SETTLING_S, is_over=has_settled)
+    run.close()
+    return state
+
+
+def _build_table(state: ClusterState, settled: ClusterState, decisions: Sequence[NodeDecision]) -> Table:
     return SCALE_DOWN.table(
         {
             "node": state.nodes[decision.node].name,
@@ -73,7 +119,7 @@ def build_scale_down_table(state: ClusterState, decisions: Sequence[NodeDecision
             "merged_with": ", ".join(state.nodes[node].name for node in decision.merged if node != decision.node),
             "causes": list_causes(decision.blockers),
             "why": describe_blockers(decision.blockers) + (", once others are gone" if decision.is_left_over else ""),
-            "workloads": list_workloads(state, decision.blockers),
+            "workloads": list_workloads(settled, decision.blockers),
         }
         for decision in decisions
     )

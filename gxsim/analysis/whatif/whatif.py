@@ -35,12 +35,16 @@ from gxsim.analysis.placement.cost import add_settled_cost
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
-from gxsim.analysis.placement.scale_down import build_scale_down_table, describe_keeping, describe_scale_down_blockers
+from gxsim.analysis.placement.scale_down import (
+    ScaleDown,
+    describe_keeping,
+    describe_scale_down_blockers,
+    predict_scale_down,
+)
 from gxsim.analysis.review.diff import DiffResult, diff_revisions
 from gxsim.analysis.review.findings import has_failing_finding
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
 from gxsim.kube.node_pools.disruption import NodeDecision
-from gxsim.kube.node_pools.scale_down import list_settled_nodes, plan_scale_down
 from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
@@ -140,25 +144,24 @@ class WhatIf(CommandResult):
     def emptying(self) -> Table:
         """A table of the nodes that could be emptied after the changes, computed on first use."""
         after = self.after
-        return build_emptying_table(after.state, after.case.model, after.framework.profile, self._decisions)
+        decisions = self._settled.decisions if self._settled else ()
+        return build_emptying_table(after.state, after.case.model, after.framework.profile, decisions)
 
     @cached_property
     def scale_down(self) -> Table | None:
         """The autoscalers' scale-down decision for each node after the changes, or None if there is no autoscaler."""
-        return build_scale_down_table(self.after.state, self._decisions) if self._decisions else None
+        return self._settled.table if self._settled else None
 
     @cached_property
     def cost(self) -> Table:
         """The cost of the nodes before and after the changes, and once any autoscalers have scaled down."""
-        if not self._decisions:
-            return self.difference.cost
-        return add_settled_cost(self.difference.cost, list_settled_nodes(self.after.state, self._decisions))
+        return add_settled_cost(self.difference.cost, self._settled.nodes) if self._settled else self.difference.cost
 
     @cached_property
-    def _decisions(self) -> list[NodeDecision]:
+    def _settled(self) -> ScaleDown | None:
         state = self.after.state
         is_scaled = any(pool.autoscaler and any(map(pool.has, state.nodes)) for pool in state.cluster.node_pools)
-        return plan_scale_down(state, self.after.framework.profile) if is_scaled else []
+        return predict_scale_down(self.after) if is_scaled else None
 
     @cached_property
     def races(self) -> Table:

@@ -4,7 +4,7 @@ Start with ``scale_up``, which plans the nodes for Pending pods without a clock.
 ``cluster_autoscaler`` are its policies, and both pack pods in a ``trial``. ``controller`` runs the plans during a
 simulation, ``repair`` replaces failed nodes, and ``instances`` stops and terminates hosts.
 
-``scale_down`` predicts which nodes go, with the policies ``consolidation`` and ``group_scale_down``. ``settling``
-repeats Karpenter's commands until nothing changes, and ``removal`` carries decisions out during a replay. ``drift``
-finds the nodes that a NodePool change replaces, and ``upgrades`` has the drain timeouts of managed services.
+``removal`` is the loop that drains and deletes nodes, with the policies ``consolidation`` and ``group_scale_down``.
+``scale_down`` says what has become of each node once it has settled. ``drift`` finds the nodes that a NodePool change
+replaces, and ``upgrades`` has the drain timeouts of managed services.
 """

@@ -1,7 +1,6 @@
 """Karpenter's consolidation: it removes nodes whose pods fit on the others, plus at most one cheaper node.
 
-``Consolidator`` chooses one command at a time. ``settling`` carries commands out without a clock, and ``removal``
-during a replay.
+``Consolidator`` chooses one command at a time, and ``removal`` carries it out.
 
 Sources, in karpenter pkg/controllers: consolidation.go, multinodeconsolidation.go and singlenodeconsolidation.go in
 disruption, and ValidatePodsDisruptable in state/statenode.go.
@@ -11,7 +10,7 @@ import math
 from collections import Counter
 from collections.abc import Container, Iterator, Mapping, Sequence
 from functools import cached_property
-from itertools import zip_longest
+from itertools import chain, zip_longest
 from typing import NamedTuple
 
 from gxsim.kube.controllers.common.deletion import deletion_cost
@@ -87,9 +86,8 @@ def forbids_disruption(state: ClusterState, pod: int) -> bool:
 class Consolidator:
     """Chooses Karpenter's next command among *candidates*, which map node rows to their pools.
 
-    It is valid until the state changes. ``blockers`` collects what keeps the nodes that it has looked at. Unless it
-    *checks_evictions*, the caller has ruled out ``find_eviction_blockers``. *deleting* has the pool name of each node
-    that is gone from *state*, but still counts towards the budgets.
+    It is valid until the state changes. ``blockers`` collects what keeps the nodes that it has looked at. *deleting*
+    has the pool name of each node that is gone from *state*, but still counts towards the budgets.
     """
 
     def __init__(
@@ -99,12 +97,10 @@ class Consolidator:
         profile: SchedulerProfile,
         prices: PriceList,
         now_unix_s: float | None,
-        *,
-        checks_evictions: bool = True,
         deleting: Sequence[str] = (),
     ):
         self._state, self._candidates, self._profile, self._prices = state, candidates, profile, prices
-        self._now_unix_s, self._checks_evictions = now_unix_s, checks_evictions
+        self._now_unix_s = now_unix_s
         self.blockers: dict[int, tuple[Blocker, ...]] = {}
         self.trial_count = 0
         self._deleting = Counter(deleting)
@@ -114,15 +110,19 @@ class Consolidator:
         for pod in pods_to_move(state, candidates):
             self._pods[state.pod_node.item(pod)].append(pod)
 
-    def find_command(self, skipped: Container[int] = ()) -> Command | None:
+    def find_command(self, unlikely: Container[int], max_trials: float, *, tries_all: bool) -> Command | None:
         """Return the first command that works: delete empty nodes, else consolidate several, else a single one.
 
-        The nodes *skipped* are not tried singly.
+        The *unlikely* nodes are tried last. If it *tries_all*, those that the precheck rules out follow.
         """
         if command := self.delete_empty() or self._merge():
             return command
-        singles = (node for node in self.single_order if node not in skipped and self.may_fit([node]))
-        return next(filter(None, map(self.try_single, singles)), None)
+        nodes = [node for node in self._single_order if node not in self.blockers]
+        nodes.sort(key=lambda node: node in unlikely)
+        for node in chain((node for node in nodes if self.may_fit([node])), nodes if tries_all else ()):
+            if self.trial_count >= max_trials or (command := self.try_single(node)):
+                break
+        return command
 
     def delete_empty(self) -> Command | None:
         """Return the command that deletes as many empty nodes as the budgets allow, if any."""
@@ -130,7 +130,7 @@ class Consolidator:
         return Command(tuple(empty)) if empty else None
 
     @property
-    def single_order(self) -> list[int]:
+    def _single_order(self) -> list[int]:
         """The candidates that have pods, by disruption cost, with the pools taking turns (shuffleCandidates)."""
         by_pool: dict[str, list[int]] = {}
         for node in self._by_cost:
@@ -150,11 +150,9 @@ class Consolidator:
     def is_eligible(self, node: int) -> bool:
         """Return True if no setting, annotation or PDB keeps *node*. Otherwise note its blockers."""
         if node not in self._eligible:
-            blockers = [*self._find_pool_blockers(node)]
-            if self._checks_evictions:
-                blockers += find_eviction_blockers(self._state, node)
+            blockers = (*self._find_pool_blockers(node), *find_eviction_blockers(self._state, node))
             if blockers:
-                self.blockers[node] = tuple(blockers)
+                self.blockers[node] = blockers
             self._eligible[node] = not blockers
         return self._eligible[node]
 

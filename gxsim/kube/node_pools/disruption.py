@@ -97,11 +97,10 @@ class NodeDecision:
 
 
 class Scope(NamedTuple):
-    """The nodes on which a policy decides, of which it tries at most ``max_trials``, and the time for node budgets."""
+    """The nodes on which a policy decides, of which it tries at most ``max_trials``."""
 
     nodes: Collection[int]
     max_trials: int
-    now_unix_s: float | None
 
 
 def pods_on(state: ClusterState, nodes: Collection[int]) -> list[int]:

@@ -1,32 +1,44 @@
-"""Remove nodes during a replay: apply the scale-down policies with their timers and budgets, and drain the nodes.
+"""The loop that removes nodes: apply the scale-down policies with their timers and budgets, and drain the nodes.
 
 Real autoscalers look every ten seconds. This controller looks only after a change or when a timer ends, and only at the
 nodes whose pods could fit elsewhere by their requests. It starts no removal while others are under way or nodes start.
 """
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import ClassVar, NamedTuple
 
 import numpy as np
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S
 from gxsim.kube.controllers.disruption.eviction import Eviction
-from gxsim.kube.node_pools.candidates import PriceList, RemovalPrecheck, find_usable_nodes
+from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
+from gxsim.kube.node_pools import group_scale_down
+from gxsim.kube.node_pools.candidates import PriceList, RemovalPrecheck, find_usable_nodes, instance_type
 from gxsim.kube.node_pools.capacity import pool_members
 from gxsim.kube.node_pools.consolidation import Command, Consolidator
-from gxsim.kube.node_pools.disruption import FAILED_TRIAL, Action, KeepCause, NodeDecision, Scope, pods_on, pods_to_move
+from gxsim.kube.node_pools.disruption import (
+    FAILED_TRIAL,
+    Action,
+    Blocker,
+    KeepCause,
+    NodeDecision,
+    Scope,
+    pods_on,
+    pods_to_move,
+)
 from gxsim.kube.node_pools.instances import retire
-from gxsim.kube.node_pools.scale_down import POLICIES
 from gxsim.kube.node_pools.scale_up import is_running, record_launch
 from gxsim.kube.scheduler import SchedulerProfile
-from gxsim.kube.state import CPU, ClusterState, Event
+from gxsim.kube.state import CPU, NO_OWNER, ClusterState, Event
 from gxsim.kube.state.node_pools import PoolActivity, Removal, ScaleDownActivity
 from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Scaler
 
 POLLING_S, VALIDATION_S = 10.0, 15.0  # pollingPeriod and commandValidationDelay in karpenter pkg/controllers/disruption
-# Karpenter can disrupt a busy cluster without end. To bound the work of a replay, each look, trial and eviction uses up
-# simulated time. Once that is more than WORK_ALLOWANCE_S ahead of the clock, only empty nodes are removed.
-LOOK_WORK_S, TRIAL_WORK_S, EVICTION_WORK_S, WORK_ALLOWANCE_S = 10.0, 150.0, 300.0, 12 * 3600.0
+# The work of consolidation in the units of WorkBudget, fitted to its CPU time on a production-shaped cluster.
+LOOK_WORK, TRIAL_WORK, EVICTION_WORK = 10, 40, 12
+ADVANCE_SHARE = 0.2  # of the work of a period, which is available from its start
 # These four apply to cluster-autoscaler.
 IDLE_S = 300.0  # assumed: after a look that finds nothing, changes are collected for this long
 MIN_BACK_OFF_S = 900.0  # assumed: a node whose trial fails waits this long, doubled each time until requests fall
@@ -38,12 +50,42 @@ NODE_REMOVED = "ScaleDown"  # reason of the Event
 TRANSIENT_CAUSES = (KeepCause.PDB, KeepCause.NODE_BUDGET, KeepCause.TOO_MANY_UNREADY)
 
 
+class RemovalSetup(NamedTuple):
+    """The ``work`` that consolidation may do per ``period_s``, since Karpenter can disrupt a busy cluster without end.
+
+    A run that ``is_settling`` asks where Karpenter ends up: ``consolidateAfter`` has passed, and the node budgets stay
+    those of the snapshot's time.
+    """
+
+    work: float = math.inf
+    period_s: float = math.inf
+    is_settling: bool = False
+
+
+@dataclass(slots=True)
+class Consolidation:
+    """State record of Karpenter's commands and trials. Nodes are rows."""
+
+    is_history: ClassVar[bool] = True
+    work: int = 0
+    commands: list[tuple[tuple[int, ...], int]] = field(default_factory=list)  # nodes, and the next free row then
+    last_command_s: float = 0.0
+    nominated: frozenset[int] = frozenset()  # by the last command
+    deleting: tuple[str, ...] = ()  # the pool of each node of the last command
+    blockers: dict[int, tuple[Blocker, ...]] = field(default_factory=dict)  # found since the last change
+    failed: set[int] = field(default_factory=set)  # in a trial since a node last joined
+    layouts: set[Hashable] = field(default_factory=set)  # of the cluster before each command, while settling
+    relaunched: set[int] = field(default_factory=set)  # new nodes that only restored such a layout
+
+
 class NodeRemover:
     """The scale-down loops of Karpenter and cluster-autoscaler."""
 
-    def __init__(self, state: ClusterState, profile: SchedulerProfile, evictions: Eviction):
-        self._profile, self._evictions = profile, evictions
-        self._pools = [pool for pool in state.cluster.node_pools if pool.autoscaler and pool.scaler in POLICIES]
+    def __init__(self, state: ClusterState, profile: SchedulerProfile, evictions: Eviction, setup: RemovalSetup):
+        self._profile, self._evictions, self._setup = profile, evictions, setup
+        self._scalers = [Scaler.KARPENTER] if setup.is_settling else [Scaler.KARPENTER, Scaler.CLUSTER_AUTOSCALER]
+        self._pools = [pool for pool in state.cluster.node_pools if pool.autoscaler and pool.scaler in self._scalers]
+        self._karpenter = state.records.get_or_create(Consolidation)
         self._activity = state.records.get_or_create(ScaleDownActivity)
         self._launches = state.records.get_or_create(PoolActivity)
         self._start_unix_s = state.cluster.measured.replay_start_unix_s or 0.0
@@ -82,7 +124,10 @@ class NodeRemover:
             if amounts != before:
                 activity.requested[node], activity.pod_event_s[node] = amounts, now
                 is_relevant |= amounts < before
+        if is_relevant:
+            self._karpenter.blockers.clear()
         if has_joined:
+            self._karpenter.failed.clear()
             activity.look_s = now + VALIDATION_S  # Pending pods are bound first.
         elif is_relevant:
             activity.look_s = min(activity.look_s, max(now + VALIDATION_S, activity.idle_until_s))
@@ -97,7 +142,7 @@ class NodeRemover:
         activity = self._activity
         activity.look_s, activity.awaits_change = math.inf, False
         activity.idle_until_s = now + IDLE_S
-        for scaler in POLICIES:
+        for scaler in self._scalers:
             pools = [pool for pool in self._pools if pool.scaler is scaler]
             if not pools or pools[0].autoscaler is None or activity.removing:
                 continue
@@ -142,8 +187,8 @@ class NodeRemover:
                 self._activity.was_throttled |= self._activity.paused_until_s > now + TOLERANCE_S
             else:
                 due.add(node)
-        scope = Scope(due, len(due), self._start_unix_s + now)
-        for decision in POLICIES[pools[0].scaler](state, pools, self._profile, scope) if due else ():
+        scope = Scope(due, len(due))
+        for decision in group_scale_down.decide(state, pools, self._profile, scope) if due else ():
             causes = {blocker.cause for blocker in decision.blockers}
             if not causes.isdisjoint(FAILED_TRIAL) and not decision.is_left_over:
                 _, last_s = back_offs.get(decision.node, (now, 0.0))
@@ -164,33 +209,77 @@ class NodeRemover:
             if KeepCause.NODE_BUDGET in causes and decision.pool and _has_scheduled_budget(decision.pool):
                 self._wake_at(now + IDLE_S)
 
+    def _find_candidates(self, state: ClusterState, pools: Sequence[NodePool], now: float) -> dict[int, NodePool]:
+        """Return the healthy nodes whose ``consolidateAfter`` has passed, or all nodes while settling."""
+        members = {node: pool for pool in pools for node in pool_members(state, pool)}
+        if self._setup.is_settling:
+            record = self._karpenter
+            if _summarise_layout(state) in record.layouts:
+                nodes, first_new = record.commands[-1]
+                record.relaunched.update(nodes, range(first_new, len(state.nodes)))
+            return {node: pool for node, pool in members.items() if node not in record.relaunched}
+        is_usable, candidates = find_usable_nodes(state), {}
+        for node in filter(is_usable.item, members):
+            settings = members[node].disruption
+            ready_s = self._activity.pod_event_s[node] + VALIDATION_S
+            ready_s += settings.consolidate_after_s if settings else 0.0
+            if ready_s <= now + TOLERANCE_S:
+                candidates[node] = members[node]
+            else:
+                self._wake_at(max(ready_s, now + POLLING_S))
+        return candidates
+
     def _consolidate(self, state: ClusterState, pools: Sequence[NodePool], now: float) -> None:
-        """Begin Karpenter's next command on the healthy nodes whose ``consolidateAfter`` has passed."""
-        activity, candidates = self._activity, {}
-        resume_s = activity.work_until_s - WORK_ALLOWANCE_S
-        is_throttled = resume_s > now + TOLERANCE_S
-        is_usable = find_usable_nodes(state)
-        for pool in pools:
-            wait_s = (pool.disruption.consolidate_after_s if pool.disruption else 0.0) + VALIDATION_S
-            for node in filter(is_usable.item, pool_members(state, pool)):
-                ready_s = activity.pod_event_s[node] + wait_s
-                if ready_s <= now + TOLERANCE_S:
-                    candidates[node] = pool
-                elif not is_throttled:
-                    self._wake_at(max(ready_s, now + POLLING_S))
-        look = Consolidator(state, candidates, self._profile, self._prices, self._start_unix_s + now)
-        if is_throttled:
-            command, activity.was_throttled = look.delete_empty(), True
-            self._wake_at(resume_s)
-        else:
-            command, activity.idle_until_s = look.find_command(), now
-            evictions = len(pods_to_move(state, command.nodes)) if command else 0
-            work_s = LOOK_WORK_S + TRIAL_WORK_S * look.trial_count + EVICTION_WORK_S * evictions
-            activity.work_until_s = max(activity.work_until_s, now) + work_s
-        for node, blockers in look.blockers.items():
-            self._note_blockers(NodeDecision(node=node, pool=candidates[node], blockers=blockers), now)
+        """Begin Karpenter's next command.
+
+        Karpenter looks again while the last command still uses up the budget. The nodes that it nominated are no
+        candidates for 20 s, which also covers the look after that (StartCommand in disruption/queue.go).
+        """
+        record, candidates = self._karpenter, self._find_candidates(state, pools, now)
+        others = {node: pool for node, pool in candidates.items() if node not in record.nominated}
+        command = self._find_command(state, others, now, record.deleting) if record.deleting else None
+        if command is None and len(others) < len(candidates):
+            command = self._find_command(state, others, now)
+        command = command or self._find_command(state, candidates, now, is_last=True)
+        record.nominated, record.deleting = frozenset(), ()
         if command:
+            if self._setup.is_settling:
+                record.layouts.add(_summarise_layout(state))
+            record.commands.append((command.nodes, len(state.nodes)))
+            record.last_command_s, record.nominated = now, command.nominated | {len(state.nodes)}
+            record.deleting = tuple(candidates[node].name for node in command.nodes)
+            record.work += EVICTION_WORK * len(pods_to_move(state, command.nodes))
             self._begin(state, command, now)
+
+    def _find_command(
+        self,
+        state: ClusterState,
+        candidates: dict[int, NodePool],
+        now: float,
+        deleting: Sequence[str] = (),
+        *,
+        is_last: bool = False,
+    ) -> Command | None:
+        """Let Karpenter look at *candidates*. While its work is used up, it only deletes empty nodes."""
+        activity, record, setup = self._activity, self._karpenter, self._setup
+        now_unix_s = state.cluster.taken_unix_s if setup.is_settling else self._start_unix_s + now
+        look = Consolidator(state, candidates, self._profile, self._prices, now_unix_s, deleting)
+        look.blockers |= {node: kept for node, kept in record.blockers.items() if node in candidates}
+        work_left = setup.work * (1.0 if setup.is_settling else ADVANCE_SHARE + now / setup.period_s) - record.work
+        if work_left <= 0:
+            activity.was_throttled, activity.look_s = True, math.inf if setup.is_settling else now + IDLE_S
+            return look.delete_empty()
+        max_trials = work_left / TRIAL_WORK if setup.is_settling else math.inf
+        command = look.find_command(record.failed, max_trials, tries_all=is_last and setup.is_settling)
+        activity.idle_until_s = now
+        record.work += LOOK_WORK + TRIAL_WORK * look.trial_count
+        for node, blockers in look.blockers.items():
+            if blockers[0].cause in FAILED_TRIAL:
+                record.blockers[node] = blockers
+                record.failed.add(node)
+            if not deleting:
+                self._note_blockers(NodeDecision(node=node, pool=candidates[node], blockers=blockers), now)
+        return command
 
     def _scale_down_groups(
         self, state: ClusterState, pools: Sequence[NodePool], flags: AutoscalerFlags, now: float
@@ -237,6 +326,11 @@ class NodeRemover:
         if pods := pods_to_move(state, [node]):
             self._activity.evicted += pods
             self._activity.launches_at_drain = self._launches.launch_count
+        for pod in pods:
+            if self._setup.is_settling and state.pod_owner[pod] == NO_OWNER:
+                # Its owner is not simulated, and its disappearance must not count as a saving.
+                state.delete(pod)
+                create_trial_pod(state, state.pod_names[pod], state.templates[state.pod_template[pod]])
         self._evictions.drain(state, node, now)
 
     def _advance(self, state: ClusterState, node: int, now: float) -> bool:
@@ -268,6 +362,12 @@ class NodeRemover:
         del self._activity.removing[node]
         self._activity.unneeded_s.pop(node, None)
         self._activity.look_s = now + VALIDATION_S
+
+
+def _summarise_layout(state: ClusterState) -> Hashable:
+    """Return a key that is equal for clusters with the same instance types and requests."""
+    rows = np.flatnonzero(state.node_exists).tolist()
+    return tuple(sorted((instance_type(state.nodes[row]), state.requested[row].tobytes()) for row in rows))
 
 
 def _has_scheduled_budget(pool: NodePool) -> bool:

@@ -38,7 +38,7 @@ class Removal(NamedTuple):
 
 @dataclass(slots=True)
 class ScaleDownActivity:
-    """The nodes that autoscalers remove during a replay, and their timers. Nodes and pods are rows."""
+    """The nodes that autoscalers remove, and their timers. Nodes and pods are rows."""
 
     is_history: ClassVar[bool] = True
     look_s: float = 0.0  # When the autoscalers next look for nodes to remove.
@@ -53,7 +53,6 @@ class ScaleDownActivity:
     pause_s: float = 0.0  # The length of the last pause of drains.
     paused_until_s: float = 0.0
     peak_requested_milli: int = 0  # The most requested CPU since a pause was last lifted.
-    work_until_s: float = 0.0  # The simulated time that Karpenter's looks have used up.
     was_throttled: bool = False  # Drains were delayed to bound the work.
     removing: dict[int, Removal] = field(default_factory=dict)
     evicted: list[int] = field(default_factory=list)

@@ -199,7 +199,7 @@ class Components:
         self.node_pools = NodePoolController(
             state, setup.profile, status=self.status, evictions=self.evictions, kubelets=self.kubelets
         )
-        self.node_removers = [NodeRemover(state, setup.profile, self.evictions)] if state.cluster.is_replay else []
+        self.node_removers = [NodeRemover(state, setup.profile, self.evictions, setup.removal)] if setup.removal else []
         has_load = setup.follows_load and (setup.model.populations or get_demand(state, setup.model.usage))
         self.load = ConfiguredLoad(setup.model, setup.began_unix_s) if has_load else None
         self.hpas = hpas

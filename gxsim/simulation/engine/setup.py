@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from gxsim.kube.kubelet.disks import DiskContents
+from gxsim.kube.node_pools.removal import RemovalSetup
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.k8s.metrics import HostUsage, Usage
 from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile
@@ -44,6 +45,8 @@ class Setup:
         take no capacity, so the run does not prove that the cluster is safe.
     routine_jobs_s
         What ``RoutineJobs.learn`` found in a run without faults from the same state. It spares the first Jobs too.
+    removal
+        Without it, autoscalers remove no nodes.
     recoveries_s
         How long the pods of a workload, by namespace and name, take to serve after a crash.
     """
@@ -68,4 +71,5 @@ class Setup:
     counts_routine_jobs: bool = False
     routine_jobs_until_s: float = math.inf
     routine_jobs_s: Mapping[int, float] = field(default_factory=dict)
+    removal: RemovalSetup | None = None
     recoveries_s: Mapping[tuple[str, str], float] = field(default_factory=dict)
