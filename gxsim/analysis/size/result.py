@@ -8,7 +8,6 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes, reschedule_stranded_pods
@@ -20,6 +19,7 @@ from gxsim.analysis.placement.cost import COST
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import BATCH_KINDS, Placed, place_case
+from gxsim.analysis.remediation.plan import Plan
 from gxsim.analysis.size.feasibility import Shortage, enumerate_failures, find_unattached_pods
 from gxsim.analysis.size.limit import SizeLimit, surviving_nodes
 from gxsim.analysis.size.mix_search import Counts, MixSearchResult
@@ -97,8 +97,8 @@ class Sizing(CommandResult):
         The HPAs whose maxReplicas must be raised to run the replicas of the plan.
     requests, usage, with_old_requests
         With ``usage=True``: the new requests, the number of pods with known usage, and the result without right-sizing.
-    patches, withheld
-        The patches that set the new requests, and the violations for which other requests stay as they are.
+    plan, withheld
+        The Plan that sets the new requests, and the violations for which other requests stay as they are.
     verification : Verification or None
         What a saving was checked under, as in the table ``checks``.
     load_factors : tuple of float, or None
@@ -139,7 +139,7 @@ class Sizing(CommandResult):
     requests: Table | None = None
     usage: UsageCoverage | None = None
     with_old_requests: "Sizing | None" = field(default=None, repr=False)
-    patches: tuple[Patch, ...] = ()
+    plan: Plan | None = field(default=None, repr=False, compare=False)
     withheld: tuple[Violation, ...] = field(default=(), repr=False)
     verification: Verification | None = field(default=None, repr=False)
     load_factors: tuple[float, float] | None = None

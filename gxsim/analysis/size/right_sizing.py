@@ -19,9 +19,12 @@ from gxsim.analysis.headroom.request_advice import (
     request_advice,
 )
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.remediation.patches import template_spec
+from gxsim.analysis.remediation.changes import Change
+from gxsim.analysis.remediation.patches import has_unsafe_surge, template_spec
+from gxsim.analysis.remediation.plan import Step
 from gxsim.analysis.remediation.safety import check_edit
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
+from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.loader.snapshot.missing_nodes import FINISHED
 from gxsim.loader.usage.pod_workloads import owning_workloads, workload_owners
 from gxsim.model.base.object_ref import ObjectRef
@@ -72,15 +75,14 @@ class RightSizing:
     usage: UsageCoverage
 
     @property
-    def patches(self) -> tuple[Patch, ...]:
-        return tuple(
-            requests_patch(resize.workload, resize.requests, ("Fix: right-size requests",)) for resize in self.resizes
-        )
+    def steps(self) -> tuple[Step, ...]:
+        return tuple(map(_build_step, self.resizes))
 
     @property
     def edits(self) -> list[Edit]:
         """One edit that sets all new requests, or none if they are right already."""
-        return [Edit.from_patches("right-size requests", self.patches)] if self.resizes else []
+        patches = [patch for step in self.steps for patch in step.patches]
+        return [Edit.from_patches("right-size requests", patches)] if patches else []
 
     @property
     def table(self) -> Table:
@@ -233,6 +235,21 @@ def _quantity(resource: str, amount: int) -> str:
     if resource == "cpu":
         return f"{amount}m"
     return str(amount) if amount % MEBIBYTE else f"{amount // MEBIBYTE}Mi"
+
+
+def _build_step(resize: Resize) -> Step:
+    workload, requests, _ = resize
+    ref, changes = ObjectRef(*workload.full_key), []
+    old = {container.name: container.requests for container in workload.template.containers}
+    for resource, amounts in requests.items():
+        for name, amount in amounts.items():
+            field = f"{name}: requests.{resource}" if len(old) > 1 else f"requests.{resource}"
+            current = _quantity(resource, old[name].get(resource, 0))
+            changes.append(Change(ref, field, current, _quantity(resource, amount)))
+    if has_unsafe_surge(workload):
+        changes.append(Change(ref, "strategy", workload.update_strategy, "Recreate"))
+    target = ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace)
+    return Step(target, (), (requests_patch(workload, requests, ("Fix: right-size requests",)),), (), tuple(changes))
 
 
 def _build_row(resize: Resize) -> dict[str, Any]:

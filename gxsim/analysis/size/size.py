@@ -11,6 +11,8 @@ from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.core.case import Input, Scheduler, resolve_case
 from gxsim.analysis.core.rollout import roll_out
 from gxsim.analysis.headroom.load_limits import find_load_factor
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
+from gxsim.analysis.remediation.plan import Plan, Step, Verification
 from gxsim.analysis.size.changes import ChangedInput, change_input, without_new_nodes
 from gxsim.analysis.size.feasibility import find_overload
 from gxsim.analysis.size.pools import load_shapes
@@ -132,27 +134,39 @@ def size(
         "remove_node": remove_node,
     }
     changes = {name: as_list(value) for name, value in given.items()}
-    change = partial(change_input, case, changes, variables, max_replicas=max_replicas, strict=strict)
+    change = partial(change_input, changes=changes, variables=variables, max_replicas=max_replicas, strict=strict)
 
-    today = change()
+    today = change(case)
     if not (texts or today.case.cluster.nodes):
         raise ScenarioError("size", "the input has no node; give a shape, such as ", Argument("shape", "m6i.xlarge"))
     targets = resolve_suite(case, suite, max_downtime)
     verifier = SavingsVerifier(today.case, targets) if today.case.cluster.nodes else None
 
-    def solve(changed: ChangedInput, *, with_levels: bool = resilience) -> Sizing:
+    def solve(changed: ChangedInput, *, with_levels: bool = resilience, is_edited: bool = False) -> Sizing:
         problem = SizingProblem(changed.case, texts, verifier, new_nodes=new_nodes)
         if (answer := problem.solve(tolerance)) is None:
             raise ScenarioError(Argument("survive", "zone"), f"{NO_ZONE}; give one, such as zone=a")
         answer = replace(answer, grown=changed.grown, replica_caps=changed.caps, is_loss_asked=any(tolerance))
         answer = _with_overload(answer, changed.case)
-        is_resized = changed.right_sizing and changed.right_sizing.resizes
+        is_resized = is_edited or (changed.right_sizing and changed.right_sizing.resizes)
         if (is_resized or targets.has_targets) and verifier and answer.state and not answer.verification:
             planned = verifier.prepare(answer.planned or changed.case)
             answer = replace(answer, verification=verifier.verify(planned, answer.survive))
         return add_resilience_table(answer, problem) if with_levels and not answer.is_interrupted else answer
 
-    answer = _right_size(lambda kept: change(right_size=True, kept=kept), solve) if usage else solve(today)
+    def verify(edited: Case) -> Verification:
+        sized, harm = solve(change(edited), with_levels=False, is_edited=True), ""
+        if sized.verification and sized.verification.added:
+            harm = str(sized.verification.added)
+        elif answer.is_enough and not sized.is_enough:
+            harm = "today's nodes are not enough"
+        return Verification(None, (), Objection(ObjectionCode.HARMFUL, harm) if harm else None)
+
+    if usage:
+        answer, steps = _right_size(lambda kept: change(case, right_size=True, kept=kept), solve)
+        answer = replace(answer, plan=Plan(case=case, steps=steps, verify=verify))
+    else:
+        answer = solve(today)
     if answer.requests and not answer.is_interrupted:
         answer = replace(answer, with_old_requests=solve(today, with_levels=False))
     if usage or answer.verification:
@@ -164,7 +178,9 @@ def size(
     return replace(answer, case=case)
 
 
-def _right_size(change: Callable[[Collection[str]], ChangedInput], solve: Callable[[ChangedInput], Sizing]) -> Sizing:
+def _right_size(
+    change: Callable[[Collection[str]], ChangedInput], solve: Callable[[ChangedInput], Sizing]
+) -> tuple[Sizing, tuple[Step, ...]]:
     """Size the cluster with new requests. While they add a violation, more workloads keep theirs.
 
     *change* right-sizes all but the given workloads.
@@ -177,9 +193,7 @@ def _right_size(change: Callable[[Collection[str]], ChangedInput], solve: Callab
         assert plan is not None
         added = answer.verification.added if answer.verification else None
         if added is None or not plan.resizes:
-            return replace(
-                answer, requests=plan.table, usage=plan.usage, patches=plan.patches, withheld=tuple(withheld)
-            )
+            return replace(answer, requests=plan.table, usage=plan.usage, withheld=tuple(withheld)), plan.steps
         withheld.append(added)
         resized = {resize.workload.key for resize in plan.resizes}
         is_culprit_known = added.impact.name in resized and len(withheld) <= MAX_WITHHELD

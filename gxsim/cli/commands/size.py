@@ -104,6 +104,6 @@ def size(
     is_changed = any(changes.values()) or max_replicas or bool(result.requests)
     assert result.case is not None
     show_capacity(result, size_answer(result, options, is_changed=is_changed), result.case, out, view)
-    if out is not None and usage:
-        write_patches(result.patches, out, result.case)
+    if out is not None and result.plan:
+        write_patches(result.plan.patches, out, result.case, result.plan)
     raise typer.Exit(0 if result.passed else 1)

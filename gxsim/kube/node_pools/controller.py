@@ -33,7 +33,8 @@ MAX_LAUNCHES_PER_POD = 5
 # Each join rebuilds the simulation's caches. Once MAX_EXACT_JOINS nodes have joined, a node therefore waits for those
 # that are ready within JOIN_WINDOW_S. That is short beside the 10 s per node over which a zone's evictions are spread.
 MAX_EXACT_JOINS, JOIN_WINDOW_S = 10, 60.0
-# Assumed. Nodes register one after another, so the scheduler fills the first otherwise than Karpenter planned.
+# Assumed. Nodes register one after another, so the scheduler fills the first and may leave the last for consolidation.
+# Only a replay removes nodes, so other runs save the extra joins.
 STAGGER_S = 0.2
 # Mismatches between a pod and a pool that no other pod can resolve.
 STATIC_CONSTRAINTS = frozenset({Constraint.TAINT, *NODE_AFFINITY_CONSTRAINTS})
@@ -161,7 +162,7 @@ class NodePoolController:
         activity.refusals = {pod: refusals for pod, refusals in activity.refusals.items() if pod not in planned_for}
         activity.refusals |= plan.refusals
         for position, planned in enumerate(plan.nodes):
-            is_staggered = planned.pool.scaler is Scaler.KARPENTER
+            is_staggered = state.cluster.is_replay and planned.pool.scaler is Scaler.KARPENTER
             delay_s = planned.delay_s + (position * STAGGER_S if is_staggered else 0.0)
             activity.launches_by_pod.update(planned.pods)
             record_launch(state, planned.pool, planned.offering, now + delay_s, pods=planned.pods)

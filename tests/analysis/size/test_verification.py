@@ -161,7 +161,7 @@ def test_new_requests_cover_a_nightly_peak(tmp_path):
     objects = web(None, on=NODES[:2], request="2", limit=None)
     result = gxsim.size(load_cluster(tmp_path, *objects, nodes=NODES[:2], usage=usage_csv(web=series)), usage=True)
     assert result.requests.columns["new_cpu_milli"] == [1000]
-    assert len(result.patches) == 1
+    assert len(result.plan.patches) == 1
     assert "2 → 1" in screen(result)
 
 
@@ -195,7 +195,18 @@ def test_new_nodes_are_verified_although_the_model_names_the_old_ones(tmp_path):
 def test_requests_stay_if_the_new_ones_add_a_violation(tmp_path):
     nodes = NODES[:2]  # Two pods use 3.6 of a node's 4 CPUs, but would request 4.5.
     result = gxsim.size(load_cluster(tmp_path, *web(1800, on=nodes, limit=None), nodes=nodes), usage=True)
-    assert ([violation.impact.name for violation in result.withheld], result.patches) == (["shop/web"], ())
+    assert ([violation.impact.name for violation in result.withheld], result.plan.patches) == (["shop/web"], ())
+
+
+@pytest.mark.slow
+def test_the_plan_objects_to_a_source_that_renders_harm(tmp_path):
+    case = load_cluster(tmp_path, *web(100))
+    plan = gxsim.size(case, usage=True).plan
+    assert "requests.cpu 1000m → 130m" in map(str, plan.steps[0].changes)
+    field = "shop/web:spec.template.spec.containers[0].resources"
+    for limit, is_harmful in (("1", False), ("50m", True)):
+        edited = gxsim.whatif(case, set=[f"{field}.requests.cpu=50m", f"{field}.limits.cpu={limit}"]).after.case
+        assert (plan.verify(edited).harm is not None) == is_harmful
 
 
 def random_case(folder, seed):
