@@ -93,9 +93,13 @@ def group_node(name, group, cpu_milli=1000, memory_mi=1000, **options):
 
 
 def load_state(folder, objects, *pools, taken_unix_s=None):
-    """Return the state of *objects* with *pools*, before these add a node. Nodes and pods are from a snapshot."""
+    return load_placed(folder, objects, *pools, taken_unix_s=taken_unix_s).state
+
+
+def load_placed(folder, objects, *pools, taken_unix_s=None):
+    """Return the placement of *objects* with *pools*, before these add a node. Nodes and pods are from a snapshot."""
     objects = [builders.live(obj) if obj["kind"] in ("Node", "Pod") else obj for obj in objects]
     path = builders.write_list(folder / "cluster.json", objects)
     case = gxsim.load(path, autoscaling=False)
     cluster = replace(case.cluster, node_pools=pools, taken_unix_s=taken_unix_s or case.cluster.taken_unix_s)
-    return place_case(replace(case, cluster=cluster)).state
+    return place_case(replace(case, cluster=cluster))

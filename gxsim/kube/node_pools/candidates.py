@@ -60,6 +60,11 @@ class RemovalPrecheck:
         self._daemons = state.requested - self._moving
         self._total_free = self._free[self._usable].sum(axis=0)
 
+    def measure_slack(self, nodes: list[int], moving_share: float = 1.0) -> Shape:
+        """Return the CPU and memory that stay free elsewhere once *moving_share* of the requests of *nodes* move."""
+        slack = self._total_free - (self._free[nodes] + moving_share * self._moving[nodes]).sum(axis=0)
+        return int(slack[CPU]), int(slack[MEMORY])
+
     def may_fit(self, nodes: list[int], shapes: Sequence[Shape] = ()) -> bool:
         """Return True if the other healthy nodes, plus one of *shapes*, hold the requests of the healthy *nodes*."""
         if not self.is_usable[nodes].all():

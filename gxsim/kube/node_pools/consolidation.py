@@ -8,16 +8,17 @@ disruption, and ValidatePodsDisruptable in state/statenode.go.
 
 import math
 from collections import Counter
-from collections.abc import Container, Iterator, Mapping, Sequence
-from functools import cached_property
-from itertools import chain, zip_longest
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache, cached_property
+from itertools import zip_longest
+from operator import le
 from typing import NamedTuple
 
 from gxsim.kube.controllers.common.deletion import deletion_cost
 from gxsim.kube.controllers.disruption.eviction import check_eviction
 from gxsim.kube.controllers.disruption.pdb import PDBStatuses
 from gxsim.kube.node_pools.budgets import EMPTY, UNDERUTILIZED, remaining_disruptions
-from gxsim.kube.node_pools.candidates import PRICE_TOLERANCE, PriceList, RemovalPrecheck, instance_type
+from gxsim.kube.node_pools.candidates import PRICE_TOLERANCE, PriceList, RemovalPrecheck, Shape, instance_type
 from gxsim.kube.node_pools.disruption import (
     Blocker,
     KeepCause,
@@ -38,6 +39,7 @@ DO_NOT_DISRUPT = "karpenter.sh/do-not-disrupt"  # apis/v1/labels.go
 DISRUPTED = Taint("karpenter.sh/disrupted", "", "NoSchedule")  # Pods that tolerate it are not evicted.
 SPOT_TO_SPOT_GATE, MIN_CHEAPER_SPOT_TYPES = "SpotToSpotConsolidation", 15
 MAX_MERGED_NODES = 100
+RETRY_SHARE = 0.25  # assumed: a failed trial is repeated once this share of its requests has become free
 PODS_PER_TRIAL = 100  # A larger trial counts as several towards the bounds on work.
 
 
@@ -52,14 +54,24 @@ class Command(NamedTuple):
     nominated: frozenset[int] = frozenset()
 
 
-def find_eviction_blockers(state: ClusterState, node: int) -> Iterator[Blocker]:
-    """Yield the annotation of *node* and its pods that keep Karpenter from disrupting it."""
+class InFlight(NamedTuple):
+    """The nodes that the last command ``nominated``, and the pool name of each node that it is ``deleting``."""
+
+    nominated: frozenset[int] = frozenset()
+    deleting: tuple[str, ...] = ()
+
+
+NOTHING_IN_FLIGHT = InFlight()
+
+
+def find_eviction_blockers(state: ClusterState, node: int, now: float = 0.0) -> Iterator[Blocker]:
+    """Yield the annotation of *node* and its pods that keep Karpenter from disrupting it *now*."""
     if state.nodes[node].annotations.get(DO_NOT_DISRUPT) == "true":
         yield Blocker(KeepCause.NODE_ANNOTATION, setting=DO_NOT_DISRUPT)
     statuses = state.records.get_or_create(PDBStatuses)
     for pod in pods_on(state, [node]):
         tolerations = state.templates[state.pod_template[pod]].tolerations
-        if forbids_disruption(state, pod):
+        if forbids_disruption(state, pod, now):
             yield Blocker(KeepCause.DO_NOT_DISRUPT, pod)
         elif not (state.pod_static[pod] or is_tolerated(DISRUPTED, tolerations)) and check_eviction(
             state, pod, statuses
@@ -67,7 +79,7 @@ def find_eviction_blockers(state: ClusterState, node: int) -> Iterator[Blocker]:
             yield Blocker(KeepCause.PDB, pod)
 
 
-def forbids_disruption(state: ClusterState, pod: int) -> bool:
+def forbids_disruption(state: ClusterState, pod: int, now: float = 0.0) -> bool:
     """Return True if the pod's ``do-not-disrupt`` is "true", or a duration that has not passed since it started.
 
     Source: IsDoNotDisruptActive in utils/pod/scheduling.go.
@@ -79,6 +91,8 @@ def forbids_disruption(state: ClusterState, pod: int) -> bool:
         protected_s = duration_s(value)
     except ValueError:
         return False
+    if 0 < state.pod_created_s[pod] < now - protected_s:  # created during the run
+        return False
     given = snapshot_pod(state, pod)
     return protected_s > 0 and not (given and is_older_than(state, given.start_s, protected_s))
 
@@ -86,8 +100,7 @@ def forbids_disruption(state: ClusterState, pod: int) -> bool:
 class Consolidator:
     """Chooses Karpenter's next command among *candidates*, which map node rows to their pools.
 
-    It is valid until the state changes. ``blockers`` collects what keeps the nodes that it has looked at. *deleting*
-    has the pool name of each node that is gone from *state*, but still counts towards the budgets.
+    It is valid until the state changes. ``blockers`` collects what keeps the nodes that it has looked at.
     """
 
     def __init__(
@@ -97,36 +110,44 @@ class Consolidator:
         profile: SchedulerProfile,
         prices: PriceList,
         now_unix_s: float | None,
-        deleting: Sequence[str] = (),
+        now: float = 0.0,
     ):
         self._state, self._candidates, self._profile, self._prices = state, candidates, profile, prices
-        self._now_unix_s = now_unix_s
+        self._now_unix_s, self._now = now_unix_s, now
         self.blockers: dict[int, tuple[Blocker, ...]] = {}
+        self.retry_slack: dict[tuple[int, ...], Shape] = {}  # by the nodes of a failed trial
         self.trial_count = 0
-        self._deleting = Counter(deleting)
-        self._budgets: dict[tuple[str, str], float] = {}  # by pool and reason
+        self._budgets: dict[tuple[str, str, int], float] = {}
         self._eligible: dict[int, bool] = {}
         self._pods: dict[int, list[int]] = {node: [] for node in candidates}
         for pod in pods_to_move(state, candidates):
             self._pods[state.pod_node.item(pod)].append(pod)
 
-    def find_command(self, unlikely: Container[int], max_trials: float, *, tries_all: bool) -> Command | None:
+    def find_command(self, last: InFlight, max_trials: float, *, tries_all: bool) -> Command | None:
         """Return the first command that works: delete empty nodes, else consolidate several, else a single one.
 
-        The *unlikely* nodes are tried last. If it *tries_all*, those that the precheck rules out follow.
+        Karpenter looks again while the *last* command still uses up the budget. The nodes that it nominated are no
+        candidates for 20 s, which also covers the look after that (StartCommand in disruption/queue.go). If it
+        *tries_all*, the nodes that ``may_fit`` rules out follow.
         """
-        if command := self.delete_empty() or self._merge():
-            return command
-        nodes = [node for node in self._single_order if node not in self.blockers]
-        nodes.sort(key=lambda node: node in unlikely)
-        for node in chain((node for node in nodes if self.may_fit([node])), nodes if tries_all else ()):
-            if self.trial_count >= max_trials or (command := self.try_single(node)):
-                break
-        return command
+        likely = cache(lambda node: node not in self.blockers and self.may_fit([node]))
+        for busy in dict.fromkeys((last, InFlight(last.nominated), NOTHING_IN_FLIGHT)):
+            singles = filter(likely, self._single_order)
+            if command := self.delete_empty(busy) or self._merge(busy) or self._try_each(singles, busy, max_trials):
+                return command
+        return self._try_each(self._single_order, NOTHING_IN_FLIGHT, max_trials) if tries_all else None
 
-    def delete_empty(self) -> Command | None:
+    def _try_each(self, nodes: Iterable[int], busy: InFlight, max_trials: float) -> Command | None:
+        for node in nodes:
+            if self.trial_count >= max_trials:
+                break
+            if self._take_within_budgets([node], UNDERUTILIZED, busy) and (command := self.try_single(node)):
+                return command
+        return None
+
+    def delete_empty(self, busy: InFlight = NOTHING_IN_FLIGHT) -> Command | None:
         """Return the command that deletes as many empty nodes as the budgets allow, if any."""
-        empty = self._take_within_budgets([node for node, pods in self._pods.items() if not pods], EMPTY)
+        empty = self._take_within_budgets([node for node, pods in self._pods.items() if not pods], EMPTY, busy)
         return Command(tuple(empty)) if empty else None
 
     @property
@@ -145,12 +166,16 @@ class Consolidator:
         if isinstance(outcome, Command):
             return outcome
         self.blockers[node] = (Blocker(outcome),)
+        self._note_failure([node])
         return None
+
+    def _note_failure(self, nodes: list[int]) -> None:
+        self.retry_slack[tuple(nodes)] = self._precheck.measure_slack(nodes, 1 - RETRY_SHARE)
 
     def is_eligible(self, node: int) -> bool:
         """Return True if no setting, annotation or PDB keeps *node*. Otherwise note its blockers."""
         if node not in self._eligible:
-            blockers = (*self._find_pool_blockers(node), *find_eviction_blockers(self._state, node))
+            blockers = (*self._find_pool_blockers(node), *find_eviction_blockers(self._state, node, self._now))
             if blockers:
                 self.blockers[node] = blockers
             self._eligible[node] = not blockers
@@ -170,20 +195,20 @@ class Consolidator:
         elif settings.consolidation_policy == "Balanced" and not is_empty:
             yield Blocker(KeepCause.UNKNOWN_SETTINGS, setting="score under the policy Balanced")
 
-    def _get_budget(self, pool: NodePool, reason: str) -> float:
-        if (pool.name, reason) not in self._budgets:
-            self._budgets[pool.name, reason] = remaining_disruptions(
-                self._state, pool, reason, self._now_unix_s, self._deleting[pool.name]
-            )
-        return self._budgets[pool.name, reason]
+    def _get_budget(self, pool: NodePool, reason: str, deleting: int = 0) -> float:
+        if (key := (pool.name, reason, deleting)) not in self._budgets:
+            self._budgets[key] = remaining_disruptions(self._state, pool, reason, self._now_unix_s, deleting)
+        return self._budgets[key]
 
-    def _take_within_budgets(self, nodes: Sequence[int], reason: str) -> list[int]:
+    def _take_within_budgets(self, nodes: Sequence[int], reason: str, busy: InFlight) -> list[int]:
         """Return the first eligible *nodes* of each pool that may be disrupted at the same time."""
         taken, counts = [], Counter[str]()
         for node in nodes:
             pool = self._candidates[node]
-            is_used_up = 0 < self._get_budget(pool, reason) <= counts[pool.name]
-            if not is_used_up and self.is_eligible(node):
+            is_used_up = counts[pool.name] >= self._get_budget(pool, reason, busy.deleting.count(pool.name))
+            if node in busy.nominated or (is_used_up and self._get_budget(pool, reason)):
+                continue
+            if self.is_eligible(node):  # It notes a budget of 0 as a blocker.
                 taken.append(node)
                 counts[pool.name] += 1
         return taken
@@ -210,22 +235,33 @@ class Consolidator:
         return RemovalPrecheck(self._state)
 
     def may_fit(self, nodes: list[int]) -> bool:
-        """Return True if the pods of *nodes* fit on the others and one cheaper node, by their requests alone."""
+        """Return True if the pods of *nodes* fit on the others and one cheaper node, by their requests alone.
+
+        After a failed trial, the others must also have gained capacity.
+        """
+        if (needed := self.retry_slack.get(tuple(nodes))) and all(map(le, self._precheck.measure_slack(nodes), needed)):
+            return False
         shapes = self._prices.find_cheaper_shapes([self._state.nodes[node] for node in nodes])
         return self._precheck.may_fit(nodes, shapes)
 
-    def _merge(self) -> Command | None:
+    def _merge(self, busy: InFlight) -> Command | None:
         """Find by bisection how many of the cheapest candidates to disrupt can go together, if at least two."""
-        nodes = self._take_within_budgets(self._by_cost, UNDERUTILIZED)[:MAX_MERGED_NODES]
+        nodes = self._take_within_budgets(self._by_cost, UNDERUTILIZED, busy)[:MAX_MERGED_NODES]
         low, high, best = 2, len(nodes), None
         while low <= high:
             middle = (low + high) // 2
-            outcome = self._simulate(nodes[:middle]) if self.may_fit(nodes[:middle]) else KeepCause.NO_FIT
-            if isinstance(outcome, Command) and not self._relaunches_a_node(outcome):
-                low, best = middle + 1, outcome
+            if command := self.may_fit(nodes[:middle]) and self._try_several(nodes[:middle]):
+                low, best = middle + 1, command
             else:
                 high = middle - 1
         return best
+
+    def _try_several(self, nodes: list[int]) -> Command | None:
+        outcome = self._simulate(nodes)
+        if isinstance(outcome, Command) and not self._relaunches_a_node(outcome):
+            return outcome
+        self._note_failure(nodes)
+        return None
 
     def _relaunches_a_node(self, command: Command) -> bool:
         """Return True if an old node would do as the replacement, at no higher price (filterOutSameInstanceType)."""

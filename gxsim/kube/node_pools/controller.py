@@ -34,7 +34,7 @@ MAX_LAUNCHES_PER_POD = 5
 # that are ready within JOIN_WINDOW_S. That is short beside the 10 s per node over which a zone's evictions are spread.
 MAX_EXACT_JOINS, JOIN_WINDOW_S = 10, 60.0
 # Assumed. Nodes register one after another, so the scheduler fills the first and may leave the last for consolidation.
-# Only a replay removes nodes, so other runs save the extra joins.
+# Only a replay does so; other runs save the extra joins.
 STAGGER_S = 0.2
 # Mismatches between a pod and a pool that no other pod can resolve.
 STATIC_CONSTRAINTS = frozenset({Constraint.TAINT, *NODE_AFFINITY_CONSTRAINTS})

@@ -15,9 +15,9 @@ from gxsim.kube.controllers.common.informer import TOLERANCE_S
 from gxsim.kube.controllers.disruption.eviction import Eviction
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.node_pools import group_scale_down
-from gxsim.kube.node_pools.candidates import PriceList, RemovalPrecheck, find_usable_nodes, instance_type
+from gxsim.kube.node_pools.candidates import PriceList, RemovalPrecheck, Shape, find_usable_nodes, instance_type
 from gxsim.kube.node_pools.capacity import pool_members
-from gxsim.kube.node_pools.consolidation import Command, Consolidator
+from gxsim.kube.node_pools.consolidation import NOTHING_IN_FLIGHT, Command, Consolidator, InFlight
 from gxsim.kube.node_pools.disruption import (
     FAILED_TRIAL,
     Action,
@@ -38,6 +38,7 @@ from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Scaler
 POLLING_S, VALIDATION_S = 10.0, 15.0  # pollingPeriod and commandValidationDelay in karpenter pkg/controllers/disruption
 # The work of consolidation in the units of WorkBudget, fitted to its CPU time on a production-shaped cluster.
 LOOK_WORK, TRIAL_WORK, EVICTION_WORK = 10, 40, 12
+RETRY_ALL_S = 3600.0  # assumed: this long after a change, all failed trials are repeated
 ADVANCE_SHARE = 0.2  # of the work of a period, which is available from its start
 # These four apply to cluster-autoscaler.
 IDLE_S = 300.0  # assumed: after a look that finds nothing, changes are collected for this long
@@ -70,10 +71,10 @@ class Consolidation:
     work: int = 0
     commands: list[tuple[tuple[int, ...], int]] = field(default_factory=list)  # nodes, and the next free row then
     last_command_s: float = 0.0
-    nominated: frozenset[int] = frozenset()  # by the last command
-    deleting: tuple[str, ...] = ()  # the pool of each node of the last command
+    in_flight: InFlight = NOTHING_IN_FLIGHT
     blockers: dict[int, tuple[Blocker, ...]] = field(default_factory=dict)  # found since the last change
-    failed: set[int] = field(default_factory=set)  # in a trial since a node last joined
+    retry_slack: dict[tuple[int, ...], Shape] = field(default_factory=dict)  # see Consolidator
+    retry_s: float = math.inf  # when that is forgotten
     layouts: set[Hashable] = field(default_factory=set)  # of the cluster before each command, while settling
     relaunched: set[int] = field(default_factory=set)  # new nodes that only restored such a layout
 
@@ -126,8 +127,8 @@ class NodeRemover:
                 is_relevant |= amounts < before
         if is_relevant:
             self._karpenter.blockers.clear()
+            self._karpenter.retry_s = min(self._karpenter.retry_s, now + RETRY_ALL_S)
         if has_joined:
-            self._karpenter.failed.clear()
             activity.look_s = now + VALIDATION_S  # Pending pods are bound first.
         elif is_relevant:
             activity.look_s = min(activity.look_s, max(now + VALIDATION_S, activity.idle_until_s))
@@ -230,55 +231,40 @@ class NodeRemover:
         return candidates
 
     def _consolidate(self, state: ClusterState, pools: Sequence[NodePool], now: float) -> None:
-        """Begin Karpenter's next command.
-
-        Karpenter looks again while the last command still uses up the budget. The nodes that it nominated are no
-        candidates for 20 s, which also covers the look after that (StartCommand in disruption/queue.go).
-        """
+        """Begin Karpenter's next command."""
         record, candidates = self._karpenter, self._find_candidates(state, pools, now)
-        others = {node: pool for node, pool in candidates.items() if node not in record.nominated}
-        command = self._find_command(state, others, now, record.deleting) if record.deleting else None
-        if command is None and len(others) < len(candidates):
-            command = self._find_command(state, others, now)
-        command = command or self._find_command(state, candidates, now, is_last=True)
-        record.nominated, record.deleting = frozenset(), ()
+        if record.retry_s <= now + TOLERANCE_S:
+            record.retry_slack, record.retry_s = {}, math.inf
+        self._wake_at(record.retry_s)
+        command, record.in_flight = self._find_command(state, candidates, now), NOTHING_IN_FLIGHT
         if command:
             if self._setup.is_settling:
                 record.layouts.add(_summarise_layout(state))
             record.commands.append((command.nodes, len(state.nodes)))
-            record.last_command_s, record.nominated = now, command.nominated | {len(state.nodes)}
-            record.deleting = tuple(candidates[node].name for node in command.nodes)
+            deleting = tuple(candidates[node].name for node in command.nodes)
+            record.last_command_s, record.in_flight = now, InFlight(command.nominated | {len(state.nodes)}, deleting)
             record.work += EVICTION_WORK * len(pods_to_move(state, command.nodes))
             self._begin(state, command, now)
 
-    def _find_command(
-        self,
-        state: ClusterState,
-        candidates: dict[int, NodePool],
-        now: float,
-        deleting: Sequence[str] = (),
-        *,
-        is_last: bool = False,
-    ) -> Command | None:
+    def _find_command(self, state: ClusterState, candidates: dict[int, NodePool], now: float) -> Command | None:
         """Let Karpenter look at *candidates*. While its work is used up, it only deletes empty nodes."""
         activity, record, setup = self._activity, self._karpenter, self._setup
-        now_unix_s = state.cluster.taken_unix_s if setup.is_settling else self._start_unix_s + now
-        look = Consolidator(state, candidates, self._profile, self._prices, now_unix_s, deleting)
+        times_s = (state.cluster.taken_unix_s, math.inf) if setup.is_settling else (self._start_unix_s + now, now)
+        look = Consolidator(state, candidates, self._profile, self._prices, *times_s)
+        look.retry_slack = record.retry_slack
         look.blockers |= {node: kept for node, kept in record.blockers.items() if node in candidates}
         work_left = setup.work * (1.0 if setup.is_settling else ADVANCE_SHARE + now / setup.period_s) - record.work
         if work_left <= 0:
-            activity.was_throttled, activity.look_s = True, math.inf if setup.is_settling else now + IDLE_S
+            activity.was_throttled, activity.look_s = True, now + IDLE_S
             return look.delete_empty()
         max_trials = work_left / TRIAL_WORK if setup.is_settling else math.inf
-        command = look.find_command(record.failed, max_trials, tries_all=is_last and setup.is_settling)
+        command = look.find_command(record.in_flight, max_trials, tries_all=setup.is_settling)
         activity.idle_until_s = now
         record.work += LOOK_WORK + TRIAL_WORK * look.trial_count
         for node, blockers in look.blockers.items():
             if blockers[0].cause in FAILED_TRIAL:
                 record.blockers[node] = blockers
-                record.failed.add(node)
-            if not deleting:
-                self._note_blockers(NodeDecision(node=node, pool=candidates[node], blockers=blockers), now)
+            self._note_blockers(NodeDecision(node=node, pool=candidates[node], blockers=blockers), now)
         return command
 
     def _scale_down_groups(

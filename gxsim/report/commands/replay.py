@@ -6,7 +6,9 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.run.replay import Replay
 from gxsim.loader.nodes.prices import format_money
+from gxsim.model.base.input_limits import LIMIT_FACTOR, OPTION
 from gxsim.model.base.notes import ABOUT_SERVICES
+from gxsim.model.k8s.node_pool import Scaler
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.common.document import tables_document
@@ -94,6 +96,8 @@ def _describe_unknowns(result: Replay) -> Iterator[str]:
         yield f"Pool {listed(pools, 2)} may remove more nodes: a setting or a price is unknown."
     if result.is_throttled:
         yield "The autoscaler is too busy to simulate in full. Real cost and evictions may differ."
+        if any(pool.scaler is Scaler.KARPENTER for pool in result.case.cluster.node_pools):
+            yield f"Replay a shorter period, or set {OPTION}={10 * LIMIT_FACTOR} to allow ten times the work."
     if faults := result.missed_faults:
         subject = f"{plural(len(faults), 'Fault', 'Faults')} {listed(faults, 2)}"
         yield f"{subject} hit no node. Autoscalers remove nodes in a replay, so select them by label or with mode: one."

@@ -6,7 +6,7 @@ from gxsim.kube.node_pools.scale_up import plan_scale_up
 from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.report.common.cost import SPOT_ON_DEMAND
 from tests.support.answers import screen
-from tests.support.builders import write_list
+from tests.support.builders import live, owner_reference, pod, write_list
 from tests.support.node_pools import SPOT, app, karpenter_node, node_pool, requirement
 from tests.support.replays import ON_DEMAND
 
@@ -26,6 +26,12 @@ def test_a_price_in_another_currency_is_not_compared(tmp_path):
         result = gxsim.whatif(write_list(tmp_path / f"{currency}.json", [node, pool, *app("web", ["n1"], "1")]))
         actions += result.scale_down.columns["action"]
     assert actions == ["replace", "unknown"]
+
+
+def test_evicted_pods_of_an_unsimulated_owner_still_need_a_node(tmp_path):
+    pods = [live(pod(name, name, owner=owner_reference("Custom", "jobs"), cpu="1500m")) for name in "abcd"]
+    objects = [*map(karpenter_node, "abcd"), node_pool("general", ON_DEMAND), *pods]
+    assert gxsim.whatif(write_list(tmp_path / "in.json", objects)).cost.columns["nodes"][-1] == 2
 
 
 def test_whatif_says_that_spot_nodes_are_priced_on_demand(tmp_path):

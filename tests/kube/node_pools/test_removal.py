@@ -3,10 +3,20 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.core import runner
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.run.replay import replay
-from gxsim.kube.node_pools import removal
-from gxsim.kube.node_pools.removal import MAX_DRAIN_S, MIN_BACK_OFF_S, MIN_PAUSE_S, WORK_ALLOWANCE_S, NodeRemover
+from gxsim.kube.node_pools.removal import (
+    ADVANCE_SHARE,
+    MAX_DRAIN_S,
+    MIN_BACK_OFF_S,
+    MIN_PAUSE_S,
+    RETRY_ALL_S,
+    TRIAL_WORK,
+    Consolidation,
+    NodeRemover,
+    RemovalSetup,
+)
 from gxsim.kube.scheduler import DEFAULT_PROFILE
 from gxsim.kube.state.node_pools import PoolActivity, ScaleDownActivity
 from tests.support.node_pools import app, autoscaler_status, eks_node, karpenter_node, node_pool
@@ -41,7 +51,7 @@ class Autoscaler:
         scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"horizon": "1s"}}
         self.state, self.evictions = gxsim.simulate([snapshot, scenario]).state, StuckEvictions()
         self.activity = self.state.records.get_or_create(ScaleDownActivity)
-        self.remover = NodeRemover(self.state, DEFAULT_PROFILE, self.evictions)
+        self.remover = NodeRemover(self.state, DEFAULT_PROFILE, self.evictions, RemovalSetup(1000, 1000.0))
         self.remover.reconcile(self.state, 0.0)
 
     def look(self, now):
@@ -106,9 +116,9 @@ def test_karpenter_does_not_pause_after_a_drain_that_led_to_a_new_node(tmp_path)
 
 def test_karpenter_waits_once_its_work_is_used_up(tmp_path):
     autoscaler = Autoscaler(tmp_path, is_karpenter=True)
-    autoscaler.activity.work_until_s = WORK_ALLOWANCE_S + 500
+    autoscaler.state.records.get_or_create(Consolidation).work = 1000 * ADVANCE_SHARE + 499
     assert not autoscaler.look(START_S)
-    assert (autoscaler.activity.was_throttled, autoscaler.remover.due(autoscaler.state, START_S)) == (True, 500)
+    assert autoscaler.activity.was_throttled
     assert autoscaler.look(500)
 
 
@@ -116,8 +126,18 @@ def test_karpenter_waits_once_its_work_is_used_up(tmp_path):
 def test_a_replay_whose_drains_were_delayed_is_unknown(tmp_path, monkeypatch):
     paths = write_input(tmp_path, karpenter_cluster(), square_wave(high=4.0))
     assert replay(paths).verdict is Verdict.OK
-    monkeypatch.setattr(removal, "LOOK_WORK_S", 2 * WORK_ALLOWANCE_S)
+    monkeypatch.setattr(runner, "CONSOLIDATION_WORK", 1)
     assert replay(paths).verdict is Verdict.UNKNOWN
+
+
+def test_karpenter_repeats_a_failed_trial_only_after_a_while(tmp_path):
+    autoscaler = Autoscaler(tmp_path, is_pinned=True, is_karpenter=True)
+    record, trials = autoscaler.state.records.get_or_create(Consolidation), []
+    for now in (START_S, 2 * START_S, RETRY_ALL_S):
+        record.work, record.blockers = 0, {}  # as after a change that frees no capacity
+        assert not autoscaler.look(now)
+        trials.append(record.work // TRIAL_WORK)
+    assert trials == [2, 0, 2]
 
 
 def test_stuck_drain_is_given_up_without_a_pause(tmp_path):

@@ -8,10 +8,10 @@ from datetime import datetime
 
 import pytest
 
+from gxsim.analysis.placement.scale_down import predict_scale_down
 from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
 from gxsim.kube.node_pools.disruption import KeepCause
 from gxsim.kube.node_pools.group_scale_down import DAEMON_SET_POD, SAFE_TO_EVICT, SCALE_DOWN_DISABLED
-from gxsim.kube.node_pools.scale_down import plan_scale_down
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.node_pool import NodeBudget
 from tests.support.builders import CREATED, daemon_set, deployment, node, owner_reference, pdb, pod, running, workload
@@ -21,7 +21,7 @@ from tests.support.fake_cloud import (
     instance_type,
     karpenter_node,
     karpenter_pool,
-    load_state,
+    load_placed,
     node_group,
 )
 
@@ -38,13 +38,13 @@ def app(key="app", on=("a",), annotations=None, kind="Deployment", **options):
     return running(manifest, on)
 
 
-def outcomes(state):
+def outcomes(placed):
     """Return the causes that keep each autoscaled node, or else its action with the type that replaces it."""
     result = {}
-    for decision in (decision for decision in plan_scale_down(state) if decision.pool):
+    for decision in (decision for decision in predict_scale_down(placed).decisions if decision.pool):
         replacement = f" by {decision.replacement.node.labels[TYPE]}" if decision.replacement else ""
         causes = {blocker.cause for blocker in decision.blockers}
-        result[state.nodes[decision.node].name] = causes or f"{decision.action}{replacement}"
+        result[placed.state.nodes[decision.node].name] = causes or f"{decision.action}{replacement}"
     return result
 
 
@@ -81,8 +81,8 @@ def test_eligibility(tmp_path, name):
     """TestFilterOutUnremovable, where a node that "stays" remains a candidate for removal"""
     options, objects, flags, cause = ELIGIBILITY[name]
     objects = [SPARE, group_node("a", "group", **options), *objects]
-    state = load_state(tmp_path, objects, node_group("group", 1000, 1000, **flags))
-    assert outcomes(state) == {"a": {cause} if cause else "remove"}
+    placed = load_placed(tmp_path, objects, node_group("group", 1000, 1000, **flags))
+    assert outcomes(placed) == {"a": {cause} if cause else "remove"}
 
 
 def bare(key="bare", owner=None, **annotations):
@@ -143,8 +143,8 @@ def test_pods_to_move(tmp_path, name):
     """TestGetPodsToMove"""
     objects, minutes, cause = DRAINS[name]
     objects = [SPARE, group_node("a", "group"), *objects]
-    state = load_state(tmp_path, objects, node_group("group", 1000, 1000), taken_unix_s=CREATED_UNIX_S + 60 * minutes)
-    assert outcomes(state) == {"a": {cause} if cause else "remove"}
+    placed = load_placed(tmp_path, objects, node_group("group", 1000, 1000), taken_unix_s=CREATED_UNIX_S + 60 * minutes)
+    assert outcomes(placed) == {"a": {cause} if cause else "remove"}
 
 
 # ---- Karpenter
@@ -213,29 +213,29 @@ def test_delete(tmp_path, name):
     objects, minutes, disruption, *expected = DELETIONS[name]
     objects = [karpenter_node("a", "cheap"), karpenter_node("b", "cheap"), *PAIR, *objects]
     pool = karpenter_pool(types=[CHEAP, DEAR], disruption=disruption)
-    state = load_state(tmp_path, objects, pool, taken_unix_s=CREATED_UNIX_S + 60 * minutes)
-    assert outcomes(state) == dict(zip("ab", expected, strict=True))
+    placed = load_placed(tmp_path, objects, pool, taken_unix_s=CREATED_UNIX_S + 60 * minutes)
+    assert outcomes(placed) == dict(zip("ab", expected, strict=True))
 
 
 def test_an_annotated_node_stays(tmp_path):
     """Delete: can delete nodes, considers karpenter.sh/do-not-disrupt set to true on nodes"""
     nodes = [karpenter_node("a", "cheap"), karpenter_node("b", "cheap", metadata={"annotations": PROTECTED})]
-    state = load_state(tmp_path, [*nodes, *PAIR, *app(on=("b",))], karpenter_pool(types=[CHEAP]))
-    assert outcomes(state) == {"a": "remove", "b": {KeepCause.NODE_ANNOTATION}}
+    placed = load_placed(tmp_path, [*nodes, *PAIR, *app(on=("b",))], karpenter_pool(types=[CHEAP]))
+    assert outcomes(placed) == {"a": "remove", "b": {KeepCause.NODE_ANNOTATION}}
 
 
 def test_pods_may_move_to_an_unmanaged_node(tmp_path):
     """Delete: can delete nodes, when non-Karpenter capacity can fit pods"""
-    state = load_state(tmp_path, [karpenter_node("a", "cheap"), SPARE, *PAIR], karpenter_pool(types=[CHEAP]))
-    assert outcomes(state) == {"a": "remove"}
+    placed = load_placed(tmp_path, [karpenter_node("a", "cheap"), SPARE, *PAIR], karpenter_pool(types=[CHEAP]))
+    assert outcomes(placed) == {"a": "remove"}
 
 
 def test_no_pod_is_left_pending(tmp_path):
     """Delete: won't delete nodes if it would make a non-pending pod go pending"""
     nodes = [karpenter_node(name, "cheap", labels={"only": name}) for name in "ab"]
     pods = [obj for name in "ab" for obj in app(name, (name,), pod_spec={"nodeSelector": {"only": name}})]
-    state = load_state(tmp_path, [*nodes, *pods], karpenter_pool(types=[CHEAP]))
-    assert outcomes(state) == {"a": {KeepCause.NO_FIT}, "b": {KeepCause.NO_FIT}}
+    placed = load_placed(tmp_path, [*nodes, *pods], karpenter_pool(types=[CHEAP]))
+    assert outcomes(placed) == {"a": {KeepCause.NO_FIT}, "b": {KeepCause.NO_FIT}}
 
 
 SPOT = {"capacity_types": ("spot",)}
@@ -263,22 +263,22 @@ def test_replace(tmp_path, name):
     """Consolidation, Replace"""
     capacity_type, objects, fields, expected = REPLACEMENTS[name]
     objects = [karpenter_node("a", "dear", capacity_type=capacity_type), *objects]
-    assert outcomes(load_state(tmp_path, objects, karpenter_pool(types=[CHEAP, DEAR], **fields))) == {"a": expected}
+    assert outcomes(load_placed(tmp_path, objects, karpenter_pool(types=[CHEAP, DEAR], **fields))) == {"a": expected}
 
 
 def test_spot_to_spot_is_unknown_without_spot_prices(tmp_path):
     """Replace: can replace node, if the candidate is spot node. Karpenter knows the prices, and replaces it."""
     offered = [DEAR, *(instance_type(f"cheap-{number}", price=0.1) for number in range(20))]
     pool = karpenter_pool(types=offered, gates=["SpotToSpotConsolidation"], **SPOT)
-    state = load_state(tmp_path, [karpenter_node("a", "dear", capacity_type="spot"), *app()], pool)
-    assert outcomes(state) == {"a": {KeepCause.UNKNOWN_PRICE}}
+    placed = load_placed(tmp_path, [karpenter_node("a", "dear", capacity_type="spot"), *app()], pool)
+    assert outcomes(placed) == {"a": {KeepCause.UNKNOWN_PRICE}}
 
 
 def test_two_cheaper_nodes_are_no_replacement(tmp_path):
     """This has no original. Karpenter launches at most one node for a consolidation."""
     closed = karpenter_pool("closed", [DEAR], taints=(Taint("no", "", "NoSchedule"),))
     objects = [karpenter_node("a", "dear", cpu="8"), *app(on=("a", "a"), cpu="3")]
-    assert outcomes(load_state(tmp_path, objects, karpenter_pool(types=[CHEAP]), closed)) == {"a": {KeepCause.NO_FIT}}
+    assert outcomes(load_placed(tmp_path, objects, karpenter_pool(types=[CHEAP]), closed)) == {"a": {KeepCause.NO_FIT}}
 
 
 def test_a_dearer_node_is_no_replacement(tmp_path):
@@ -287,8 +287,8 @@ def test_a_dearer_node_is_no_replacement(tmp_path):
         "closed", [instance_type("current", price=0.5)], taints=(Taint("no", "", "NoSchedule"),)
     )
     pool = karpenter_pool(types=[instance_type("other", price=0.6)])
-    state = load_state(tmp_path, [karpenter_node("a", "current"), *app()], pool, unavailable)
-    assert outcomes(state) == {"a": LAST_NODE}
+    placed = load_placed(tmp_path, [karpenter_node("a", "current"), *app()], pool, unavailable)
+    assert outcomes(placed) == {"a": LAST_NODE}
 
 
 @pytest.mark.parametrize(
@@ -299,12 +299,12 @@ def test_a_dearer_node_is_no_replacement(tmp_path):
 def test_several_nodes_become_one(tmp_path, machine, expected):
     """Consolidation, Multi-NodeClaim"""
     objects = [*(karpenter_node(name, machine) for name in "abc"), *app(on="abc")]
-    assert [*outcomes(load_state(tmp_path, objects, karpenter_pool(types=[CHEAP, DEAR]))).values()] == expected
+    assert [*outcomes(load_placed(tmp_path, objects, karpenter_pool(types=[CHEAP, DEAR]))).values()] == expected
 
 
 @pytest.mark.parametrize(("nodes", "expected"), [("100%", "remove"), ("0%", {KeepCause.NODE_BUDGET})])
 def test_budgets_for_empty_nodes(tmp_path, nodes, expected):
     """Budgets: should allow all empty nodes to be disrupted; should allow no empty nodes to be disrupted"""
     pool = karpenter_pool(disruption={"budgets": (NodeBudget(nodes=nodes),)})
-    state = load_state(tmp_path, [karpenter_node(name) for name in "abc"], pool)
-    assert [*outcomes(state).values()] == 3 * [expected]
+    placed = load_placed(tmp_path, [karpenter_node(name) for name in "abc"], pool)
+    assert [*outcomes(placed).values()] == 3 * [expected]
