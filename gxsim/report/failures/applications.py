@@ -164,15 +164,17 @@ def status_cell(assessment: Assessment, application: Application) -> Cell:
         target = next(filter(None, map(find_target, assessment.kinds)), None)
     if target is None:
         return Cell("none", "quiet")
-    if assessment.gaps or any(map(assessment.is_targeted, assessment.incomplete_kinds)):
+    if any(map(assessment.is_targeted, assessment.incomplete_kinds)):
         return Cell(str(Status.UNDECIDED), "warn")
+    if assessment.gaps:
+        return Cell("no miss found", "quiet")
     return Cell(f"met: {duration(target.limit_s)}", "good")
 
 
 def unharmed_cell(assessment: Assessment, kind: Disruption | None) -> Cell:
     """Show that failures of a *kind* do no known harm, or that not all of them were evaluated."""
     is_complete = kind in assessment.kinds and kind not in assessment.incomplete_kinds
-    return Cell("none found", "good") if is_complete and not assessment.gaps else Cell("unknown", "quiet")
+    return Cell("none found", "good") if is_complete else Cell("unknown", "quiet")
 
 
 def _describe_limit(judgement: Judgement) -> str:

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from gxsim.analysis.outage.impact import Effect
 from gxsim.analysis.outage.outages import API
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED
 from gxsim.analysis.remediation.plan import Advice, Plan, Step
@@ -132,6 +133,8 @@ def _list_findings(
     groups = defaultdict[Finding, dict[str, None]](dict)
     for item in judgements:
         cause = brief_text(item.impact.reason) or describe_cause(item)
+        if item.impact.dependency and item.impact.effect is Effect.AT_RISK and item.impact.reason:
+            cause = f"{describe_cause(item)}: {cause}"
         if item.exception:
             cause += f" (accepted: {item.exception.reason})"
         finding = Finding(name_component(assessment, item) or item.application.name, describe_harm(item), cause)

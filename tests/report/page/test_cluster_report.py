@@ -11,6 +11,7 @@ from gxsim.analysis.survive.written_plan import write_plan
 from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.assessment import JudgedFailure
 from gxsim.cli import app as cli
+from gxsim.model.base.notes import UNKNOWN, Gap, GapReason, Note
 from gxsim.model.k8s.snapshot_header import FIELD
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.answer import Fix
@@ -77,6 +78,13 @@ def test_no_application_is_green_if_a_failure_was_not_evaluated(survival):
     failures = (*survival.assessment.failures, JudgedFailure("d", Disruption.NODE, (), is_incomplete=True))
     _, web = application_rows(replace(survival, assessment=replace(survival.assessment, failures=failures)), None)
     assert (web.outcomes[0].text, web.target.text) == ("unknown", "undecided")
+
+
+def test_nothing_is_green_if_the_answer_rests_on_a_gap(survival, written):
+    note = Note(category=UNKNOWN, subject="pods", reason="not rendered", gap=Gap(GapReason.UNRENDERED))
+    with_gap = replace(survival, beginning=survival.beginning.with_notes([note]))
+    pages = [survive_files(result, written)["report.html"] for result in (survival, with_gap)]
+    assert ['class="pill good"' in page for page in pages] == [True, False]
 
 
 def test_the_page_has_the_plan_and_no_local_folder(survival, written, cluster):
