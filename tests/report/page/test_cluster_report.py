@@ -81,7 +81,7 @@ def test_no_application_is_green_if_a_failure_was_not_evaluated(survival):
 
 
 def test_nothing_is_green_if_the_answer_rests_on_a_gap(survival, written):
-    note = Note(category=UNKNOWN, subject="pods", reason="not rendered", gap=Gap(GapReason.UNRENDERED))
+    note = Note(category=UNKNOWN, subject="pods", reason="not rendered", gap=Gap((), GapReason.UNRENDERED))
     with_gap = replace(survival, beginning=survival.beginning.with_notes([note]))
     pages = [survive_files(result, written)["report.html"] for result in (survival, with_gap)]
     assert ['class="pill good"' in page for page in pages] == [True, False]
@@ -96,8 +96,8 @@ def test_the_page_has_the_plan_and_no_local_folder(survival, written, cluster):
 
 
 def test_the_heading_has_the_context_and_time_of_the_snapshot(tmp_path):
-    header = {"time": "2025-03-04T05:06:07Z", "context": HOSTILE}
-    snapshot = {"apiVersion": "v1", "kind": "List", FIELD: header, "items": [*NODES, *app("web", 3)]}
+    header = {"time": "2025-03-04T05:06:07Z", "context": HOSTILE, "kinds": ["Node", "Deployment", "Service"]}
+    snapshot = {"apiVersion": "v1", "kind": "List", "metadata": {FIELD: header}, "items": [*NODES, *app("web", 3)]}
     (tmp_path / "c.json").write_text(json.dumps(snapshot))
     page = survive_files(gxsim.survive(tmp_path / "c.json", sizes=1, score=False, advise=False))["report.html"]
     assert "snapshot of 2025-03-04 05:06 UTC" in page
