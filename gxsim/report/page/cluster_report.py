@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import PurePath
 from typing import Any, NamedTuple
@@ -75,6 +75,9 @@ def render_report(
     nodes = collect_contents(classifier.state).nodes
     by_node = [_measure_fullness(node.name, [node], node.condition) for node in nodes]
     has_real_nodes = not has_assumed_nodes(answer.beginning)
+    for path in assessment.judge.suite.names:  # a page that is forwarded names no local folder
+        if PurePath(path).is_absolute():
+            answer = replace(answer, facts=[fact.replace(path, PurePath(path).name) for fact in answer.facts])
     return render_page(
         template,
         name=_name_cluster(classifier.case),
@@ -102,8 +105,10 @@ def share_rows(tables: int) -> int:
 
 
 def _name_cluster(case: Case) -> str:
-    """Return the kubectl context of the snapshot, or else the names of the inputs without their folders."""
+    """Return the kubectl context of the snapshot, or else the name of the Scenario or of the input files."""
     names = [PurePath(path).name for path in case.paths if PurePath(path).name.strip(".-")]
+    if case.document:
+        names = [case.scenario.name]
     return _find_header(case).context or listed(names or ["Cluster"], 2)
 
 

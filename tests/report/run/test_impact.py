@@ -162,7 +162,13 @@ def test_a_drain_finishes_or_is_blocked(tmp_path, min_available, verdict):
 def test_data_in_an_empty_dir_is_not_called_safe(tmp_path):
     mounts = {"volumeMounts": [{"name": "data", "mountPath": "/var/lib/grafana"}]}
     pod = pod_spec("b", container=mounts, volumes=[{"name": "data", "emptyDir": {}}])
-    on_host = pod_spec("b", container=mounts, volumes=[{"name": "data", "hostPath": {"path": "/data"}}])
+    on_b = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["b"]}]}
+    prefers_b = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": on_b}]}
+    on_host = pod_spec(
+        affinity={"nodeAffinity": prefers_b},
+        container=mounts,
+        volumes=[{"name": "data", "hostPath": {"path": "/data"}}],
+    )
     result = run_of(tmp_path, workload("Deployment", "grafana", pod), workload("Deployment", "wiki", on_host))
     assert {Effect.STARTS_EMPTY, Effect.LEAVES_FILES} <= {impact.effect for impact in result.impacts}
     assert tile_values(result)["Data loss"] == ("1 workload", "warn")  # a hostPath keeps its data
