@@ -12,24 +12,24 @@ spec:
     - {labels: {app: postgres}, ready: 40s}
 
   failureDomains:
-    - {name: rack-1, nodes: [worker-1, worker-2], source: example}
+    - {name: rack-1, nodes: [worker-1, worker-2]}
 
   usage:
-    - {namespace: shop, workload: web, cpu: 200m, memory: 600Mi, source: example}
-    - {namespace: shop, workload: cart, cpu: 100m, memory: 300Mi, source: example}
-    - {namespace: shop, workload: postgres, cpu: 800m, memory: 3Gi, source: example}
+    - {namespace: shop, workload: web, cpu: 200m, memory: 600Mi}
+    - {namespace: shop, workload: cart, cpu: 100m, memory: 300Mi}
+    - {namespace: shop, workload: postgres, cpu: 800m, memory: 3Gi}
 
   growth:
-    - {name: orders, namespace: shop, workload: postgres, level: [20Gi, 20Gi], perDay: [100Mi, 200Mi], source: example}
+    - {name: orders, namespace: shop, workload: postgres, level: [20Gi, 20Gi], perDay: [100Mi, 200Mi]}
 
   populations:
-    - {name: customers, latitude: 50, longitude: 9, rate: 50, source: example}
+    - {name: customers, rate: 50}
 
   paths:
-    - {name: browse, steps: [shop/web, shop/postgres], share: 0.8, source: example}
-    - {name: buy, steps: [shop/web, shop/cart, shop/postgres], share: 0.2, writes: true, source: example}
+    - {name: browse, steps: [shop/web, shop/postgres], share: 0.8}
+    - {name: buy, steps: [shop/web, shop/cart, shop/postgres], share: 0.2, writes: true}
 
   stations:
-    - {step: shop/web, serviceTime: 20ms, servers: 4, source: example}
-    - {step: shop/cart, serviceTime: 10ms, servers: 4, source: example}
-    - {step: shop/postgres, serviceTime: 8ms, servers: 2, source: example}
+    - {step: shop/web, serviceTime: 20ms, servers: 4}
+    - {step: shop/cart, serviceTime: 10ms, servers: 4}
+    - {step: shop/postgres, serviceTime: 8ms, servers: 2}
