@@ -19,6 +19,7 @@ from gxsim.util.units import counted
 WORK_PER_RUN = 30
 PODS_PER_WORK = 8  # copying and evaluating this many unaffected pods costs as much as one Event
 WORK_PER_DISPLACED_POD = 6
+WORK_PER_PENDING_POD = 30  # estimated: its preemption, and its retries until the run ends
 WORK_PER_JOB = 8  # estimated: the Events of a Job and its pod
 
 DEFAULT_WORK = 12_000 * LIMIT_FACTOR  # a few CPU seconds

@@ -92,10 +92,10 @@ class ClusterView:
         """The failure of each node and zone, for ``sweep``."""
         return failures_by_key(self.sweep.start.state)
 
-    def find_fatal_failures(self, vertex: Vertex, *, is_certain: bool = False) -> list[FailureKey]:
-        """List the nodes, then the zones, whose failure takes down *vertex* or, unless *is_certain*, may do so."""
-        impacts = ((key, self.sweep.screen.impact(failure.nodes)) for key, failure in self.failures.items())
-        return [key for key, impact in impacts if vertex in (impact.failed if is_certain else impact.broken)]
+    def find_fatal_failures(self, vertex: Vertex) -> list[FailureKey]:
+        """List the nodes, and then the zones, whose failure takes down *vertex* or puts it at risk in the graph."""
+        screen = self.sweep.screen
+        return [key for key, failure in self.failures.items() if vertex in screen.impact(failure.nodes).broken]
 
     def propose_fix(self, cause: Cause) -> Proposal:
         """Return the fix for *cause* in this cluster."""

@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.core.failures import Failure, FailureKey, FailureKind
 from gxsim.analysis.core.reschedule import nodes_out_of_memory
-from gxsim.analysis.core.work_budget import DEFAULT_WORK, WorkBudget
+from gxsim.analysis.core.work_budget import DEFAULT_WORK, WORK_PER_PENDING_POD, WorkBudget
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.next_pod import FreeSlots
 from gxsim.analysis.review.base.shortfalls import Shortfall
@@ -89,6 +89,12 @@ class ChangeScope:
         pods = self.change.new.state.requested[:, PODS]
         return WorkBudget(DEFAULT_WORK * max(1, pods.sum()) / max(1, pods[self._usable_nodes].sum()))
 
+    def estimate_work(self, key: FailureKey) -> int:
+        """Estimate the work of simulating the failure *key* on both sides."""
+        side = self.change.new
+        pending = len(side.shortage_after(key).pending) if key.kind == ZONE else 0
+        return 2 * (side.sweep.estimate_work(side.failures[key]) + WORK_PER_PENDING_POD * pending)
+
     def _rate(self, failure: Failure, *, is_targeted: bool) -> Suspicion:
         key, nodes = failure.key, failure.nodes
         is_leader = key == (NODE, self.leader)
@@ -129,8 +135,16 @@ class ChangeScope:
                 is_reported = failure.kind == ZONE and new.find_fatal_failures(vertex)[0].kind == NODE
                 yield Suspicion.NEARBY if is_reported else Suspicion.UNDECIDED
                 continue
-            before = old.find_fatal_failures(vertex, is_certain=vertex in impact.failed)
-            yield Suspicion.NEARBY if any(key.kind in (NODE, failure.kind) for key in before) else Suspicion.NEW_OUTAGE
+            was_fatal = self._was_fatal(failure, vertex, is_certain=vertex in impact.failed)
+            yield Suspicion.NEARBY if was_fatal else Suspicion.NEW_OUTAGE
+
+    def _was_fatal(self, failure: Failure, vertex: Vertex, *, is_certain: bool) -> bool:
+        """Return True if a failure no larger than *failure* took down *vertex* or, unless *is_certain*, may have."""
+        old = self.change.restarted
+        comparable = (other for other in old.failures.values() if other.kind in (NODE, failure.kind))
+        likeliest_first = sorted(comparable, key=lambda other: (other.key != failure.key, other.kind == NODE))
+        impacts = (old.sweep.screen.impact(other.nodes) for other in likeliest_first)
+        return any(vertex in (impact.failed if is_certain else impact.broken) for impact in impacts)
 
     def _rate_hidden_harm(self, failure: Failure, hit: set[Key]) -> Iterator[Suspicion]:
         """Rate the harm that neither the graph nor the requests of rescheduled pods would show."""

@@ -70,7 +70,7 @@ def failure_findings(scope: ChangeScope, known: Sequence[Finding], suite: Suite)
     with step(SIMULATE, "failures") as progress:
         for done, (key, rating) in enumerate(ratings.items()):
             progress.advance(done, len(ratings))
-            work = 2 * sweep.estimate_work(change.new.failures[key])
+            work = scope.estimate_work(key)
             is_wanted = budget.can_afford(work) or (bool(suite) and rating >= Suspicion.LONGER_OUTAGE)
             if not (is_wanted or has_error) and rating >= Suspicion.UNDECIDED:
                 has_error = done > 0 and worst_verdict([*known, *control_plane, *comparison.outage_findings()]).is_error
@@ -95,7 +95,7 @@ def _notes(scope: ChangeScope, skipped: Mapping[FailureKey, Suspicion]) -> Itera
         reason = "dependencies, rescheduling and bounds on memory and CPU show no new harm"
         yield Note(category=ASSUMED, subject=subject, reason=reason)
     if short := sorted(scope.shortages.already_short):
-        subject = f"the same shortage as before if {short[0].label} fails"
+        subject = f"an unchanged capacity shortage (if {short[0].label} fails)"
         names = listed([key.label for key in short])
         reason = f"capacity was already short for {names}; scheduling order decides which pods stay Pending"
         yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)
