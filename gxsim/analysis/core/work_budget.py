@@ -24,7 +24,7 @@ WORK_PER_JOB = 8  # estimated: the Events of a Job and its pod
 
 DEFAULT_WORK = 12_000 * LIMIT_FACTOR  # a few CPU seconds
 SWEEP_WORK = 5 * DEFAULT_WORK  # for commands whose subject is every failure
-CONSOLIDATION_WORK, CONSOLIDATION_PERIOD_S = SWEEP_WORK, 7 * 86_400.0  # for Karpenter, per replay or week of it
+CONSOLIDATION_WORK, CONSOLIDATION_PERIOD_S = SWEEP_WORK // 2, 7 * 86_400.0  # for Karpenter, per replay or week
 FIX_WORK = DEFAULT_WORK // 3  # set aside for the search for fixes before optional runs begin
 OVERDRAFT_WORK = 2 * FIX_WORK  # lets the search for fixes simulate what it has found
 VERDICT_FACTOR = 5  # runs that may change the verdict can use this multiple of the limit

@@ -39,7 +39,7 @@ POLLING_S, VALIDATION_S = 10.0, 15.0  # pollingPeriod and commandValidationDelay
 # The work of consolidation in the units of WorkBudget, fitted to its CPU time on a production-shaped cluster.
 LOOK_WORK, TRIAL_WORK, EVICTION_WORK = 10, 40, 12
 RETRY_ALL_S = 3600.0  # assumed: this long after a change, all failed trials are repeated
-ADVANCE_SHARE = 0.2  # of the work of a period, which is available from its start
+ADVANCE_SHARE = 0.5  # of the work of a period; this much more is available from the start
 # These four apply to cluster-autoscaler.
 IDLE_S = 300.0  # assumed: after a look that finds nothing, changes are collected for this long
 MIN_BACK_OFF_S = 900.0  # assumed: a node whose trial fails waits this long, doubled each time until requests fall
