@@ -4,7 +4,9 @@ import os
 import signal
 import sys
 
+import nbformat
 import pytest
+from nbclient import NotebookClient
 from typer.testing import CliRunner
 
 import gxsim
@@ -37,6 +39,20 @@ def serial(snapshot):
 def test_workers_change_no_byte(snapshot, serial, forks, monkeypatch):
     monkeypatch.setattr("gxsim.util.fork_pool.can_fork", lambda: forks)
     assert answer(snapshot, "--jobs", "2") == serial
+
+
+def test_workers_run_in_a_jupyter_kernel(snapshot):
+    code = f"""
+import multiprocessing
+import gxsim
+
+results = [gxsim.survive({snapshot!r}, sizes=(1,), score=False, advise=False, jobs=jobs) for jobs in (1, 2)]
+serial, parallel = (list(result.tables["impacts"].rows()) for result in results)
+len(serial) > 0, serial == parallel, len(multiprocessing.active_children())
+"""
+    cell = nbformat.v4.new_code_cell(code)
+    NotebookClient(nbformat.v4.new_notebook(cells=[cell]), timeout=600).execute()
+    assert cell.outputs[-1].data["text/plain"] == "(True, True, 2)"
 
 
 def test_the_parent_takes_over_from_a_spawned_worker_that_is_killed(monkeypatch):
