@@ -33,6 +33,13 @@ def test_assumed_nodes_have_what_the_pods_need(replicas, verdict):
     assert CAPACITY_NOT_JUDGED in screen(result)
 
 
+@pytest.mark.parametrize("command", [gxsim.lose, gxsim.drain])
+def test_one_assumed_node_proves_nothing(command):
+    objects = [b.deployment("shop/web", 1), b.service("shop/web")]
+    verdicts = {command(objects, f"assumed-1-zone-{zone}", advise=False).verdict for zone in "ab"}
+    assert verdicts - {Verdict.OUTAGE} == {Verdict.UNKNOWN}
+
+
 @pytest.mark.slow
 def test_an_upgrade_uses_the_assumed_nodes():
     result = gxsim.upgrade(inference(3), advise=False)

@@ -1,17 +1,19 @@
 """Let commands judge the resilience of manifests that come without nodes."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
+from gxsim.analysis.core.gaps import node_refs
 from gxsim.analysis.core.initial_state import build_unscheduled_state
 from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler.plugin import ResourceScore
 from gxsim.kube.scheduler.registry import PLUGINS, score_weights
+from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.assumed_storage import with_working_storage
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.assumed_nodes import build_assumed_nodes, is_assumed
-from gxsim.model.base.notes import ASSUMED, Note, NoteCode
+from gxsim.model.base.notes import ASSUMED, UNKNOWN, Gap, GapReason, Note, NoteCode
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.scheduler_profile import SchedulerProfile, WorkloadKey
 from gxsim.simulation.dependencies.build import get_graph
@@ -67,6 +69,13 @@ def with_assumption(notes: Iterable[Note]) -> tuple[Note, ...]:
 def has_assumed_nodes(cluster: Cluster) -> bool:
     """Return True if gxsim made up the nodes of *cluster*, so that its capacity means nothing."""
     return bool(cluster.nodes) and is_assumed(cluster.nodes[0])
+
+
+def notes_on_chosen_nodes(state: ClusterState, nodes: Collection[int]) -> Iterator[Note]:
+    """Yield a gap if an answer is about some assumed *nodes* only. A real node may run any of the other pods."""
+    if has_assumed_nodes(state.cluster) and 0 < len(nodes) < len(state.nodes):
+        gap = Gap(tuple(sorted(node_refs(state, nodes))), GapReason.ASSUMED_NODE)
+        yield Note(category=UNKNOWN, subject="the pods of an assumed node", reason="gxsim chose them", gap=gap)
 
 
 def _without_resource_scores(profile: SchedulerProfile) -> SchedulerProfile:

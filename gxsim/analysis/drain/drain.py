@@ -7,7 +7,7 @@ from functools import partial
 import numpy as np
 
 from gxsim.analysis.core.arguments import parse_seconds, select_nodes
-from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
+from gxsim.analysis.core.assumed_cluster import notes_on_chosen_nodes, with_nodes_assumed
 from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.input_summary import SingleRun, summarise_input
@@ -227,6 +227,7 @@ def _simulate_plan(
     placed = [pod for pod in np.flatnonzero(np.isin(state.pod_node, order)).tolist() if state.pod_key(pod) in moved]
     evicts = len(pods) > 0
     initial = summarise_input(case, state).with_external_controllers(state, workloads_on_nodes(state, order))
+    initial = initial.with_notes(notes_on_chosen_nodes(state, order))
     initial = add_missing_kind_notes(initial, state, placed=placed, evicts=evicts, drains=True, interrupts=evicts)
     evicted = find_evicted_pods(drains.run)
     if uncordoned and denied:

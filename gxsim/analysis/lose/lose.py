@@ -15,7 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from gxsim.analysis.core.arguments import check_namespace, parse_seconds, select_nodes
-from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
+from gxsim.analysis.core.assumed_cluster import notes_on_chosen_nodes, with_nodes_assumed
 from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import SingleRun
@@ -156,7 +156,8 @@ def lose(
         budget = WorkBudget(spent=count_work(failure.timeline))
         fix_budget = budget.reserve(FIX_WORK)
         races = failure.find_races(budget, decides_verdict=runs > 1 or not assess(result).verdict.is_error)
-        result = replace(result, beginning=result.beginning.with_notes(budget.notes))
+        notes = [*budget.notes, *notes_on_chosen_nodes(failure.start.state, failure.nodes)]
+        result = replace(result, beginning=result.beginning.with_notes(notes))
         result = replace(result, races=races, contending=tuple(sorted(race_objects(races, *POD_OUTCOMES))))
         result = replace(result, at=at, advice=_prepare_advice(result, failure, case, fixes, advise, fix_budget, suite))
         by_seed = {case.scenario.seed: (extract_failure_metrics(result), result.is_outage)} if runs > 1 else {}

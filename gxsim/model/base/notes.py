@@ -88,6 +88,7 @@ class GapReason(Enum):
     HPA_METRIC = "hpa-metric"  # it cannot be derived from the load
     UNREADY_PODS = "unready-pods"  # its status reports no ready pod, and its pods are not in the input
     UNKNOWN_CONTROL_PLANE = "unknown-control-plane"  # a node may run it
+    ASSUMED_NODE = "assumed-node"  # gxsim made it up, and chose its pods
     MISSING_NODES = "missing-nodes"
     MISSING_PODS = "missing-pods"
     MISSING_PDBS = "missing-pdbs"

@@ -87,6 +87,10 @@ TEXTS = {
     GapReason.UNCONFIRMED_LOAD: GapText(
         "The load factor with {names} down is calculated, and may be lower.", "Simulate it with {cause}."
     ),
+    GapReason.ASSUMED_NODE: GapText(
+        "The input has no nodes, so it is arbitrary which pods run on {names}.",
+        "Try every node with gxsim survive or gxsim drain --all, or add a snapshot.",
+    ),
     GapReason.MISSING_NODES: GapText("The input lacks Nodes, so it is unknown whether pods can be rescheduled.", ""),
     GapReason.MISSING_PODS: GapText("The input lacks the pods of other namespaces, which use the same nodes.", ""),
     GapReason.MISSING_PDBS: GapText("The input lacks the PDBs that could block an eviction.", ""),
