@@ -167,11 +167,11 @@ CATALOGUE = {
         "wider. No exception accepts this.",
     ),
     DATA_LOSS: Rule(
-        "A node or zone failure leaves a datastore without its data",
+        "A node failure, a zone failure or a rollout leaves a datastore without its data",
         "Keep the data of {name} on a PVC, or replicate it",
         commands=(CHECK, DIFF),
-        error="A Suite or --max-downtime sets recovery targets.",
-        warning="There are no such targets. In diff, only a new loss counts.",
+        error="It follows a failure, and a Suite or --max-downtime sets recovery targets.",
+        warning="Any other such loss. In diff, a failure counts only if the loss is new.",
     ),
     "node-loss": Rule(
         "A node failure takes down a Service, a workload, a quorum or the control plane",

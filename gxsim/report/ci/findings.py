@@ -104,9 +104,12 @@ def with_accepted_risks(headline: str, findings: Iterable[Finding]) -> str:
     return f"{headline.removesuffix('.')} ({counted(count, 'accepted risk')})." if count else headline
 
 
-def idle_exceptions(exceptions: Table) -> Iterator[str]:
-    """Yield a sentence on the exceptions that have expired, and one on those that match no finding."""
-    for state in (EXPIRED, UNUSED):
+def idle_exceptions(exceptions: Table, *, is_change: bool = False) -> Iterator[str]:
+    """Yield a sentence on the exceptions that have expired, and one on those that match no finding.
+
+    The review of a change omits the latter, because the rest of the cluster may still need them.
+    """
+    for state in (EXPIRED,) if is_change else (EXPIRED, UNUSED):
         rows = [exception for exception in exceptions.rows() if exception["state"] == state]
         names = [f"{cells['object']} ({cells['rule']}, until {cells['last_day']})" for cells in rows]
         if names:

@@ -309,7 +309,7 @@ def _caveats(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]
         yield f"Not checked (not in the input): {listed(review.lacking, MAX_NAMED)}."
     changed = {entry.key for entry in review.changed_unrendered}
     yield from unrendered_caveat([entry for entry in scoped.unrendered if entry.key not in changed], "unchanged")
-    yield from idle_exceptions(review.exceptions)
+    yield from idle_exceptions(review.exceptions, is_change=True)
     labels = {AS_BEFORE: "Already failing", UNDECIDED: "Not fully checked", NO_OBJECT: "No longer matches anything"}
     for verdict, label in labels.items():
         if texts := [cells["expectation"] for cells in review.expected.rows() if cells["verdict"] == verdict]:

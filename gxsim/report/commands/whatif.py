@@ -304,7 +304,7 @@ def _next_command(review: DiffResult, difference: Difference) -> Sequence[str]:
 
 
 def _caveats(review: DiffResult, difference: Difference) -> Iterator[str]:
-    yield from idle_exceptions(review.exceptions)
+    yield from idle_exceptions(review.exceptions, is_change=True)
     if review.unjudged:
         yield f"Not simulated: {join_names(review.unjudged, 80)}."
     if review.lacking:

@@ -1,8 +1,9 @@
-"""Databases of several workloads behind one Service."""
+"""Databases of several workloads behind one Service, and databases without a volume."""
 
 import pytest
 
 import gxsim
+from tests.support import builders as b
 from tests.support.builders import dump_yaml
 from tests.support.cases.shop import cluster, findings, own
 
@@ -58,3 +59,15 @@ def test_only_the_loss_of_the_one_with_the_data_is_an_outage(tmp_path, kind):
 )
 def test_check_finds_them_unless_they_replicate_or_share_a_volume(tmp_path, objects, stores, severities):
     assert [found[0] for found in findings(gxsim.check(files(tmp_path, objects, *stores)))] == severities
+
+
+@pytest.mark.parametrize(
+    ("image", "has_pvc", "is_erased"), [("mongo", False, True), ("mongo", True, False), ("memcached", False, False)]
+)
+def test_a_rollout_erases_a_store_without_a_volume(image, has_pvc, is_erased):
+    storage = b.pvc_spec() if has_pvc else None
+    old, new = (
+        [b.stateful_set("shop/db", 1, storage=storage, containers=[b.container(image=f"{image}:7.0.{patch}")])]
+        for patch in (1, 2)
+    )
+    assert [finding.rule for finding in gxsim.diff(old, new).all_findings] == ["data-loss"] * is_erased

@@ -91,12 +91,13 @@ def test_an_exception_holds_to_its_last_day_by_the_date_of_the_commit(day, code,
 
 
 @pytest.mark.slow
-def test_an_exception_accepts_its_rule_only_and_an_unused_one_is_named():
+def test_an_exception_accepts_its_rule_only_and_an_unused_one_is_only_tabulated():
     exceptions = [UNTIL_MARCH | {"rule": rule, "lastDay": "2999-01-01"} for rule in ("replicas", "probe")]
     words = "-f", "nodes.yaml", "--suite", suite(exceptions=exceptions)
     severities = {rule: row["severity"] for rule, row in found(TWO, ONE, *words).items()}
     assert severities == {"replicas": "accepted", "node-loss": "error"}
-    assert "Unused exception: default/web (probe" in diff(TWO, ONE, *words).stdout
+    assert [row["state"] for row in tables(TWO, ONE, *words)["exceptions"]] == ["used", "unused"]
+    assert "Unused" not in diff(TWO, ONE, *words).stdout
 
 
 def test_a_suite_in_a_folder_is_said_to_have_no_effect():

@@ -23,10 +23,12 @@ from gxsim.analysis.review.diff_rules.surge import surge_findings
 from gxsim.analysis.review.diff_rules.unready_pods import unready_findings
 from gxsim.analysis.review.diff_rules.workload import WorkloadChange
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
+from gxsim.kube.datastores.catalog import has_store_files
+from gxsim.kube.kubelet.node_local_data import can_restore_data, data_directories, empty_dirs
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.objects.node_autoscalers import FARGATE_SCHEDULER
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.spec.suite import Disruption
+from gxsim.model.spec.suite import DATA_LOSS, Disruption
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import SERVICE, Vertex, service_vertex
 from gxsim.simulation.reasons import brief_text
@@ -50,6 +52,7 @@ def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[
     yield from (rejection_finding(key, update) for key, update in change.refused.items())
     unready = [finding for finding in unready_findings(change) if finding.workloads[0] not in explained]
     yield from unready
+    yield from _erased_data_findings(change)
     if change.is_restart:
         return
     explained.update(finding.workloads[0] for finding in unready)
@@ -82,6 +85,22 @@ def _finding(key: Key, rule: str, severity: str, states: tuple[str, str], text: 
         workloads=(key,),
         effect=Verdict.DEGRADED,
     )
+
+
+def _erased_data_findings(change: Change) -> Iterator[Finding]:
+    """Warn of each datastore whose pods the change replaces although they hold its only data."""
+    state = change.old.state
+    for key in change.replaced:
+        for pod in change.old.pods.get(change.old_key(key), [])[:1]:
+            is_store = has_store_files(state.templates[state.pod_template[pod]])
+            is_erased = is_store and data_directories(state, pod, empty_dirs(state, pod))
+            if is_erased and not can_restore_data(state, pod, state.pod_active):
+                name, text = qualified_name(key), "the rollout erases its data, which is on no persistent volume"
+                summary = f"the rollout erases the data of {name}"
+                finding = _finding(key, DATA_LOSS, WARNING, ("", "starts empty"), text, summary)
+                yield replace(
+                    finding, effect=Verdict.DATA_LOSS, fix=f"Back up {name} first, and keep its data on a PVC"
+                )
 
 
 def _outage_findings(change: Change) -> Iterator[Finding]:
