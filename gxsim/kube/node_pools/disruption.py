@@ -96,13 +96,6 @@ class NodeDecision:
         return Action.REPLACE if self.replacement else Action.REMOVE
 
 
-class Scope(NamedTuple):
-    """The nodes on which a policy decides, of which it tries at most ``max_trials``."""
-
-    nodes: Collection[int]
-    max_trials: int
-
-
 def pods_on(state: ClusterState, nodes: Collection[int]) -> list[int]:
     """Return the rows of the pods on *nodes* that have neither finished nor begun to terminate."""
     is_selected = np.zeros(len(state.nodes) + 1, bool)  # The last entry is for PENDING.

@@ -4,7 +4,7 @@ Sources, in cluster-autoscaler 1.36: core/scaledown/eligibility/eligibility.go a
 """
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from contextlib import suppress
 
 import numpy as np
@@ -17,7 +17,6 @@ from gxsim.kube.node_pools.disruption import (
     Blocker,
     KeepCause,
     NodeDecision,
-    Scope,
     evacuate,
     is_older_than,
     pods_on,
@@ -44,9 +43,9 @@ GPU = "nvidia.com/gpu"
 
 
 def decide(
-    state: ClusterState, pools: Sequence[NodePool], profile: SchedulerProfile, scope: Scope
+    state: ClusterState, pools: Sequence[NodePool], profile: SchedulerProfile, nodes: Container[int], max_trials: int
 ) -> Iterator[NodeDecision]:
-    """Yield the decision on each node of *pools* in *scope*, trying the emptiest candidates one after another."""
+    """Yield the decision on each of *nodes* in *pools*, trying the *max_trials* emptiest candidates in turn."""
     autoscaler = pools[0].autoscaler
     assert autoscaler is not None
     state = _without_expendable_pods(state, autoscaler.flags)
@@ -55,7 +54,7 @@ def decide(
     for pool in pools:
         common = [*_find_pool_blockers(state, pool, autoscaler.flags, sizes[pool.name])]
         for node in pool_members(state, pool):
-            if node not in scope.nodes:
+            if node not in nodes:
                 continue
             if blockers := (*common, *_find_node_blockers(state, node, autoscaler)):
                 yield NodeDecision(node=node, pool=pool, blockers=blockers)
@@ -65,7 +64,7 @@ def decide(
     current, full_sizes = state, sizes.copy()
     for position, node in enumerate(order):
         pool = candidates[node]
-        if position >= scope.max_trials:
+        if position >= max_trials:
             yield NodeDecision(node=node, pool=pool, blockers=(Blocker(KeepCause.NOT_CHECKED),))
             continue
         after = evacuate(current, [node], _pods_to_move(current, node), profile, order)

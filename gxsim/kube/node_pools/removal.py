@@ -24,7 +24,6 @@ from gxsim.kube.node_pools.disruption import (
     Blocker,
     KeepCause,
     NodeDecision,
-    Scope,
     pods_on,
     pods_to_move,
 )
@@ -188,8 +187,7 @@ class NodeRemover:
                 self._activity.was_throttled |= self._activity.paused_until_s > now + TOLERANCE_S
             else:
                 due.add(node)
-        scope = Scope(due, len(due))
-        for decision in group_scale_down.decide(state, pools, self._profile, scope) if due else ():
+        for decision in group_scale_down.decide(state, pools, self._profile, due, len(due)) if due else ():
             causes = {blocker.cause for blocker in decision.blockers}
             if not causes.isdisjoint(FAILED_TRIAL) and not decision.is_left_over:
                 _, last_s = back_offs.get(decision.node, (now, 0.0))

@@ -9,7 +9,7 @@ import numpy as np
 from gxsim.kube.node_pools import consolidation, group_scale_down
 from gxsim.kube.node_pools.candidates import PriceList, RemovalPrecheck, instance_type
 from gxsim.kube.node_pools.capacity import pool_members
-from gxsim.kube.node_pools.disruption import Blocker, KeepCause, NodeDecision, Scope, evacuate, pods_to_move
+from gxsim.kube.node_pools.disruption import Blocker, KeepCause, NodeDecision, evacuate, pods_to_move
 from gxsim.kube.node_pools.karpenter import harden
 from gxsim.kube.node_pools.removal import Consolidation
 from gxsim.kube.node_pools.scale_up import is_running
@@ -36,7 +36,7 @@ def plan_scale_down(state: ClusterState, settled: ClusterState, profile: Schedul
         elif scaler is Scaler.KARPENTER:
             decided = _explain_consolidation(state, settled, members, PriceList(scaled), profile)
         else:
-            decided = group_scale_down.decide(state, scaled, profile, Scope(members, MAX_TRIALS))
+            decided = group_scale_down.decide(state, scaled, profile, members, MAX_TRIALS)
         decisions |= {decision.node: decision for decision in decided}
     unmanaged = (Blocker(KeepCause.NOT_AUTOSCALED),)
     return [
