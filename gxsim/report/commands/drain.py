@@ -172,14 +172,18 @@ def _fixes(plan: Plan, impacts: Sequence[Impact], simulated: Sequence[Fix]) -> l
     """
     safeguards = int(any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts))
     return [
-        *obstacle_fixes(impact for impact in impacts if impact.verdict is Verdict.DATA_LOSS),
+        *obstacle_fixes(filter(_erases_data, impacts)),
         *simulated[:safeguards],
         *obstacle_fixes(impact for impact in impacts if impact.verdict is Verdict.BLOCKED),
         *quorum_fixes(plan, plan.quorums),
         *simulated[safeguards:],
         *overload_fixes(impacts),
-        *obstacle_fixes(impact for impact in impacts if impact.verdict < Verdict.BLOCKED),
+        *obstacle_fixes(impact for impact in impacts if impact.verdict < Verdict.BLOCKED and not _erases_data(impact)),
     ]
+
+
+def _erases_data(impact: Impact) -> bool:
+    return impact.verdict is Verdict.DATA_LOSS or impact.effect is Effect.STARTS_EMPTY
 
 
 def _outcome(plan: Plan, impacts: Sequence[Impact], namespace: str) -> str:

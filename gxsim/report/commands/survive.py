@@ -316,6 +316,8 @@ def _summary(result: Survival) -> Iterator[str]:
         is_uncertain = result.inconclusive_nodes or result.lacks_nodes or _may_miss_races(result)
         outage = "known outage" if is_uncertain else "outage"
         yield f"{others} {plural(others, 'other has', 'others have')} no {outage}."
+    if has_assumed_nodes(result.beginning):  # It is arbitrary how many of them run the pods.
+        return
     nodes = len(result.single_points()) if result.verdict.is_error else 0
     # Without Nodes, those that run no visible pod are not known.
     share = counted(nodes, "node") if result.lacks_nodes else f"{nodes} of {len(result.nodes)} nodes"

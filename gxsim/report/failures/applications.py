@@ -156,7 +156,8 @@ def status_cell(assessment: Assessment, application: Application) -> Cell:
         cell, target = _target_cell(assessment, outcome.worst), outcome.worst.target
         if outcome.worst.status is Status.VIOLATED:
             unit = " of writes" if target and target.measure != UNAVAILABLE else ""
-            return Cell(f"missed: {cell.text}{unit}", cell.tone)
+            is_erased = _describe_limit(outcome.worst) == NO_LOSS
+            return Cell("missed: loses data" if is_erased else f"exceeds {cell.text}{unit}", cell.tone)
         if outcome.worst.status is not Status.MET or target is None:
             return cell
     else:
@@ -168,7 +169,7 @@ def status_cell(assessment: Assessment, application: Application) -> Cell:
         return Cell(str(Status.UNDECIDED), "warn")
     if assessment.gaps:
         return Cell("no miss found", "quiet")
-    return Cell(f"met: {duration(target.limit_s)}", "good")
+    return Cell(f"within {duration(target.limit_s)}", "good")
 
 
 def unharmed_cell(assessment: Assessment, kind: Disruption | None) -> Cell:

@@ -202,7 +202,8 @@ def _plan_context(written: WrittenPlan) -> dict[str, object]:
 
 def _describe_node_step(plan: Plan) -> str:
     models = listed([*dict.fromkeys(list_models(plan))], 3)
-    return f"Add {counted(len(plan.new_nodes), 'node')} like {models}. {describe_nodes(plan)}"
+    nodes = counted(len(plan.new_nodes), "node")
+    return f"Add {nodes} like {models}, so that the pods fit after a failure. {describe_nodes(plan)}"
 
 
 def _standing_tiles(plan: Plan) -> Iterator[Tile]:

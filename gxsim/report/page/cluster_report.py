@@ -85,6 +85,7 @@ def render_report(
         applications=sorted(rows, key=lambda row: row.is_minor),
         namespaces=sorted({row.application.namespace for row in rows} - {""}),
         max_findings=share_rows(sum(bool(row.findings) for row in rows)),
+        has_real_nodes=has_real_nodes,
         has_suite=bool(assessment.judge.suite),
         exceptions=exceptions_grid(assessment),
         total=_measure_fullness("All Ready nodes", [node for node in nodes if node.condition not in UNUSABLE]),
