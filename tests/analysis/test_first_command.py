@@ -40,6 +40,20 @@ def test_one_assumed_node_proves_nothing(command):
     assert verdicts - {Verdict.OUTAGE} == {Verdict.UNKNOWN}
 
 
+@pytest.mark.parametrize(
+    ("text", "kind"), [("spec: {needs: []}", "Model"), ("podTimings: []", "Model"), ("spec: {expect: []}", "Suite")]
+)
+def test_a_document_without_its_header_is_not_skipped(text, kind):
+    with pytest.raises(gxsim.ScenarioError, match=rf"mine\.yaml:1.*kind: {kind}"):
+        gxsim.load([inference(1), b.write_text("mine.yaml", text)])
+
+
+def test_pod_timings_that_select_no_pod_are_named():
+    timings = [{"labels": {label: "web"}, "ready": "3m"} for label in ("app", "name")]
+    case = gxsim.load([b.deployment("shop/web"), b.document("Model", "shop", podTimings=timings)])
+    assert [note.subject for note in case.notes if note.first] == ["podTimings[1]"]
+
+
 @pytest.mark.slow
 def test_an_upgrade_uses_the_assumed_nodes():
     result = gxsim.upgrade(inference(3), advise=False)

@@ -22,7 +22,11 @@ from gxsim.loader.objects.hpa import KIND as HPA_KIND
 from gxsim.loader.objects.hpa import find_hpa_violation
 from gxsim.loader.objects.objects import READERS
 from gxsim.loader.objects.precedence import is_from_server
+from gxsim.model.base.fields import python_names
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, Note, NoteCode
+from gxsim.model.spec.model import Model
+from gxsim.model.spec.scenario import Scenario
+from gxsim.model.spec.suite import SUITE, BenchSuite
 
 Applied = dict[Identity, tuple[Document, Object]]  # each object with the document that defines it
 # The letters that an API server appends to a generateName (k8s.io/apimachinery/pkg/util/rand).
@@ -104,6 +108,9 @@ def _is_object(document: Document, documents: Sequence[Document], flaws: Problem
     if is_rule_test(value):
         flaws.leave_out(document, (), "this is a rule test file; run it with gxsim alerts --test")
         return False
+    if document.named and not (version or kind) and (own_kind := _guess_own_kind(value)):
+        header = f"apiVersion: gxsim/v1alpha1, kind: {own_kind}, metadata.name and spec"
+        raise document.error((), f"this looks like a {own_kind} without its header; begin it with {header}")
     for name in ("apiVersion", "kind"):
         if not isinstance(value.get(name), str):
             others = {str(key).lower(): key for key in value if key != name}
@@ -152,6 +159,15 @@ def _hook_reason(obj: Object) -> str:
         return ""
     hooks = ((tool, annotations[name]) for name, tool in HOOKS.items() if name in annotations)
     return next((f"{tool} hook that runs only at {event}" for tool, event in hooks), "")
+
+
+def _guess_own_kind(value: Mapping[str, Any]) -> str:
+    """Return the kind of gxsim document that has all the fields of *value*, or "" if there is none."""
+    spec = value.get("spec", value)
+    for kind, document_type in ((SUITE, BenchSuite), ("Model", Model), ("Scenario", Scenario)):
+        if isinstance(spec, dict) and spec and spec.keys() <= set(python_names(document_type)):
+            return kind
+    return ""
 
 
 def _check_kustomization(document: Document, documents: Sequence[Document]) -> None:

@@ -205,6 +205,7 @@ def notes_on_unmatched_entries(model: Model, cluster: Cluster, document: Documen
         if reference.name.partition("/")[0] not in elsewhere:
             yield reference.note(document)
     yield from _notes_on_pods_with_data(model, cluster, document)
+    yield from _notes_on_pod_timings(model, cluster, document)
     yield from (reference.note(document) for reference in _unmatched_steps(model))
     host_parts: Mapping[str, Sequence[HostUsage | HostGrowth]] = {
         "hostUsage": model.host_usage,
@@ -231,6 +232,19 @@ def find_unmatched_workloads(model: Model, workloads: Collection[str]) -> Iterat
     for part, entries in _workload_parts(model).items():
         patterns = [f"{entry.namespace}/{entry.workload}" for entry in entries]
         yield from _unmatched(patterns, workloads, (part, "workload"), "workload")
+
+
+def _notes_on_pod_timings(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:
+    """Yield a note for each ``podTimings`` entry whose labels select no pod, which makes downtimes too short."""
+    templates = [*(workload.template for workload in cluster.workloads), *(pod.template for pod in cluster.pods)]
+    for index, timing in enumerate(model.pod_timings):
+        in_scope = [
+            template for template in templates if not timing.namespaces or template.namespace in timing.namespaces
+        ]
+        if in_scope and not any(timing.labels.items() <= template.labels.items() for template in in_scope):
+            path = ("podTimings", index)
+            source = document.at(("spec", *path))
+            yield Note(category=NO_EFFECT, subject=dotted_path(path), reason=NO_LABELS, source=source, first=True)
 
 
 def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:

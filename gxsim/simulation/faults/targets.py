@@ -203,4 +203,7 @@ def _find_pod_errors(
 def _find_unknown(name: str, names: Sequence[str], path: str, noun: str) -> Iterator[ScenarioError]:
     """Yield an error at *path* unless *name* is in *names*. *noun* is the kind of object, such as "node"."""
     if name not in names:
-        yield ScenarioError(path, f"{noun} {name!r} not found; {suggest_name(name, names)}")
+        hint = suggest_name(name, names)
+        if noun == "node" and not names:
+            hint += ". Add Nodes or a snapshot to manifests, or use --node-shape count=3,cpu=4,memory=16Gi"
+        yield ScenarioError(path, f"{noun} {name!r} not found; {hint}")
