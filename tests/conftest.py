@@ -3,7 +3,7 @@
 import gc
 import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from functools import cache
 
 import pytest
@@ -11,9 +11,9 @@ import typer.main
 import typer.testing
 from hypothesis import HealthCheck, settings
 
-from gxsim.util.gc_tuning import keep_freed_memory
+from gxsim.util.gc_tuning import collector_paused, keep_freed_memory
 
-# As gxsim.cli.main has them for a command. With Python's own, looking for garbage is a third of the time of collecting.
+# Threads and memory are tuned as for a command, in gxsim/__main__.py.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 gc.set_threshold(100_000, 20, 20)
 keep_freed_memory()
@@ -31,8 +31,25 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rewrite", action="store_true", help="write the transcripts under testdata anew")
 
 
-def pytest_collection_finish() -> None:
-    gc.freeze()  # modules and tests stay to the end
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Keep the garbage collector away from modules and tests, which stay to the end."""
+    with collector_paused():
+        result = yield
+        gc.freeze()
+    return result
+
+
+@pytest.hookimpl(tryfirst=True)  # before -m deselects
+def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
+    """Mark the cases of each ``slow_variations`` test as slow, except the first that is not slow already."""
+    tests_with_quick_case = set()
+    for item in items:
+        if item.get_closest_marker("slow_variations") and not item.get_closest_marker("slow"):
+            test = item.parent, item.originalname
+            if test in tests_with_quick_case:
+                item.add_marker(pytest.mark.slow)
+            tests_with_quick_case.add(test)
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -1,9 +1,9 @@
 """Do failures unfold as recorded from a real control plane? 95 % of all milestones must, and the rest is explained."""
 
 import re
-import zlib
 from fnmatch import fnmatchcase
 from functools import cache
+from itertools import groupby
 
 import pytest
 
@@ -18,7 +18,7 @@ from tests.support.paths import ROOT
 from tests.support.sampling import slow_except
 
 NAMES = sorted(PATHS)
-QUICK = {name for name in NAMES if PATHS[name].parent.name == "failures" or zlib.crc32(name.encode()) % 3}
+QUICK = {next(names) for _, names in groupby(NAMES, lambda name: name.partition("_")[0])}  # one of each series
 EXPLANATIONS = ROOT / "docs" / "development" / "validation.md"
 
 

@@ -62,15 +62,6 @@ def test_a_fault_that_begins_each_nanosecond_is_refused(tmp_path: Path) -> None:
         resolve_case(tmp_path / "scenario.yaml")
 
 
-BOMBS = {
-    "deep.json": b'{"kind": "ConfigMap", "data": ' + b'{"a":' * 200_000 + b"1" + b"}" * 200_001,
-    "deep.yaml": b"a: " + b"[" * 50_000 + b"]" * 50_000,
-    "blanks.json.gz": gzip.compress(b" " * (1 << 27), 1),
-    "many.yaml": (NODE + DEPLOYMENT).encode(),
-    "aliases.yaml": (ALIASES + "kind: *a9\n").encode(),
-}
-
-
 CAPPED = """
 import resource, sys
 import gxsim
@@ -87,12 +78,19 @@ for name in sys.argv[1:]:
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="caps on memory and time need Linux")
 def test_what_is_too_large_is_refused_with_little_memory_and_time(tmp_path: Path) -> None:
-    for name, content in BOMBS.items():
+    bombs = {
+        "deep.json": b'{"kind": "ConfigMap", "data": ' + b'{"a":' * 200_000 + b"1" + b"}" * 200_001,
+        "deep.yaml": b"a: " + b"[" * 50_000 + b"]" * 50_000,
+        "blanks.json.gz": gzip.compress(b" " * (1 << 27), 1),
+        "many.yaml": (NODE + DEPLOYMENT).encode(),
+        "aliases.yaml": (ALIASES + "kind: *a9\n").encode(),
+    }
+    for name, content in bombs.items():
         (tmp_path / name).write_bytes(content)
     environment = {**os.environ, "PYTHONPATH": str(ROOT), "OPENBLAS_NUM_THREADS": "1"}
-    command = [sys.executable, "-c", CAPPED, *BOMBS]
+    command = [sys.executable, "-c", CAPPED, *bombs]
     ended = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
-    assert [line.partition(":")[0] for line in ended.stdout.splitlines()] == [*BOMBS], ended.stderr
+    assert [line.partition(":")[0] for line in ended.stdout.splitlines()] == [*bombs], ended.stderr
 
 
 SCALED = """
