@@ -16,7 +16,7 @@ from tests.support.sampling import slow_except
 NODES = ("srv1089618", "srv1089624", "srv1092158", "srv1117946")
 NAMES = [name for name in scenario_names() if name not in incident_names()]  # incidents have their own tests
 
-QUICK = ("gx/node-loss", "gx/from-scratch", "gx/pod-crash", "gx/region-cut")
+QUICK = ("gx/node-loss",)
 WITHOUT_PHASES = ("gx/nodes-loss-", "gx/slow-network")  # pairs repeat the single losses; no node is silent
 PLACED_BY_SEED = "gx/from-scratch"  # another seed may put the database on the node that fails
 MEASURED_ON_TRAFFIC = {"p99", "answered", "attempts"}
@@ -31,6 +31,7 @@ def test_a_scenario_begins_with_its_question(name: str) -> None:
     assert first == f"# {scenario_case(name).scenario.question}"
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", NAMES)
 def test_a_scenario_is_named_like_its_file_and_ends_after_its_faults(name: str) -> None:
     scenario = scenario_case(name).scenario
@@ -40,6 +41,7 @@ def test_a_scenario_is_named_like_its_file_and_ends_after_its_faults(name: str) 
         assert fault.at_s + (fault.duration_s or 0.0) < scenario.horizon_s
 
 
+@pytest.mark.slow
 def test_every_node_and_every_pair_of_nodes_is_lost_in_some_scenario() -> None:
     lost = set()
     for name in NAMES:

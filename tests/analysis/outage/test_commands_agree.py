@@ -23,8 +23,9 @@ from tests.support import builders
 from tests.support.cases.entry_points import cert_manager, proxy, shop, write_snapshot
 from tests.support.cases.real_clusters import DUMPS
 from tests.support.random_clusters import RandomCluster, random_cluster
+from tests.support.sampling import slow_except
 
-SEEDS = [0, 3, 4, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2, *range(5, 12)))]
+SEEDS = slow_except({4}, range(12))
 
 
 @dataclass

@@ -321,6 +321,7 @@ def test_no_label_of_a_chart_is_cut_in_a_narrow_window(tmp_path: Path) -> None:
     assert [label for label, is_cut in labels.items() if is_cut] == []
 
 
+@pytest.mark.slow
 def test_the_map_says_what_it_leaves_out(result: Result, monkeypatch: pytest.MonkeyPatch) -> None:
     assert not placement_map.placement(result)["note"]
     monkeypatch.setattr(placement_map, "MAX_NODES", 2)

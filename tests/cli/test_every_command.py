@@ -1,0 +1,79 @@
+"""Every command answers on a small input. No case here is slow, so that ``make test`` runs them all."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+from gxsim.cli import app
+from tests.support.paths import ROOT, TESTS
+
+SNAPSHOT = "-f stored/snapshot.json"
+WITH_TABLES = {
+    "advise": f"{SNAPSHOT} --tries 1",
+    "alerts": "stored/loss.yaml -f stored/rules.yaml",
+    "audit": "stored/claims.yaml --only cores",
+    "availability": SNAPSHOT,
+    "bench": "suite.yaml --no-speed",
+    "can-i": f"get secrets -n shop {SNAPSHOT}",
+    "check": SNAPSHOT,
+    "diff": "cluster.yaml failing.yaml",
+    "drain": f"worker-2 {SNAPSHOT} --no-advise",
+    "explain": f"shop/web {SNAPSHOT}",
+    "forecast": f"{SNAPSHOT} --growth 10%/month --horizon 180d --paths 100",
+    "graph": SNAPSHOT,
+    "headroom": SNAPSHOT,
+    "ledger": "gx/pod-crash --rate 5",
+    "lose": f"worker-2 {SNAPSHOT} --for 10m",
+    "optimise": SNAPSHOT,
+    "paths": "-f stored/loss.yaml --rate 1 --no-advise",
+    "place": SNAPSHOT,
+    "quorum": "scenario.yaml",
+    "reach": SNAPSHOT,
+    "run": "stored/loss.yaml --no-advise",
+    "size": "-f stored/tenant.yaml --shape m6i.xlarge",
+    "survive": SNAPSHOT,
+    "sweep": "stored/study.yaml --jobs 1 --out out",
+    "whatif": f"{SNAPSHOT} --scale shop/web=3",
+}
+WITH_LIST = {"scenarios": ("", "scenarios"), "validate": ("recordings", "families")}
+WITH_FILES = {"init": f"{SNAPSHOT} --out out", "snapshot": f"out/snapshot.json {SNAPSHOT}"}
+
+
+@pytest.fixture
+def invoke(tmp_path, monkeypatch):
+    """Return a function that runs a command line among the example documents, and returns its output."""
+    monkeypatch.chdir(shutil.copytree(TESTS / "released" / "documents", tmp_path / "documents"))
+    Path("out").mkdir()
+
+    def run(line):
+        result = CliRunner().invoke(app, line.split(), catch_exceptions=False)
+        assert result.exit_code in (0, 1), result.output
+        return result.stdout
+
+    return run
+
+
+def test_no_command_is_left_out():
+    commands = {path.stem.replace("_", "-") for path in ROOT.glob("gxsim/cli/commands/[!_]*.py")}
+    assert commands == {*WITH_TABLES, *WITH_LIST, *WITH_FILES}
+
+
+@pytest.mark.parametrize("command", WITH_TABLES)
+def test_the_command_prints_rows(invoke, command):
+    tables = json.loads(invoke(f"{command} {WITH_TABLES[command]} -o rows"))["tables"]
+    assert any(tables.values())
+
+
+@pytest.mark.parametrize("command", WITH_LIST)
+def test_the_command_prints_a_list(invoke, command):
+    arguments, key = WITH_LIST[command]
+    assert json.loads(invoke(f"{command} {arguments} --json"))[key]
+
+
+@pytest.mark.parametrize("command", WITH_FILES)
+def test_the_command_writes_files_about_the_cluster(invoke, command):
+    invoke(f"{command} {WITH_FILES[command]}")
+    assert any("worker-" in path.read_text() for path in Path("out").rglob("*") if path.is_file())
