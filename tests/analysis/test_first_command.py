@@ -26,6 +26,7 @@ def inference(replicas):
     return b.write_yaml("app.yaml", [*objects, b.pdb("shop/web", maxUnavailable=1)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("replicas", "verdict"), [(1, Verdict.AT_RISK), (3, Verdict.OK)])
 def test_assumed_nodes_have_what_the_pods_need(replicas, verdict):
     result = gxsim.survive(inference(replicas), sizes=(1,), score=False, advise=False)
@@ -88,6 +89,7 @@ def test_an_applied_manifest_updates_the_running_workload():
     assert [(row["workload"], row["pods"]) for row in result.difference.moves.rows()] == [("shop/web", 1)]
 
 
+@pytest.mark.slow
 def test_the_requested_namespace_decides_between_several():
     files = [snapshot("dev/web", "shop/web"), b.write_yaml("web.yaml", [b.deployment("web", 3)])]
     assert any(note.first and note.subject == "Deployment web" for note in gxsim.load(files).notes)

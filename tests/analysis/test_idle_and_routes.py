@@ -23,6 +23,7 @@ def services_without_endpoint(case):
     return [row["object"] for row in gxsim.check(case).findings.rows() if row["rule"] == "no-endpoint"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("hpa", "down"), [(KEDA_HPA, []), (b.hpa("shop/jobs", 0), []), (b.hpa("shop/jobs", 1), ["shop/jobs"])]
 )
@@ -38,6 +39,7 @@ def test_an_idle_service_does_not_lower_availability(tmp_path):
     assert "shop/jobs" not in str([list(table.rows()) for table in result.tables.values() if table.name != "notes"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("annotations", "down"), [({}, []), ({"autoscaling.keda.sh/paused": "true"}, ["shop/jobs"])])
 def test_a_scaled_object_in_manifests_makes_its_workload_idle_unless_paused(tmp_path, annotations, down):
     manifest = b.write_yaml(tmp_path / "keda.yaml", [scaled_object({"annotations": annotations})])
@@ -51,6 +53,7 @@ def test_a_scaled_object_keeps_its_minimum(tmp_path, written):
     assert workload.replicas == 3
 
 
+@pytest.mark.slow
 def test_scaling_to_zero_under_keda_is_no_outage(tmp_path):
     old, new = (
         b.write_yaml(
@@ -61,6 +64,7 @@ def test_scaling_to_zero_under_keda_is_no_outage(tmp_path):
     assert list(gxsim.diff(old, new).findings.columns["rule"]) == []
 
 
+@pytest.mark.slow
 def test_an_idle_workload_does_not_hide_a_broken_one_behind_the_same_service(tmp_path):
     broken = b.deployment("shop/canary", labels={"app": "jobs"}, pod_spec={"nodeSelector": {"no": "node"}})
     case = load(tmp_path, *WEB, *AT_ZERO, KEDA_HPA, also=[b.write_yaml(tmp_path / "canary.yaml", [broken])])

@@ -37,6 +37,7 @@ def write(tmp_path):
     return lambda *objects: write_list(tmp_path / "cluster.json", snapshot(*objects))
 
 
+@pytest.mark.slow
 def test_lose_includes_the_wait_and_the_price(write):
     path = write(*NODES, *POOL, *APPS)
     result = gxsim.lose(path, "node/a", advise=False)
@@ -65,6 +66,7 @@ def test_survive_reclaims_all_spot_nodes_of_a_pool(write):
     assert propose_for_spot(result.single_points("spot"), result.judge).remedy is Remedy.ON_DEMAND_NODE
 
 
+@pytest.mark.slow
 def test_an_unknown_limit_gives_an_unknown_verdict(write):
     path = write(*NODES, *app("api", "ab"))
     assert gxsim.lose(path, "node/a", advise=False).verdict is Verdict.UNKNOWN

@@ -33,6 +33,7 @@ def rules(result):
     return set(result.findings.columns["rule"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CLUSTERS)
 def test_the_screen_predicts_the_outages_or_asks_for_a_simulation(tmp_path, name):
     sweep = FailureSweep(SimulationStart(load(tmp_path, *CLUSTERS[name])))
@@ -44,11 +45,13 @@ def test_the_screen_predicts_the_outages_or_asks_for_a_simulation(tmp_path, name
         assert predicted <= simulated if sweep.screen.may_hide_outages(nodes) else predicted == simulated, nodes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CLUSTERS)
 def test_check_does_not_call_a_released_pdb_a_blocker(tmp_path, name):
     assert not rules(gxsim.check(load(tmp_path, *CLUSTERS[name]))) & {"drain", "restart"}
 
 
+@pytest.mark.slow
 def test_check_and_diff_report_a_single_instance(tmp_path):
     [finding] = gxsim.check(load(tmp_path, *ops.cnpg())).all_findings
     assert [impact.name for impact in finding.impacts] == ["ops/cnpg"]  # only the single operator pod
@@ -57,6 +60,7 @@ def test_check_and_diff_report_a_single_instance(tmp_path):
     assert "node-loss" in rules(gxsim.diff(before, after))
 
 
+@pytest.mark.slow
 def test_the_role_stays_moved_after_a_node_is_removed(tmp_path):
     case = gxsim.whatif(load(tmp_path, *ops.cnpg()), remove_node=["a"]).after.case
     roles = {pod.name: pod.template.labels["cnpg.io/instanceRole"] for pod in case.cluster.pods if pod.template.managed}
@@ -102,6 +106,7 @@ def test_only_operators_without_a_profile_are_named_beside_the_verdict(tmp_path)
     assert [note.subject for note in notes if note.first] == ["CacheSet pg/cache"]
 
 
+@pytest.mark.slow
 def test_diff_sees_that_a_snapshot_has_fewer_instances(tmp_path):
     before, after = load(tmp_path, *ops.cnpg(), name="old.json"), load(tmp_path, *ops.cnpg("a"), name="new.json")
     assert {"drain", "node-loss"} <= rules(gxsim.diff(before, after))
@@ -114,6 +119,7 @@ def test_the_pod_of_a_strict_local_volume_stays_on_its_node(tmp_path):
     assert [row["cause"] for row in plan.obstacles.rows() if row["pod"].startswith("shop/web")] == ["volume"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("size", "failed", "lost"), [(1, "a", True), (2, "a", False), (2, "ab", True), (3, "ab", False)]
 )

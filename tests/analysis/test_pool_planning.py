@@ -38,6 +38,7 @@ def at_limits(result):
 # ---- headroom
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("cpu", "fits", "new_nodes"), [("8", 1, 0), ("20", 7, 3), ("23", 7, 3), ("160", 77, 38)])
 def test_headroom_at_the_limits(tmp_path, cpu, fits, new_nodes):
     result = gxsim.headroom(karpenter_cluster(tmp_path, limits={"cpu": cpu}), workload="web")
@@ -52,29 +53,34 @@ def test_headroom_at_the_limits_agrees_with_whatif(tmp_path):
     assert [gxsim.whatif(path, scale=f"web={3 + fits + extra}").more_waiting() for extra in (0, 1)] == [0, 1]
 
 
+@pytest.mark.slow
 def test_headroom_of_the_default_pod_and_of_a_tenant(tmp_path):
     path = karpenter_cluster(tmp_path, limits={"cpu": "20"})
     assert at_limits(gxsim.headroom(path)) == (7, False)
     assert at_limits(gxsim.headroom(path, tenant="shop")) == (2, False)  # of three pods each
 
 
+@pytest.mark.slow
 def test_headroom_follows_anti_affinity(tmp_path):
     apart = app("web", ["a"], cpu="100m", pod_spec={"affinity": anti_affinity("web")})
     result = gxsim.headroom(karpenter_cluster(tmp_path, *apart, limits={"cpu": "20"}), workload="web")
     assert at_limits(result) == (4, False)
 
 
+@pytest.mark.slow
 def test_headroom_stops_at_a_quota(tmp_path):
     quota = snapshot(resource("ResourceQuota", "shop/pods", spec={"hard": {"pods": "7"}}))
     result = gxsim.headroom(karpenter_cluster(tmp_path, *WEB, *quota), workload="web")
     assert (at_limits(result), result.at_pool_limits.denial.exceeded_quota) == ((4, False), "pods")
 
 
+@pytest.mark.slow
 def test_headroom_without_a_limit(tmp_path):
     result = gxsim.headroom(karpenter_cluster(tmp_path))
     assert (result.at_pool_limits.bound, at_limits(result)[1]) == (Bound.UNLIMITED, True)
 
 
+@pytest.mark.slow
 def test_headroom_with_an_unknown_limit_is_unknown(tmp_path):
     path = write_list(tmp_path / "cluster.json", [*NODES, *app("web", "ab")])
     result = gxsim.headroom(path, workload="web")
@@ -210,6 +216,7 @@ NO_STORAGE_RULE = "--skip-nodes-with-local-storage=false"
 REMOVED = "remove", "", ""
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("cluster", "expected"),
     [
@@ -230,6 +237,7 @@ def test_the_flags_of_cluster_autoscaler_decide(tmp_path, cluster, expected):
     assert [outcomes[name] for name in "abc"] == expected
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("disruption", "expected"),
     [
@@ -258,6 +266,7 @@ def test_an_anonymised_snapshot_keeps_what_protects_a_pod(tmp_path):
     assert sorted(gxsim.whatif(saved).scale_down.columns["causes"]) == ["do-not-disrupt", "runs-to-completion"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("budget", "merged"), [("3", ["b, c", "a, c", "a, b"]), ("1", ["", "", ""])])
 def test_nodes_merge_into_a_cheaper_one_within_the_budget(tmp_path, budget, merged):
     pool = node_pool(types=["m5.xlarge", "m5.2xlarge"], disruption={"budgets": [{"nodes": budget}]})

@@ -76,6 +76,7 @@ def arguments(name: str, folder: Path) -> dict[str, str]:
     return {argument: examples[argument] for argument in needed}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ANSWERING)
 def test_a_command_prints_the_tables_that_its_function_returns(name: str, folder: Path, monkeypatch) -> None:
     monkeypatch.chdir(folder)  # some write to out/

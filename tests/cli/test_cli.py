@@ -205,6 +205,7 @@ WRONG: dict[str, tuple[dict[str, str | bytes], str, str, str]] = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("case", WRONG)
 def test_bad_input_is_one_line_that_says_what_to_write_instead(run: Run, shop: Path, case: str) -> None:
     texts, arguments, place, detail = WRONG[case]
@@ -262,6 +263,7 @@ def test_a_crash_while_building_the_command_line_is_not_an_outage(run, monkeypat
     assert len(list(tmp_path.glob("gxsim-*.txt"))) == has_report
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("command", "saved"),
     [
@@ -290,6 +292,7 @@ def test_the_report_of_a_fault_says_how_to_save_the_same_input(
     assert [re.findall(r" -f (\S+)", options) for options in commands] == saved
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("option", ["--set ", "--set=", "--set-var ", "--set-var="])
 def test_the_report_of_a_fault_has_no_value_that_may_be_secret(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, option: str
@@ -371,6 +374,7 @@ def test_a_bundled_scenario_runs_by_its_name(run: Run) -> None:
     assert by_name[:2] == (0, by_path[1])
 
 
+@pytest.mark.slow
 def test_scenarios_lists_every_bundled_one_with_its_question(run: Run) -> None:
     code, out, _ = run("scenarios", "--json")
     asked = json.loads(out)["scenarios"]
@@ -437,6 +441,7 @@ def test_diff_shows_what_moved_and_what_that_costs(run: Run, shop: Path) -> None
 # ---- validate -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_validate_says_how_well_each_family_agrees(run: Run) -> None:
     recordings = sorted(
         (ROOT / "tests" / "truth" / "scheduler").glob("*.json.gz"), key=lambda path: path.stat().st_size
@@ -456,12 +461,14 @@ def test_the_version_is_printed() -> None:
     assert said.stdout == f"gxsim {gxsim.__version__}\n"
 
 
+@pytest.mark.slow
 def test_the_help_ends_with_how_to_begin(run: Run) -> None:
     code, out, _ = run("--help")
     assert code == 0
     assert any(line.strip().startswith("gxsim ") for line in out.splitlines()[-6:])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", [command.name or command.callback.__name__ for command in cli.app.registered_commands])
 def test_the_help_prints_all_that_is_written(run: Run, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
     monkeypatch.setenv("COLUMNS", "80")

@@ -42,6 +42,7 @@ def test_a_page_and_its_pictures_show_names_as_they_are_written(scenario: str, t
     assert not CONTROL_CHARACTERS.search(page)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("output", ["table", "markdown", "json"])
 def test_a_terminal_obeys_no_name(scenario: str, tmp_path: Path, output: str) -> None:
     done = CliRunner().invoke(app, ["run", scenario, "--out", str(tmp_path / "out"), "--no-report", "-vo", output])
@@ -94,6 +95,7 @@ def test_a_junit_file_can_be_read_whatever_the_names() -> None:
 FORGED = ("a\nFORGED", "b\u2028FORGED", "c\u0085FORGED")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [["-v"], ["-q"], ["-o", "markdown"]])
 def test_a_name_begins_no_line(options: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "500")  # so that nothing has to be folded

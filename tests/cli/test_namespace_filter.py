@@ -111,6 +111,7 @@ def test_a_namespace_without_anything_to_answer_is_refused_with_those_that_have_
         invoke(command, "-f", file, "-n", "news")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("namespace", "held", "left_out"),
     [("", [False] * 4, []), ("shop", [True, True], EXPECT[1:3]), ("news", [True], EXPECT[:3])],
@@ -120,6 +121,7 @@ def test_expectations_are_judged_on_the_namespace(file: str, namespace: str, hel
     assert ([verdict.holds for verdict in result.verdicts], list(result.not_judged)) == (held, left_out)
 
 
+@pytest.mark.slow
 def test_a_run_without_any_verdict_says_what_it_has_not_judged(tmp_path: Path) -> None:
     words = ["run", "-f", cluster(tmp_path, EXPECT[1:2]), "--no-report", "--out", str(tmp_path / "out"), "-q", "-n"]
     result = invoke(*words, "shop")

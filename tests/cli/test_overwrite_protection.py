@@ -44,6 +44,7 @@ def test_a_run_does_not_write_over_its_scenario() -> None:
     assert Path("result.json").read_text() == scenario()
 
 
+@pytest.mark.slow
 def test_a_run_does_not_write_over_its_trace() -> None:
     Path("tables").mkdir()
     Path("tables/pods.csv").write_text("begin_s,duration_s\n1,2\n")

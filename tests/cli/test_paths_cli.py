@@ -49,6 +49,7 @@ def test_json_has_every_table_and_the_same_bytes_each_time(tmp_path: Path) -> No
     assert set(tables) == {*of_requests, "failing", "health", "request_failures", "remedies", *of_advice}
 
 
+@pytest.mark.slow
 def test_an_unknown_hypothesis_is_refused(tmp_path: Path) -> None:
     told = CliRunner().invoke(app, ["paths", "gx/node-loss", "--delays", "guess"])
     assert str(told.exception) == "--delays: expected distance, links or both, got 'guess'"

@@ -87,6 +87,7 @@ def test_a_variable_without_a_value_is_refused(
     assert (ended.value.code, "--set-var" in error, "'NS'" in error) == (2, True, True)
 
 
+@pytest.mark.slow
 def test_a_scenario_and_its_manifests_come_from_standard_input_too(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

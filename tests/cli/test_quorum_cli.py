@@ -57,6 +57,7 @@ def test_a_model_without_groups_is_refused(tmp_path: Path) -> None:
     assert str(error.value).startswith("model.consensusGroups: ")
 
 
+@pytest.mark.slow
 def test_the_tables_of_a_run_show_groups_leaders_and_write_gaps(torn):
     groups, leaders, gaps = map(grid_rows, consensus_grids(torn))
     assert {group["Group"]: group["Up"] for group in groups} == {"orderers": "5/5", "etcd": "3/3"}

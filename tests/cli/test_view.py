@@ -66,6 +66,7 @@ def test_a_namespace_leaves_out_the_rows_of_others(place, output):
     assert set(re.findall(r"(shop|mail)/\w+-", place("-n", "shop", "-v", "-o", output))) == {"shop"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("words", ["explain web", "headroom --workload deploy/web", "whatif --scale deploy/web=3"])
 def test_a_name_is_looked_for_in_the_namespace(tmp_path, words):
     (file := tmp_path / "apps.json").write_text(json.dumps([deployment(name, "web") for name in ("mail", "shop")]))
@@ -136,6 +137,7 @@ def ask(tmp_path, monkeypatch):
     return lambda words: CliRunner().invoke(app, [*words.split(), *shape], catch_exceptions=False)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "words", ["place -f old.json", "diff old.json new.json", "whatif -f old.json --apply new.json"]
 )
@@ -144,11 +146,13 @@ def test_a_pending_pod_counts_in_its_own_namespace_only(ask, words):
     assert (shop.exit_code, "mail/" in shop.stdout, mail.exit_code, "mail/" in mail.stdout) == (0, False, 1, True)
 
 
+@pytest.mark.slow
 def test_what_a_change_does_to_other_namespaces_is_said_behind_the_answer(ask):
     verdict, _, rest = ask("diff old.json new.json -n shop").stdout.partition("\n")
     assert (verdict.split()[0], "mail" in verdict, "mail" in rest) == ("OK", False, True)
 
 
+@pytest.mark.slow
 def test_a_field_is_set_in_the_namespace_and_on_a_node(ask):
     node = json.loads(ask("place -f old.json -o rows").stdout)["tables"]["nodes"][0]["node"]
     changes = f"--set web:spec.replicas=3 --set node/{node}:metadata.labels.rack=a"
@@ -156,11 +160,13 @@ def test_a_field_is_set_in_the_namespace_and_on_a_node(ask):
     assert [(move["workload"], move["old"], move["pods"]) for move in moves] == [("shop/web", "", 1)]
 
 
+@pytest.mark.slow
 def test_the_headroom_of_a_namespace_is_within_its_quota(ask):
     now = json.loads(ask("headroom -f old.json -n shop -o rows").stdout)["tables"]["headroom"][0]
     assert (now["fits"], now["quota"]) == (3, "few")
 
 
+@pytest.mark.slow
 def test_a_change_names_the_cause_in_a_few_words_and_the_whole_message_with_v(ask):
     brief, verbose = (" ".join(ask(f"diff old.json new.json {flag}").stdout.split()) for flag in ("", "-v"))
     assert ("node affinity" in brief, "0/2 nodes are available" in brief) == (True, False)

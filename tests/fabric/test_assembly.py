@@ -51,6 +51,7 @@ def test_legs_are_the_delays_between_the_nodes_of_their_ends(lost: Result) -> No
     assert found.delay_s("event", np.array([10.0]))[0] == pytest.approx(expected_s + hop_s)
 
 
+@pytest.mark.slow
 def test_orderers_that_vanish_with_their_node_do_not_close_their_streams(lost: Result) -> None:
     orderers = channel(lost).orderers
     vanished = [one for one in orderers if len(one.vanished)]

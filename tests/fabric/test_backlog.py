@@ -63,6 +63,7 @@ def measured(series: LedgerSeries, measure: str) -> float:
     return MEASURERS[measure](tables, Expectation(text="", measure=measure, argument="*", comparison="<", value=0.0))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shift_s", SHIFTS_S)
 def test_the_outbox_holds_rate_times_stall_wherever_in_the_minute_it_falls(shift_s: float) -> None:
     series = watched(chaincode=away(600 + shift_s, 600 + shift_s + STALL_S))
@@ -82,6 +83,7 @@ def test_a_backlog_drains_at_the_capacity_less_the_rate(shift_s: float) -> None:
     assert [series.arrears[0].blocks, series.others_ahead] == pytest.approx([100 / 1.05] * 2, abs=5)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("shift_s", SHIFTS_S)
 def test_a_ledger_without_commands_is_idle_and_does_not_stall(shift_s: float) -> None:
     commands = np.concatenate(list(poisson_arrivals(RATE, HORIZON_S, np.random.default_rng(3))))
@@ -91,6 +93,7 @@ def test_a_ledger_without_commands_is_idle_and_does_not_stall(shift_s: float) ->
     assert measured(series, "stood_still") == idle_s(series) == pytest.approx(STALL_S, abs=1.5)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("rate", [0.3, 1.0, 36.0, 150.0])
 def test_a_channel_without_a_fault_has_no_pause(rate: float) -> None:
     assert watched(rate=rate).pauses == ()
@@ -100,6 +103,7 @@ def test_a_channel_that_gets_no_command_is_idle_throughout() -> None:
     assert idle_s(watched(rate=0.0)) == HORIZON_S
 
 
+@pytest.mark.slow
 def test_stalls_add_up_and_one_that_lasts_ends_at_the_horizon() -> None:
     series = watched(chaincode=away(100, 110, 300, 320, 600), horizon_s=630.0)
     assert [(pause.state, pause.caught_up_s is None) for pause in series.pauses] == [
@@ -109,6 +113,7 @@ def test_stalls_add_up_and_one_that_lasts_ends_at_the_horizon() -> None:
     assert measured(series, "stood_still") == pytest.approx(60.0, abs=3.0)
 
 
+@pytest.mark.slow
 def test_the_lag_of_a_projector_that_stays_away_is_its_age_at_the_horizon() -> None:
     assert measured(watched(projector=away(613.0), horizon_s=700.0), "projector_lag") == pytest.approx(87.0, abs=1.5)
 

@@ -71,6 +71,7 @@ def test_a_persistent_stream_is_served_as_a_loop_would(
     np.testing.assert_allclose(np.concatenate(split), expected)
 
 
+@pytest.mark.slow
 def test_a_persistent_stream_is_held_up_although_somebody_leads() -> None:
     """Seven seconds from the first transaction that met the lost leader; a fresh stream gets through before that."""
     first_s = {}
@@ -82,6 +83,7 @@ def test_a_persistent_stream_is_held_up_although_somebody_leads() -> None:
     assert LOST_S + 7.0 < first_s["persistent"] - 0.983 < LOST_S + 7.3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("broadcast", ["gateway", "persistent"])
 def test_nothing_is_lost_for_good_at_a_leader_change(broadcast: str) -> None:
     parts = passed(Channel(ledger=replace(LEDGER, broadcast=broadcast), leader_terms=ELECTION), 40, 700)
@@ -104,11 +106,13 @@ def test_what_a_leader_without_a_majority_acknowledges_is_lost_and_sent_again() 
     assert late_s.min() >= LEDGER.patience.commit_timeout_s
 
 
+@pytest.mark.slow
 def test_a_client_that_follows_the_blocks_sends_nothing_twice() -> None:
     series = watched(LEDGER)
     assert (series.resubmitted, series.duplicates, series.applied_twice) == (0, 0, 0)
 
 
+@pytest.mark.slow
 def test_an_envelope_sent_again_is_void() -> None:
     """40 a second for the first 90 of 120 seconds wait longer than half a minute, and what piled up after that."""
     series = watched(replace(LEDGER, resubmission="envelope"))
@@ -117,6 +121,7 @@ def test_an_envelope_sent_again_is_void() -> None:
     assert series.committed.sum() == pytest.approx(series.created.sum(), abs=100)
 
 
+@pytest.mark.slow
 def test_a_command_endorsed_anew_may_happen_twice() -> None:
     """Its second endorsement has to see the first one's writes: those that peers commit while it is on its way."""
     series = watched(replace(LEDGER, resubmission="anew"))

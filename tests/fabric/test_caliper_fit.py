@@ -175,6 +175,7 @@ def rate_of(one: Channel, stage: str = COMMIT) -> float:
 FIXED_RATE, FIXED_LOAD = RoundConfig(controller="fixed-rate"), RoundConfig(controller="fixed-load")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("one", "shows"),
     [
@@ -234,6 +235,7 @@ def test_a_report_of_queries_is_refused_unless_a_round_is_chosen() -> None:
 # ---- the scale ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("factor", [0.1, 0.9, 4.0])
 @pytest.mark.parametrize("costs", [{}, {"scale": (3.0, 9.0)}, {"commit_s": 1e-5}])
 def test_peers_commit_the_successful_transactions_of_a_round_at_capacity(factor: float, costs: dict) -> None:
@@ -272,6 +274,7 @@ def test_the_rate_of_another_stage_is_a_lower_bound_for_the_peers(stage: str, on
     assert rate_of(cost_range(fitted(one, result)).slowest, stage) >= 0.999 * rate
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("field", "one"),
     [
@@ -297,6 +300,7 @@ def test_the_gateway_limit_that_is_advised_is_the_least_that_carries_the_rate() 
     assert below < 200 <= enough
 
 
+@pytest.mark.slow
 def test_submitters_that_wait_do_not_change_the_fit() -> None:
     waiting = mainnet_channel(cpus(4), {"submitters": 1}, max_message_count=50, waits_for_commit=True)
     assert fit(measured(200, 300), channels=(waiting,)).costs == fit(measured(200, 300)).costs
@@ -364,11 +368,13 @@ def test_submitters_that_carry_less_and_a_contradiction_are_named(tmp_path: Path
     assert re.search(r"108/s .* gatewayLimit", text)
 
 
+@pytest.mark.slow
 def test_a_round_without_a_report_is_refused() -> None:
     with pytest.raises(ScenarioError, match=r"^--round: .* add --fit REPORT$"):
         answer("gx/node-loss", "--round", "open")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("names", "rate"),
     [(("create-normal", "create-overload"), 600), (("create", "create-2"), 600), (("create-100", "create-8kb"), 350)],

@@ -76,6 +76,7 @@ def test_no_rate_above_the_slowest_stage_is_called_carried() -> None:
     assert saturation_sweep(one, [1.005 * carried(one)]).columns["saturated"] == [True]
 
 
+@pytest.mark.slow
 def test_a_channel_that_carries_less_than_one_a_second_is_tried_around_that() -> None:
     sweep = saturation_sweep(mainnet_channel(costs={"submitters": 1, "submit_s": 1.1})).columns
     assert max(rate for rate, stage in zip(sweep["offered_per_s"], sweep["stage"], strict=True) if not stage) == 0.864
@@ -171,6 +172,7 @@ def columns(one: Channel, created_s: np.ndarray, horizon_s: float, *names: str) 
     return [np.concatenate([getattr(part, name) for part in parts]) for name in names]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("most", "size", "rate"), [(1, 500, 2), (3, 500, 2.5), (20, 7, 300), (50, 500, 45), (10, 10, 40), (10, 10, 200)]
 )
@@ -244,6 +246,7 @@ def test_no_more_are_under_way_than_the_gateway_takes_also_after_an_outage() -> 
     np.testing.assert_array_equal(np.sort(through_s), created_s)
 
 
+@pytest.mark.slow
 def test_a_gateway_that_holds_a_block_refuses_long_before_it_is_saturated() -> None:
     one = mainnet_channel(gateway_limit=500, batch_timeout_s=2.0)
     (row,) = limit_table(one, 0.0).rows()
@@ -273,6 +276,7 @@ def test_a_burst_that_fills_a_block_does_not_wait_for_it() -> None:
     assert even.latency_s - bursts.latency_s == pytest.approx(0.49, abs=0.05)
 
 
+@pytest.mark.slow
 def test_the_latency_range_is_unbounded_where_peers_may_not_keep_up() -> None:
     channel = mainnet_channel(cpus(1), {"scale": (1.0, 4.0)}, max_message_count=50)
     light, near, above = saturation_sweep(channel, [load * carried(channel) for load in (0.25, 0.75, 2.5)]).rows()
@@ -286,6 +290,7 @@ def test_a_submitter_that_waits_counts_the_batch_timeout_once() -> None:
     assert carried(one) == pytest.approx(1 / 1.02, rel=0.02)
 
 
+@pytest.mark.slow
 def test_above_capacity_requests_fail_and_fewer_are_confirmed() -> None:
     one = mainnet_channel(cpus(0.5), gateway_limit=500, max_message_count=50)
     points = [run_load_test(one, load * carried(one), 120.0) for load in (0.9, 1.2, 2.0)]
@@ -352,6 +357,7 @@ def test_endorsements_and_commits_together_fit_into_the_cpus_however_much_is_off
     assert used_s == pytest.approx(100, rel=0.01)
 
 
+@pytest.mark.slow
 def test_what_a_full_gateway_held_back_leaves_no_faster_than_the_submitters_work() -> None:
     one = mainnet_channel(costs={"submitters": 2, "submit_s": 0.01}, gateway_limit=500)
     one = replace(one, chaincode=np.array([[-np.inf, 10.0], [110.0, np.inf]]))

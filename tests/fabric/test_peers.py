@@ -109,6 +109,7 @@ def test_a_vanished_orderer_that_returns_closes_its_streams() -> None:
     np.testing.assert_allclose(found, [[-np.inf, 600.0], [620.1, np.inf]])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("leader_peers", ["every", "static", "elected"])
 def test_gossip_brings_every_block_to_every_peer(leader_peers: str) -> None:
     series = watched(Channel(ledger=replace(GOSSIPING, leader_peers=leader_peers)), horizon_s=300.0)
@@ -130,6 +131,7 @@ def test_peers_without_a_static_leader_ask_another_organisation() -> None:
     assert waits_s["peer1-org2"].max() < 0.1
 
 
+@pytest.mark.slow
 def test_a_peer_that_was_away_catches_up_as_fast_as_it_commits() -> None:
     """300 blocks of 40 behind, 80 ms and 10 ms each: it gains on the orderers until it is level."""
     ledger = replace(LEDGER, costs=LedgerCosts(block_s=0.01, commit_s=0.002))
@@ -147,6 +149,7 @@ def test_a_peer_that_was_away_catches_up_as_fast_as_it_commits() -> None:
     assert max(row["behind"] for row in heights) == late["behind"]
 
 
+@pytest.mark.slow
 def test_commits_are_as_late_as_the_event_peer_is_behind() -> None:
     """The others go on, and so does ordering; whoever waits for the event peer sees nothing."""
     series = watched(Channel(ledger=LEDGER, peers={"peer0-org1": AWAY}))
@@ -166,6 +169,7 @@ def test_an_organisation_that_is_away_stalls_what_its_endorsement_is_needed_for(
     assert (series.committed[61:90].sum() == 0) == stalled
 
 
+@pytest.mark.slow
 def test_a_majority_of_three_does_without_one() -> None:
     ledger = replace(LEDGER, endorsement="MAJORITY", endorsers={**PEERS, "org3": ("peer0-org3",)})
     series = watched(Channel(ledger=ledger, peers={"peer0-org3": AWAY}))
@@ -197,6 +201,7 @@ def test_legs_of_the_network_add_up() -> None:
     assert np.nanmedian(waits[1]) - np.nanmedian(waits[0]) == pytest.approx(5 * 0.05, abs=0.03)
 
 
+@pytest.mark.slow
 def test_a_leg_that_is_cut_keeps_blocks_and_proposals() -> None:
     cut = Channel(ledger=LEDGER, open={"deliver/peer1-org2": AWAY, "submit": AWAY})
     series = watched(cut)

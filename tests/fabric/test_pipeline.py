@@ -64,6 +64,7 @@ def test_a_transaction_waits_for_the_poll_and_for_its_block() -> None:
     assert np.diff(passed.block_s).mean() == pytest.approx(1.0 + 0.1 / 2, abs=0.06)
 
 
+@pytest.mark.slow
 def test_chunks_do_not_show() -> None:
     """The batch timeout is no multiple of the poll: else arrivals meet the timer's instant, and rounding decides."""
     ledger = replace(LEDGER, batch_timeout_s=0.983)
@@ -99,6 +100,7 @@ def test_a_submission_in_the_hole_waits_for_the_forwarding_timeout() -> None:
     assert not ((passed.block_s > LOST_S + 0.1) & (passed.block_s < BACK_S)).any()
 
 
+@pytest.mark.slow
 def test_lost_quorum_fills_the_outbox_and_its_return_empties_it() -> None:
     """Peers ask for blocks again within seconds here, so that only the outbox is told of."""
     leader_terms = LeaderTerms.from_intervals([(-np.inf, 600.0, 602.0), (1800.0, np.inf, np.inf)], 0.004)
@@ -116,6 +118,7 @@ def test_lost_quorum_fills_the_outbox_and_its_return_empties_it() -> None:
     assert drained == pytest.approx(1800 + 40 * 1200 / (2 / 0.0075 - 40), rel=0.05)
 
 
+@pytest.mark.slow
 def test_a_peer_that_was_refused_for_long_asks_again_late() -> None:
     """100 ms, then a fifth more each time, at most an hour: refused for six hours, it comes up to an hour too late."""
     lost_s, back_s = 600.0, 600.0 + 6 * 3600
@@ -135,6 +138,7 @@ def test_a_peer_that_was_refused_for_long_asks_again_late() -> None:
     assert streams[1, 0] - back_s < 0.8  # a fresh process begins with short pauses
 
 
+@pytest.mark.slow
 def test_a_projector_that_was_away_catches_up_from_its_checkpoint() -> None:
     away = np.array([[-np.inf, 600.0], [1200.0, np.inf]])
     series = ledger_series(

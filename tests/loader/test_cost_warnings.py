@@ -56,6 +56,7 @@ def test_a_long_run_is_announced(
     assert caplog.messages == warnings
 
 
+@pytest.mark.slow
 def test_many_requests_are_announced(caplog: pytest.LogCaptureFixture) -> None:
     case = gxsim.load("gx/users-feel")
     model = replace(case.model, populations=(replace(case.model.populations[0], rate=500_000, profile=()),))

@@ -62,6 +62,7 @@ def test_a_referenced_deployment_only_supplies_the_template(name):
     assert (workload.name, workload.replicas, workload.template.requests["cpu"]) == ("web", 4, 2000)
 
 
+@pytest.mark.slow
 def test_diff_judges_the_pods_of_a_rollout_but_not_its_steps():
     result = review([rollout()], [rollout(memory="64Gi")])
     assert ("shop/web", "not-ready", "new.yaml") in {(f.object, f.rule, f.file) for f in result.all_findings}
@@ -87,6 +88,7 @@ def test_an_applied_hpa_scales_an_existing_rollout():
     assert sum(result.difference.nodes.columns["new_pods"]) == 5
 
 
+@pytest.mark.slow
 def test_a_manifest_takes_over_the_running_pods_of_its_rollout():
     labels = {"app": "web", "rollouts-pod-template-hash": "5d8f"}
     owner = builders.owner_reference("Rollout", "web") | {"apiVersion": ARGO}
@@ -110,6 +112,7 @@ PASSWORD = {"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "db", "ke
 CLIENT = deployment("shop/web", 2, containers=[{"name": "web", "image": "web:1", "env": [PASSWORD]}])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("secret", SECRETS)
 def test_a_managed_secret_is_present(secret):
     checked = gxsim.check(write_yaml("apps.yaml", [*NODES, CLIENT, secret]))
@@ -125,6 +128,7 @@ def test_an_external_secret_that_only_merges_creates_none():
     assert not gxsim.load(write_yaml("apps.yaml", [CLIENT, merging])).cluster.configurations
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("secret", SECRETS)
 def test_a_new_workload_with_its_managed_secret_is_judged_in_full(secret):
     result = review([service("shop/api")], [service("shop/api"), CLIENT, secret])

@@ -108,6 +108,7 @@ def test_diff_accepts_larger_volumes_and_does_not_judge_unread_fields(tmp_path):
     assert (len(result.findings), result.unjudged) == (0, ("Cluster pg/main (postgresUID)",))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("instances", "expected", "budgets"),
     [
@@ -149,6 +150,7 @@ def test_a_live_cluster_object_adds_nothing(tmp_path):
     assert sorted(pods(load(tmp_path, *running(), cluster(5)))) == ["main-2", "main-4", "main-7"]
 
 
+@pytest.mark.slow
 def test_a_cluster_that_is_added_to_a_snapshot_has_a_primary_and_spreads(tmp_path):
     web = b.running(b.deployment("shop/web", replicas=3), "abc")
     case = load(tmp_path, DISKS, *web, also=[b.write_yaml(tmp_path / "db.yaml", [cluster()])])

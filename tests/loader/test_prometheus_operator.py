@@ -45,6 +45,7 @@ def test_requests_include_the_defaults_and_the_config_reloader(flags, memory_mib
     assert alertmanager.template.requests["memory"] == memory_mib * MEBIBYTE
 
 
+@pytest.mark.slow
 def test_an_applied_change_replaces_the_generated_objects():
     result = gxsim.whatif(load(server(replicas=2)), apply=b.write_yaml("new.yaml", [server(replicas=3)]))
     assert result.after.state.pod_active.sum() == 3

@@ -110,6 +110,7 @@ def test_a_tenant_that_is_larger_than_a_node_takes_several(cluster):
     assert any("420 USD" in fix.text for fix in render(answer.answer).fixes)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("growth", "replicas"), [(("10%",), [2, 4]), ((2, "shop/web"), [2, 6]), (("-50%", "shop"), [1, 2])]
 )
@@ -136,6 +137,7 @@ def test_manifests_get_their_first_nodes(cluster):
     assert list(cluster(manifest).add_nodes("cpx41", 2).nodes.pods) == [1, 1]
 
 
+@pytest.mark.slow
 def test_the_removal_of_the_only_server_is_said(cluster):
     answer = cluster(CLUSTER + SERVER).remove("node-3").lose("node-0", advise=False)
     (caveat,) = (text for text in ranked_caveats(render(answer.answer)) if "node-3" in text)
@@ -150,6 +152,7 @@ def test_a_change_that_the_api_server_refuses_is_said(cluster):
     assert "immutable" in " ".join(c.apply("web.yaml").notes.reason)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("ask", "error", "nearest"),
     [
@@ -170,6 +173,7 @@ def test_tab_completes_the_tables(cluster):
     assert {"services", "pods", "advice", "plot", "is_outage"} <= set(dir(cluster().lose("node-1")))
 
 
+@pytest.mark.slow
 def test_names_stay_text_in_a_notebook(cluster):
     html = cluster(CLUSTER + "---\n{apiVersion: a.b/v1, kind: <marquee>, metadata: {name: a}}")._repr_html_()
     assert "&lt;marquee&gt;" in html
@@ -191,6 +195,7 @@ def test_each_way_to_show_an_answer_takes_the_answer_of_that_name():
         assert re.search(rf"\b{name}\b", str(first.annotation))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("growth", "hint"), [(0.2, '"20%" or "0.2x"'), (20, '"20%" or "20x"')])
 def test_a_growth_that_may_mean_two_things_is_refused(growth, hint):
     with pytest.raises(gxsim.ScenarioError, match=hint):
@@ -219,6 +224,7 @@ def test_the_quotas_of_a_tenant_are_asked_about_two_copies_for_all(monkeypatch):
     assert max(numbers) < 10
 
 
+@pytest.mark.slow
 def test_nodes_that_are_added_one_by_one_go_to_the_zones_of_those_added_at_once(cluster):
     c = cluster()
     at_once, in_turn = c.add_nodes("m6i.xlarge", 3), c.add_nodes("m6i.xlarge").add_nodes("m6i.xlarge", 2)
@@ -226,6 +232,7 @@ def test_nodes_that_are_added_one_by_one_go_to_the_zones_of_those_added_at_once(
     assert "zone=" in c.add_nodes("cpu=8,memory=32Gi").notes.set_index("subject").reason["node-3"]
 
 
+@pytest.mark.slow
 def test_a_namespace_stays_known_when_the_node_of_all_its_pods_is_removed(tmp_path):
     tool = json.loads(json.dumps(running([manifest_of("tool", 1)])[3:]).replace('"shop"', '"tools"'))
     c = gxsim.cluster(write_items(tmp_path / "c.json", [*running([manifest_of()]), *tool])).remove("a")
@@ -233,6 +240,7 @@ def test_a_namespace_stays_known_when_the_node_of_all_its_pods_is_removed(tmp_pa
     assert (answer.answer.on_unknown_nodes, "tools/tool" in str(answer)) == ((), True)
 
 
+@pytest.mark.slow
 def test_growth_starts_from_the_replicas_that_an_autoscaler_has_set(tmp_path):
     file = write_items(tmp_path / "m.json", [manifest_of(replicas=None), SCALER])
     c = gxsim.cluster(file, node_shapes="cpu=4,memory=8Gi")
@@ -256,6 +264,7 @@ def test_the_workload_is_named_for_which_no_further_node_helps(tmp_path):
     assert (shape.blocked, shape.blocked_by) == ("api", "1 Insufficient nvidia.com/gpu")
 
 
+@pytest.mark.slow
 def test_the_reason_against_a_further_node_is_its_own(tmp_path):
     api = manifest_of(replicas=1, resources={"requests": {"cpu": "3"}})
     api["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/arch": "arm64"}

@@ -13,6 +13,7 @@ DOCUMENTED = {"cluster": gxsim.cluster} | {name: getattr(Cluster, name) for name
 SLOW = {"advise", "availability", "check", "diff", "ledger", "paths", "plot", "quorum", "run", "survive", "whatif"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.slow] if name in SLOW else []) for name in DOCUMENTED]
 )

@@ -59,6 +59,7 @@ def test_services_without_endpoints_and_pending_pods_follow_the_widgets(explorer
     assert (explorer.python, explorer.replicas.value) == ("gxsim.cluster('my cluster.yaml').place()", 3)
 
 
+@pytest.mark.slow
 def test_each_workload_keeps_its_replicas(explorer):
     explorer.replicas.value = 4
     explorer.workload.value = "shop/web"
@@ -67,6 +68,7 @@ def test_each_workload_keeps_its_replicas(explorer):
     assert list(explorer.cluster.workloads.replicas) == [4, 5]
 
 
+@pytest.mark.slow
 def test_the_earlier_answer_is_marked_until_the_new_one_is_there(explorer, monkeypatch):
     meanwhile, lose = [], Cluster.lose
     monkeypatch.setattr(
@@ -89,6 +91,7 @@ def test_an_interrupt_leaves_no_earlier_answer(explorer, monkeypatch):
     assert (explorer.answer, "<img" in shown(explorer), BUSY in shown(explorer)) == (None, False, False)
 
 
+@pytest.mark.slow
 def test_the_way_back_is_not_computed_again(explorer):
     explorer.lost.value = ("node-1",)
     first = explorer.answer
@@ -98,6 +101,7 @@ def test_the_way_back_is_not_computed_again(explorer):
     assert explorer.answer is first
 
 
+@pytest.mark.slow
 def test_the_list_of_nodes_is_as_wide_as_their_names(tmp_path):
     name = "ip-10-100-100-100.eu-central-1.compute.internal"
     (tmp_path / "cluster.yaml").write_text(CLUSTER.replace("node-1", name))

@@ -25,6 +25,7 @@ def document(kind, **spec):
     return {"apiVersion": "gxsim/v1alpha1", "kind": kind, "metadata": {"name": "test"}, "spec": spec}
 
 
+@pytest.mark.slow
 def test_dicts_load_like_a_file(tmp_path):
     (tmp_path / "c.yaml").write_text(CLUSTER)
     expected = gxsim.cluster(tmp_path / "c.yaml").pods
@@ -33,6 +34,7 @@ def test_dicts_load_like_a_file(tmp_path):
     assert gxsim.place(OBJECTS).table("placement").node.tolist() == expected.node.tolist()
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "usage",
     [USAGE, USAGE.set_index(["time", "workload"]), USAGE.set_index("time").rename_axis(None), USAGE.to_dict("list")],

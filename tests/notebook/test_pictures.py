@@ -102,6 +102,7 @@ def test_pods_without_requests_are_counted():
     assert "2 pods without requests" in " ".join(figure_texts(nodes_figure(contents)))
 
 
+@pytest.mark.slow
 def test_the_cell_shows_free_space_and_pending_pods(shop):
     texts = image_texts(cluster_image(shop.place().answer))
     assert {"2.5 free", "6Gi free"} <= {*texts}
@@ -125,6 +126,7 @@ def test_a_page_ignores_that_style_and_uses_its_own_colours():
     assert not re.search(r"(fill|stroke): #", svg)
 
 
+@pytest.mark.slow
 def test_given_axes_hold_the_data_and_stay_adjustable(shop):
     ax = Figure().subplots()
     assert shop.headroom("shop/web").plot(ax=ax).axes == [ax]
@@ -153,11 +155,13 @@ def test_a_permanent_outage_is_an_arrow_without_a_duration(shop):
     assert not len(ax.get_xticks())
 
 
+@pytest.mark.slow
 def test_headroom_shows_how_full_the_nodes_are(shop):
     cpu, _memory = shop.headroom().plot().axes[1].containers
     assert sorted(cpu.datavalues) == [25, 25, 37.5]
 
 
+@pytest.mark.slow
 def test_names_stay_text(shop: Any) -> None:
     placed, name = shop.place().answer, '"><b>&$x$'
     state = placed.state.copy()
@@ -166,6 +170,7 @@ def test_names_stay_text(shop: Any) -> None:
     assert {f"{name}, cordoned"} <= {*image_texts(cluster_image(replace(placed, state=state)))}
 
 
+@pytest.mark.slow
 def test_after_a_loss_each_pod_is_drawn_once_and_moved_ones_are_marked(shop: Any) -> None:
     answer = shop.lose("n0", advise=False).answer
     lost, *others = contents_after(answer).nodes
@@ -174,6 +179,7 @@ def test_after_a_loss_each_pod_is_drawn_once_and_moved_ones_are_marked(shop: Any
     assert {"n0, down", "moved here"} <= {*image_texts(failure_image(answer))}
 
 
+@pytest.mark.slow
 def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any) -> None:
     answer = shop.lose("n0", hours=1, advise=False).answer
     lines = drawn(answer)
@@ -183,6 +189,7 @@ def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any)
     assert {"detected", "evicted"} <= {line.split()[0] for line in lines}
 
 
+@pytest.mark.slow
 def test_headroom_names_the_worst_loss_and_does_not_draw_unknown_usage(shop: Any) -> None:
     texts = drawn(shop.headroom("shop/web"))
     assert {"8, limited by CPU", "4 (any failure), limited by CPU", "by usage", "unknown"} <= {*texts}
@@ -197,6 +204,7 @@ def test_headroom_by_usage_has_the_count_at_the_percentile(tmp_path: Path) -> No
     assert_fits(figure)
 
 
+@pytest.mark.slow
 def test_the_percentile_is_unknown_only_where_it_was_asked_for(shop: Any) -> None:
     assert ["requests at p95" in drawn(shop.headroom(usage=usage).answer) for usage in (False, True)] == [False, True]
 
@@ -216,6 +224,7 @@ def test_a_forecast_with_a_start_has_dates(forecast: Any) -> None:
     assert "is full on 2028-" in forecast.texts[0].get_text()
 
 
+@pytest.mark.slow
 def test_a_forecast_counts_the_disks_whose_growth_is_unknown(forecast: Any) -> None:
     assert "2 nodes" in forecast.legends[0].get_title().get_text()
     assert not any(axes.texts for axes in forecast.axes)
@@ -233,6 +242,7 @@ def test_a_run_has_its_answer_as_title(shop: Any, tmp_path: Path) -> None:
     assert reply.plot().texts[0].get_text().replace(":", "", 1).split() == str(reply).split()
 
 
+@pytest.mark.slow
 def test_a_search_that_was_limited_says_at_least(shop: Any) -> None:
     answer = shop.headroom().answer
     limited = {"limited": True, "fits": 3, "binds": SEARCH_LIMIT}
@@ -240,6 +250,7 @@ def test_a_search_that_was_limited_says_at_least(shop: Any) -> None:
     assert "at least 3" in drawn(replace(answer, fits=fits))
 
 
+@pytest.mark.slow
 def test_the_loss_of_the_control_plane_does_not_hide_the_capacity(shop: Any) -> None:
     answer = shop.headroom().answer
     lost = {"fits": 0, "worst_loss": "n0", "losses_of_control_plane": 1, "other_fits": 4, "other_worst_loss": "any"}
@@ -268,6 +279,7 @@ def test_a_diff_shows_both_clusters(shop: Any) -> None:
     assert {"n0, before", "n0, after, removed", "new on the node"} <= {*drawn(shop.diff(shop.remove("n0")))}
 
 
+@pytest.mark.slow
 def test_slides_are_sixteen_to_nine(shop: Any) -> None:
     for figure in (shop.plot("slide"), shop.forecast(horizon_days=30, paths=100).plot("slide")):
         assert tuple(figure.get_size_inches()) == pytest.approx((40 / 3, 7.5))
@@ -303,6 +315,7 @@ def test_gpus_are_in_the_frames_and_the_figure(tmp_path):
     assert (len(without), list(without.columns)) == (0, list(gpus.devices.columns))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [3, 99])
 def test_gpus_are_summed_over_the_usable_nodes(count):
     nodes = [node._replace(gpus=DeviceTotals(8, 5, 3, 1)) for node in eks(count).nodes]
@@ -310,6 +323,7 @@ def test_gpus_are_summed_over_the_usable_nodes(count):
     assert f"GPUs: {DeviceTotals(8 * count, 5 * count, 3 * count, count).describe()}." in " ".join(figure_texts(figure))
 
 
+@pytest.mark.slow
 def test_a_namespace_keeps_its_colour_when_an_earlier_name_is_added():
     def colours(*namespaces):
         node = NodeContents("n", (4000, GI), [Block(namespace, (1000, 0)) for namespace in namespaces])

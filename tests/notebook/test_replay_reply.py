@@ -9,6 +9,7 @@ from tests.support.figures import assert_fits, plotted_lines
 from tests.support.replays import node_group_cluster, square_wave, write_input
 
 
+@pytest.mark.slow
 def test_compare_gives_the_cost_of_a_higher_minimum(tmp_path):
     cluster = gxsim.cluster(write_input(tmp_path, node_group_cluster(), square_wave()))
     frame = cluster.replay().compare(four=cluster.set("hpa/web:spec.minReplicas=4").replay())

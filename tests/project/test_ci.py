@@ -267,6 +267,7 @@ def test_the_comment_on_an_error_has_no_progress(repository: Path, server: GitHu
     assert ("progress:" in summary, "--release shop/api" in summary) == (False, True)
 
 
+@pytest.mark.slow
 def test_the_action_caches_its_own_environment_by_its_dependencies(tmp_path: Path) -> None:
     steps = {step.get("id"): step for step in ACTION["runs"]["steps"]}
     assert steps["python"]["with"]["update-environment"] is False

@@ -45,6 +45,7 @@ def fits(answer: Headroom) -> int:
     return next(row["fits"] for row in answer.fits.rows() if row["situation"] == "now")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("network", "most"),
     [
@@ -60,6 +61,7 @@ def test_a_node_has_no_more_pods_than_its_pod_network_has_addresses(tmp_path: Pa
     assert fits(gxsim.headroom(path, workload="web")) == most
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("host_network", "address", "most"),
     [
@@ -102,6 +104,7 @@ spec: {{horizon: 90d}}
 """
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("name", "quota", "day"),
     [
@@ -179,6 +182,7 @@ spec:
 """
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("container", "station", "accepted"),
     [

@@ -115,6 +115,7 @@ def test_rules_name_existing_paths():
     assert [path for path in (KERNELS, *TIMELINE_WRITERS, *LIBRARY_OWNERS.values()) if not (ROOT / path).exists()] == []
 
 
+@pytest.mark.slow
 def test_source_follows_the_rules():
     violations = set()
     with collector_paused():
@@ -124,6 +125,7 @@ def test_source_follows_the_rules():
     assert violations == EXCEPTIONS
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("pattern", ["*.md", "docs/**/*.md", "gxsim/**/*.py", "scenarios/**/*.*"])
 def test_nothing_is_marked_unfinished(pattern):
     paths = list(ROOT.glob(pattern))

@@ -61,6 +61,7 @@ def calling(folder: Path, host: str) -> Path:
     return file
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "severities"),
     [

@@ -50,6 +50,7 @@ def test_linked_files_exist():
     assert [(page.name, link) for page, link in links if not (page.parent / link).exists()] == []
 
 
+@pytest.mark.slow
 def test_pages_that_the_source_cites_exist():
     sections = "|".join(
         ["quickstart", "guides/", "fabric/", "development/", "concepts/[a-z-]+[.]", "reference/[a-z-]+[.]"]

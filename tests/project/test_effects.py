@@ -74,6 +74,7 @@ def fields_with_effect(cls: type, known: set[type]) -> Iterator[str]:
                 yield from fields_with_effect(hint, known)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("document", DOCUMENTS)
 def test_every_field_is_read_or_marked_as_without_effect(document: type, names_read: set[str]) -> None:
     unread = [name for name in fields_with_effect(document, set()) if name.partition(".")[2] not in names_read]

@@ -26,6 +26,7 @@ def test_no_public_function_has_the_name_of_a_module() -> None:
     assert not set(gxsim.__all__) & {path.stem for path in (ROOT / "gxsim").iterdir()}
 
 
+@pytest.mark.slow
 def test_from_a_file_to_tables_a_figure_and_files(tmp_path: Path) -> None:
     case = gxsim.load(ROOT / "scenarios" / "pod-crash.yaml")
     result = gxsim.simulate(case, seed=3)
@@ -35,6 +36,7 @@ def test_from_a_file_to_tables_a_figure_and_files(tmp_path: Path) -> None:
     assert (tmp_path / "result.json") in gxsim.write(result, tmp_path, page=False)
 
 
+@pytest.mark.slow
 def test_a_table_that_is_not_there_is_the_users_error() -> None:
     result = gxsim.simulate("gx/pod-crash")
     with pytest.raises(gxsim.ScenarioError, match=r"^table: there is no table 'service'; did you mean 'services'\?$"):

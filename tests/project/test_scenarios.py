@@ -23,6 +23,7 @@ MEASURED_ON_TRAFFIC = {"p99", "answered", "attempts"}
 MEASURED_ON_LEDGERS = {"stood_still", "outbox", "projector_lag", "commit_p99", "applied_twice"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", NAMES)
 def test_a_scenario_begins_with_its_question(name: str) -> None:
     text = (bundled_folder() / f"{name.removeprefix('gx/')}.yaml").read_text(encoding="utf-8")

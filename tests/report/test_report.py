@@ -335,6 +335,7 @@ def test_failed_expectations_stand_first(result: Result) -> None:
     assert rows_of(result, "expectations")[0][:3] == ["moved == 0", "1", "fails"]
 
 
+@pytest.mark.slow
 def test_a_run_with_empty_tables_has_no_empty_sections(result: Result) -> None:
     empty = {name: table if name == "uptime" else table.schema.table([]) for name, table in result.tables.items()}
     quiet = replace(result, tables=empty, quorum=(), verdicts=())
@@ -431,6 +432,7 @@ def test_moments_that_cannot_be_labelled_are_left_out(result: Result) -> None:
     assert [name for _, name in visible_marks(result, whole)] == ["down", "recovered"]
 
 
+@pytest.mark.slow
 def test_every_chart_is_in_the_figure(result: Result) -> None:
     drawn = figure(result)
     overview = [chart for chart in charts(result) if chart.overview]
@@ -477,6 +479,7 @@ class Page(HTMLParser):
         assert self.depth.pop() == tag
 
 
+@pytest.mark.slow
 def test_the_page_needs_no_network_and_its_links_lead_somewhere(result: Result) -> None:
     page = Page(render(result))
     assert page.depth == []
@@ -485,6 +488,7 @@ def test_the_page_needs_no_network_and_its_links_lead_somewhere(result: Result) 
     assert len(anchors) == len(set(anchors))
 
 
+@pytest.mark.slow
 def test_everything_on_the_page_is_escaped(result: Result) -> None:
     evil = "<script>alert(1)</script>&\"'"
     scenario = replace(result.case.scenario, question=evil, name=evil)
@@ -495,6 +499,7 @@ def test_everything_on_the_page_is_escaped(result: Result) -> None:
     assert text.count("&lt;script&gt;alert(1)&lt;/script&gt;&amp;") >= 6
 
 
+@pytest.mark.slow
 def test_the_page_is_the_same_twice_and_names_no_day(result: Result) -> None:
     assert render(result) == render(result)
     assert not re.search(r"20\d\d-\d\d-\d\d", render(result))
@@ -520,6 +525,7 @@ def test_json_has_no_infinity_and_no_nan() -> None:
     assert document.to_json_types(odd) == ["inf", "-inf", None, 3, True, [1, None]]
 
 
+@pytest.mark.slow
 def test_csv_files_read_back_as_the_tables(result: Result) -> None:
     for table in result.tables.values():
         back = pd.read_csv(io.StringIO(csv_text(table.columns)), keep_default_na=False, na_values=[""])
@@ -540,6 +546,7 @@ def test_numbers_stay_numbers_in_csv() -> None:
     assert csv_text(table.columns) == 'x\n-1.5\n3\n\'-x\na-b\n""\n'
 
 
+@pytest.mark.slow
 def test_the_same_result_writes_the_same_bytes(result: Result, tmp_path: Path) -> None:
     first, second = (files.write(result, tmp_path / name) for name in ("a", "b"))
     assert [path.name for path in first] == [path.name for path in second]
@@ -547,6 +554,7 @@ def test_the_same_result_writes_the_same_bytes(result: Result, tmp_path: Path) -
     assert all(one.read_bytes() == other.read_bytes() for one, other in zip(first, second, strict=True))
 
 
+@pytest.mark.slow
 def test_nothing_is_written_when_something_cannot_be(result: Result, tmp_path: Path) -> None:
     files.write(result, tmp_path)
     before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
@@ -574,6 +582,7 @@ def test_the_folder_of_a_run_is_inside_out_whatever_the_name_of_its_scenario(nam
     assert files.folder_of(name) == Path(folder)
 
 
+@pytest.mark.slow
 def test_the_page_of_an_earlier_run_does_not_stay(result: Result, tmp_path: Path) -> None:
     files.write(result, tmp_path)
     assert (tmp_path / files.PAGE).exists()
@@ -581,6 +590,7 @@ def test_the_page_of_an_earlier_run_does_not_stay(result: Result, tmp_path: Path
     assert sorted(path.name for path in tmp_path.iterdir()) == ["result.json", "tables"]
 
 
+@pytest.mark.slow
 def test_the_tables_of_an_earlier_run_do_not_stay_but_files_of_the_user_do(result: Result, tmp_path: Path) -> None:
     files.write(result, tmp_path)
     (tmp_path / "tables" / "mine.csv").write_text("mine")
@@ -652,6 +662,7 @@ print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
     assert (tmp_path / "out/report.html").exists() == (option == "--report")
 
 
+@pytest.mark.slow
 def test_dashboards_and_alerts_load_fabric_only_once_they_meet_a_channel() -> None:
     program = "import sys, gxsim.analysis.scenario.dashboards, gxsim.analysis.alerts.alerts; "
     program += "print('gxsim.fabric' in sys.modules)"

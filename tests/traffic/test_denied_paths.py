@@ -191,12 +191,14 @@ def test_the_closed_form_gives_the_share_that_fails_when_requests_are_played(tmp
     assert failed(paths(case)) == {"browse": 0, "purchase": pytest.approx(share, abs=0.04 * by_chance)}
 
 
+@pytest.mark.slow
 def test_the_closed_form_has_the_hop_and_the_verdict(tmp_path: Path) -> None:
     (hop,) = refused_paths(shop(tmp_path, ONLY_WEB))[1].hops
     assert (hop.denial.caller, hop.denial.step, hop.denial.port, hop.certain) == (CHECKOUT, CART, (8080, "TCP"), True)
     assert [one.key for one in hop.denial.verdict.policies] == ["shop/cut"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "cause", "caller", "is_lookup"),
     [
@@ -286,6 +288,7 @@ def test_users_come_with_the_address_of_a_node_unless_the_policy_is_local(
     assert failed(paths(case))["browse"] == pytest.approx(share, abs=0.035)
 
 
+@pytest.mark.slow
 def test_what_depends_on_an_unknown_address_is_played_as_allowed_and_named(tmp_path: Path) -> None:
     cut = policy({"app": "web"}, rules=[{"from": [{"ipBlock": {"cidr": "198.51.100.0/24"}}]}])
     answer = paths(shop(tmp_path, cut, web={"externalTrafficPolicy": "Local"}))

@@ -211,6 +211,7 @@ def test_calls_made_together_take_the_longest_or_the_shortest(tmp_path: Path, wa
     assert flow.joins == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("wait_for", "expected_s"), [(0, {0.007}), (1, {0.003, 0.007})])
 def test_calls_made_together_end_where_they_began(tmp_path: Path, wait_for: int, expected_s: set[float]) -> None:
     """From the east, proxy on one: the front is near or far, the back is far."""
@@ -267,6 +268,7 @@ def test_a_caller_that_tries_again_halves_its_misfortune(tmp_path: Path) -> None
     assert blind["p90_s"] > 1.0 > blind["p50_s"]  # those who were lucky the second time waited for the time-out
 
 
+@pytest.mark.slow
 def test_users_leave_a_dead_address_as_their_caches_run_out(tmp_path: Path) -> None:
     """The share still there falls linearly over one TTL after the change."""
     dns = {"name": "example.org", "ttl": "100s", "change": "50s", "source": "chosen"}
@@ -279,6 +281,7 @@ def test_users_leave_a_dead_address_as_their_caches_run_out(tmp_path: Path) -> N
     assert dead[part] == pytest.approx(expected[part], abs=0.12)  # 100 clients: a standard error of 5 %
 
 
+@pytest.mark.slow
 def test_an_answer_after_the_users_patience_is_a_failure(tmp_path: Path) -> None:
     hasty = [path("page", ["proxy", "default/front", "default/back"], patience="10ms")]
     result, traffic = traffic_of(small_world(tmp_path, paths=hasty))
@@ -365,6 +368,7 @@ def test_the_rate_follows_the_time_of_day() -> None:
     assert profile_factors(noun, hours * 3600).tolist() == [0.5, 0.5, 3.0, 3.0, 0.5, 0.5, 3.0]
 
 
+@pytest.mark.slow
 def test_the_interval_of_a_quantile_covers_its_batches_and_its_bin(tmp_path: Path) -> None:
     """Eight batches in time give 2.365 standard errors to each side, and half a bin is at most 1/128."""
     result, traffic = traffic_of(small_world(tmp_path))
@@ -424,6 +428,7 @@ def test_callers_that_take_turns_treat_pods_alike(tmp_path: Path) -> None:
     assert np.abs(np.diff(by_pod["random"], axis=0)).max() > 10  # two standard deviations are 350
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("connections", [0, 20])
 def test_client_affinity_sends_all_that_comes_from_one_host_to_one_pod(tmp_path: Path, connections: int) -> None:
     case = small_world(tmp_path, stations=_front(connections=connections))
@@ -434,6 +439,7 @@ def test_client_affinity_sends_all_that_comes_from_one_host_to_one_pod(tmp_path:
     assert sorted(by_host.min(axis=0)) == [0, 0]
 
 
+@pytest.mark.slow
 def test_writes_are_handed_on_when_the_last_step_has_done_them(tmp_path: Path) -> None:
     paths = [
         path("read", ["proxy", "default/front"], share=0.75),
@@ -482,6 +488,7 @@ def test_a_pod_at_its_limit_answers_ever_later(tmp_path: Path) -> None:
 # ---- delays ---------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("delays", "between_s"), [("distance", QUARTER_S), ("links", 0.003)])
 def test_latency_is_the_sum_of_the_ways_there_and_back(tmp_path: Path, delays: str, between_s: float) -> None:
     """The back is on node two; the front that a request meets is on its own node or on the other one."""
@@ -603,6 +610,7 @@ def test_saturation_names_the_bottleneck_and_latency_grows_towards_it(tmp_path: 
     assert curve.columns["mean_s"][-1] > 1.5 * curve.columns["mean_s"][0]
 
 
+@pytest.mark.slow
 def test_a_request_that_goes_missing_is_noticed(tmp_path: Path) -> None:
     _, traffic = traffic_of(small_world(tmp_path))
     traffic.tally.sent[0, 0] += 1
@@ -610,6 +618,7 @@ def test_a_request_that_goes_missing_is_noticed(tmp_path: Path) -> None:
         traffic.tally.check(traffic.plan)
 
 
+@pytest.mark.slow
 def test_a_station_that_works_more_than_it_can_is_noticed(tmp_path: Path) -> None:
     _, traffic = traffic_of(small_world(tmp_path))
     traffic.tally.busy_s[0][0] = 1e6
@@ -644,6 +653,7 @@ def test_a_service_without_pods_answers_nobody(tmp_path: Path) -> None:
     assert set(answered) == {0.0}
 
 
+@pytest.mark.slow
 def test_times_of_thousands_of_years_are_rounded_and_not_lost(tmp_path: Path) -> None:
     """Callers that wait so long for a dead pod find another: the visits there add up all the same."""
     patient = path("page", ["proxy", "default/front"], connectTimeout="1000000d", retries=5)

@@ -224,6 +224,7 @@ def test_a_stop_is_not_averaged_with_a_time_in_which_a_replica_is_missing(tmp_pa
     assert rows["outage"]["answered_percent"] > 99.9
 
 
+@pytest.mark.slow
 def test_an_outage_that_is_a_stop_as_a_whole_keeps_its_name(tmp_path: Path) -> None:
     rows = phases(small_world(tmp_path, faults=[scale("default/Deployment/front", 0, "100s")]))
     assert list(rows) == ["before", "undetected", "outage"]

@@ -69,6 +69,7 @@ def test_numbers_of_a_request_are_uniform_and_do_not_depend_on_each_other() -> N
     assert abs(np.corrcoef(columns[0, 1:], columns[0, :-1])[0, 1]) < 4 / math.sqrt(400_000)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("scv", [0.0, 0.25, 1.0, 2.0, 6.0])
 @pytest.mark.parametrize("distribution", ["auto", "lognormal"])
 def test_service_times_of_requests_have_the_mean_and_variability_asked_for(distribution: str, scv: float) -> None:

@@ -108,6 +108,7 @@ def test_a_sum_keeps_the_family_of_its_first_amount() -> None:
 NANOS = st.integers(-(2**62), 2**62).map(lambda number: Fraction(number, 10**9))
 
 
+@pytest.mark.slow
 @given(NANOS, st.sampled_from(["decimal", "exponent"]))
 def test_writing_and_reading_a_decimal_amount_changes_nothing(value: Fraction, family: str) -> None:
     text = format_quantity(value, family)  # type: ignore[arg-type]

@@ -65,6 +65,7 @@ def asked(words, file="shop.yaml"):
     return CliRunner().invoke(app, ["can-i", *shlex.split(words), "-f", file], catch_exceptions=False)
 
 
+@pytest.mark.slow
 def test_yes_names_the_binding_and_the_line_of_the_rule():
     result = asked("get secret/db --as deploy/web -n shop -o rows")
     (grant,) = json.loads(result.stdout)["tables"]["grants"]

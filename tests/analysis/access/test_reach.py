@@ -33,6 +33,7 @@ def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return written(Path("shop.yaml"), SHOP)
 
 
+@pytest.mark.slow
 def test_the_answers_are_worded_as_in_the_transcript(shop, request):
     written(Path("egress.yaml"), [policy("web", "web", egress=[rule("to", "cart")])])
     options = (
@@ -52,6 +53,7 @@ def test_the_rules_of_the_documented_cluster_get_the_verdicts_of_the_transcript(
     assert_transcript("gx.txt", "\n".join(lines), request)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("source", "target", "port", "allowed"),
     [
@@ -79,6 +81,7 @@ def test_the_policies_that_a_denial_offers_allow_that_connection_and_no_other(sh
     assert [(row["to"], row["ports"]) for row in rows if row["from"].startswith("shop/")] == [("shop/db", "TCP 8080")]
 
 
+@pytest.mark.slow
 def test_each_row_of_the_matrix_is_the_answer_on_its_pair(shop):
     case = gxsim.load(written(shop, [*SHOP, policy("db", "db", egress=[rule("to", "203.0.113.0/24")])]))
     names = ["batch/job", "shop/cart", "shop/db", "shop/web", "outside"]
@@ -128,6 +131,7 @@ def test_more_pairs_than_the_limit_are_refused_as_rows_and_not_as_an_overview(sh
     assert "more than 3 pairs" in str(results[2].exception)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("line", "verdict"),
     [
@@ -185,6 +189,7 @@ def with_pod_networks(*objects: Object) -> Path:
     return written(Path("pinned.yaml"), [*nodes, *workload("cart"), admitted, *objects])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("is_bare", [False, True])
 @pytest.mark.parametrize(
     ("pin", "allowed"),

@@ -64,6 +64,7 @@ def test_a_replica_that_takes_the_room_of_others_comes_with_a_node_and_its_price
     )
 
 
+@pytest.mark.slow
 def test_a_cluster_whose_pods_belong_to_their_nodes_is_no_bad_input():
     agent = deployment("agent", replicas=None) | {"kind": "DaemonSet"}
     answer = gxsim.advise(write("apps.json", [agent]), node_shapes="m6i.xlarge,count=2")
@@ -93,6 +94,7 @@ def test_a_cheaper_shape_on_which_a_service_goes_down_is_no_advice():
     assert harmful == ["it would save 1,460 a month, but shop/web goes down without small-0"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cpu", "harm"),
     [("1", ""), ("3", "pods of shop/web stay Pending if node-0 fails"), ("5", "pods of shop/web are Pending")],
@@ -111,6 +113,7 @@ def test_what_is_beyond_the_bounds_is_named_as_not_tried():
     assert (document["playedNodes"], document["nodes"]) == (2, 4)
 
 
+@pytest.mark.slow
 def test_a_namespace_gets_the_changes_to_its_own_workloads():
     other = json.loads(json.dumps(served("relay")).replace('"shop"', '"mail"'))
     cluster = gxsim.cluster(write("apps.json", [*served("cart"), *other]), node_shapes=TWO)

@@ -71,12 +71,14 @@ def test_new_workers_have_the_label_that_a_daemon_set_selects():
     assert f"--shape {SMALL},label:pool=apps " in gains["replace 2 workers with 3 of cpu=2"]["options"]
 
 
+@pytest.mark.slow
 def test_new_workers_have_the_taint_that_keeps_other_pods_off():
     web = served("web", 2, tolerations=[{"key": "team", "operator": "Exists"}])
     gains, _ = advised([*nodes(2, taints=[TAINT]), *web], SMALL)
     assert "the workers' taint team" in gains["replace 2 workers with 2 of cpu=2"]["caveat"]
 
 
+@pytest.mark.slow
 def test_a_shape_that_a_daemon_set_does_not_select_is_no_advice():
     agent = daemon_set("100m", **{"kubernetes.io/arch": "amd64"})
     _, why = advised([*nodes(2), *served("web", 2), agent], f"{SMALL},label:kubernetes.io/arch=arm64")
@@ -104,6 +106,7 @@ def test_the_answer_says_that_no_shape_is_tried_for_several_pools():
     assert any(why.endswith("node pools, which differ in team") for why in whys)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("peak", "change", "caveat"),
     [
@@ -137,6 +140,7 @@ def test_a_shape_that_ends_a_bare_pod_is_no_advice():
     assert why["replace 2 workers with 2 of cpu=2"].endswith("shop/bare (bare pod, not recreated)")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("count", "cpu", "reason"),
     [
@@ -176,6 +180,7 @@ def test_another_architecture_and_spot_nodes_are_caveats():
     assert "2 Spot nodes" in caveat
 
 
+@pytest.mark.slow
 def test_a_single_node_gets_a_second():
     gains, _ = advised([*nodes(1), *served("web")])
     assert [row["options"] for row in gains.values()] == [
@@ -299,6 +304,7 @@ def in_zones(zones):
     return [node(f"n{number}", {ZONE: zone}) for number, zone in enumerate(zones)]
 
 
+@pytest.mark.slow
 def test_the_only_zone_that_a_change_leaves_is_lost_too():
     before = outcomes([*in_zones("ac"), *served("web", 2)], ())
     after = before.after_change(outcomes([*in_zones("cc"), *served("web", 2)], ()).start)

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 import gxsim
 from tests.support.cases.monitoring import NO_REPLICA, NOT_READY, fail, only, rule, stop
 
@@ -37,6 +39,7 @@ def test_another_replica_of_prometheus_fires_and_the_alert_is_sent_once(scenario
     assert (alert["subject"], alert["notifications"]) == ("c", 1)
 
 
+@pytest.mark.slow
 def test_a_restart_of_prometheus_without_a_volume_begins_the_wait_anew(scenario):
     answer = gxsim.alerts(scenario([rule(NO_REPLICA, "15m")], fail("cart"), kill("prometheus", "20m")))
     alert = only(answer.alerts)
@@ -44,6 +47,7 @@ def test_a_restart_of_prometheus_without_a_volume_begins_the_wait_anew(scenario)
     assert 600 + 900 <= alert["fires_after_s"] <= 600 + 900 + 120
 
 
+@pytest.mark.slow
 def test_an_alertmanager_that_comes_back_gets_the_alert_with_the_next_resend(scenario):
     answer = gxsim.alerts(scenario([rule(NO_REPLICA)], stop("b", at="9m", duration="4m"), fail("cart")))
     assert 180 <= only(answer.alerts)["notified_after_s"] <= 180 + 60 + 90 + 30
@@ -75,6 +79,7 @@ def test_an_alert_that_lasts_is_sent_again_after_the_repeat_interval(scenario):
     assert only(gxsim.alerts(scenario([rule(NOT_READY)], stop("c"), routing=routing)).alerts)["notifications"] == 3
 
 
+@pytest.mark.slow
 def test_no_notification_leaves_a_node_that_is_cut_off(scenario):
     cut = stop("b") | {"kind": "NetworkChaos", "action": "partition"}
     alert = only(gxsim.alerts(scenario([rule(NOT_READY)], cut)).alerts)

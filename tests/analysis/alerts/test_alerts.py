@@ -47,6 +47,7 @@ def test_an_alert_fires_after_detection_and_its_wait_and_is_sent_after_the_wait_
     assert (alert["failure"], alert["subject"], alert["receiver"]) == ("node-stop of c", "c", "pager")
 
 
+@pytest.mark.slow
 def test_an_alert_is_resolved_after_its_failure_ends(scenario):
     alert = only(gxsim.alerts(scenario([rule(NOT_READY)], stop("c", duration="10m"))).alerts)
     assert 600 < alert["ends_after_s"] <= alert["resolved_after_s"] <= alert["ends_after_s"] + 300
@@ -85,6 +86,7 @@ def test_a_route_is_named_that_misses_an_alert_by_mistake(matcher, receiver, wor
     assert words in missed[receiver] if words else not missed
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("faults", "why"),
     [
@@ -111,6 +113,7 @@ def test_a_wait_begins_anew_with_the_labels_of_a_new_exporter(scenario):
     assert "another instance" in alert["why_late"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expr", "second"),
     [('up{job="cart"} == 0', [scale("cart")]), (NO_REPLICA, [fail("search"), fail("", selector=STATE_METRICS)])],
@@ -136,6 +139,7 @@ def workflow(*steps):
     return {"kind": "Workflow", "action": "parallel", "steps": steps}
 
 
+@pytest.mark.slow
 def test_a_cause_that_no_replay_shows_is_a_guess_in_table_and_report(scenario):
     file = scenario([rule(SLOW)], workflow(scale("db"), BRIEF))
     answer = gxsim.alerts(file)
@@ -175,11 +179,13 @@ def test_a_cause_is_a_guess_beyond_the_last_replay(scenario, monkeypatch, replay
     assert only(gxsim.alerts(scenario([rule(SLOW)], scale("db"), BRIEF)).alerts)["other_causes"] == others
 
 
+@pytest.mark.slow
 def test_a_replay_rules_out_a_fault_between_two_steps_of_a_workflow(scenario):
     faults = workflow(scale("db"), BRIEF), fail("search", at="15m")
     assert only(gxsim.alerts(scenario([rule(SLOW)], *faults)).alerts)["other_causes"] == ("scaling of shop/db",)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [fail("search", duration="2m"), fail("search", action="pod-kill")])
 def test_a_failure_that_is_long_over_is_assumed_not_to_be_the_cause(scenario, first):
     alert = only(gxsim.alerts(scenario([rule(NOT_READY)], workflow(first, stop("c", at="40m")))).alerts)
@@ -224,6 +230,7 @@ def test_an_alert_is_of_its_object_and_not_of_the_pod_of_kube_state_metrics(scen
     assert [row["subject"] for row in sorted(alerts.rows(), key=lambda row: row["alert"])] == [*subjects.values()]
 
 
+@pytest.mark.slow
 def test_the_limit_of_a_group_is_why_an_alert_ends_or_is_late(scenario):
     faults = fail("cart", duration="10m"), fail("search", at="15m")
     cart, search = gxsim.alerts(scenario([rule(NO_REPLICA, "2m")], *faults, limit=1)).alerts.rows()
@@ -245,6 +252,7 @@ def test_a_recording_rule_is_named_that_exceeds_its_limit(scenario):
     assert "shop:down has more series than limit: 1" in silent["why"]
 
 
+@pytest.mark.slow
 def test_only_a_bound_on_restarts_that_a_lasting_crash_loop_stays_below_is_corrected(scenario):
     restarts = "increase(kube_pod_container_status_restarts_total[10m])"
     rules = [rule(f"{restarts} > {bound}", name=f"Above{bound}") for bound in (2, 5)]
@@ -270,11 +278,13 @@ def test_a_miss_counts_for_an_expectation_after_the_failures_that_are_explained(
     assert not gxsim.alerts(scenario([rule(NO_REPLICA, "5m")], *faults, expect=["fires(Own) <= 10m"])).passed
 
 
+@pytest.mark.slow
 def test_an_alert_belongs_to_the_failure_that_its_labels_name(scenario):
     answer = gxsim.alerts(scenario([rule(NO_REPLICA, "5m")], fail("cart"), fail("search", at="10m05s")))
     assert {row["subject"]: row["from_s"] for row in answer.alerts.rows()} == {"shop/cart": 600, "shop/search": 605}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("own", "fault", "cause", "words"),
     [
@@ -299,6 +309,7 @@ def test_a_silent_rule_has_its_cause(scenario, own, fault, cause, words):
     assert words in silent["why"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("expr", "verdict", "words"),
     [
@@ -336,6 +347,7 @@ def test_an_alert_that_outlasts_its_failure_is_named(scenario):
     assert only(answer.alert_rules)["corrected"] == "expr: increase(kube_pod_container_status_restarts_total[15m]) > 0"
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("own", "fault", "corrected"),
     [
@@ -352,6 +364,7 @@ def test_a_correction_fires_where_its_rule_does_not(scenario, own, fault, correc
     assert corrected in verdict["corrected"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("expr", "summary", "corrected"),
     [
@@ -390,6 +403,7 @@ EXPECTED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ask", [gxsim.alerts, gxsim.simulate])
 def test_expectations_on_alerts_are_judged(scenario, ask):
     rules = {"Silent": "up > 1", "Needless": "up == 1", "Foreign": "shop_orders > 0"}
@@ -399,6 +413,7 @@ def test_expectations_on_alerts_are_judged(scenario, ask):
     assert {one.expectation.text: one.holds for one in verdicts} == EXPECTED
 
 
+@pytest.mark.slow
 def test_a_fault_that_comes_again_and_again_is_one_failure(scenario):
     flapping = fail("cart", duration="1m", schedule="2m") | {"action": "pod-unresponsive"}
     failure = only(gxsim.alerts(scenario([rule('avg_over_time(up{job="cart"}[10m]) < 0.6')], flapping)).alert_failures)
@@ -428,6 +443,7 @@ def test_an_expectation_that_names_nothing_is_refused_with_the_nearest_name(scen
         gxsim.alerts(scenario([rule(NOT_READY)], stop("c"), expect=[text]))
 
 
+@pytest.mark.slow
 def test_a_failed_expectation_gives_exit_code_1_and_a_failure_in_junit(scenario, tmp_path):
     file = scenario([rule(NOT_READY, "5m")], stop("c"), expect=["fires(Own) <= 1m", "fires(Own) <= 9m", "pending == 9"])
     assert invoke("alerts", file, "--junit", tmp_path / "alerts.xml").exit_code == 1
@@ -438,6 +454,7 @@ def test_a_failed_expectation_gives_exit_code_1_and_a_failure_in_junit(scenario,
     }
 
 
+@pytest.mark.slow
 def test_the_command_prints_the_tables_of_the_function(scenario):
     file = scenario([rule(NOT_READY)], stop("c"))
     printed = json.loads(invoke("alerts", file, "-o", "json").stdout)["tables"]

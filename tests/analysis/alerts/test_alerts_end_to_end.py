@@ -59,6 +59,7 @@ def test_alerts_are_relabeled_after_the_external_labels_and_before_the_routes(an
     assert (alert["receiver"] or None, alert["notified_after_s"] is None) == (receiver, receiver is None)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("spec", "least_s"), [({}, 1200), ({"date": "2026-01-05", "clock": "08:00"}, 30)])
 def test_a_route_waits_for_its_active_time_and_an_assumed_clock_is_named(answer, spec, least_s):
     office = {"name": "office", "time_intervals": [{"times": [{"start_time": "00:30", "end_time": "09:00"}]}]}
@@ -78,6 +79,7 @@ def test_a_pod_in_the_network_of_its_host_is_the_target_at_the_address_of_its_no
     assert only(answer(objects, stop("c")).alerts)["subject"] == "192.0.2.7:9100"
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("action", "has_volume", "waits_s"),
     [("pod-kill", False, 1200), ("pod-kill", True, 600), ("container-kill", False, 600)],
@@ -102,6 +104,7 @@ def test_a_prometheus_that_keeps_its_data_waits_the_grace_period_for_the_rest_of
     assert 0 < only(answer(objects, stop("c"), restart).alerts)["fires_after_s"] - 900 - waits_s < 90
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("metric", "tracks", "stays_s"),
     [("container_last_seen", False, 270), ("container_last_seen", True, 0), ("container_spec_cpu_period", False, 0)],
@@ -113,6 +116,7 @@ def test_only_untracked_samples_with_timestamps_outlast_their_container(answer, 
     assert stays_s <= only(answer(objects, scale("cart")).alerts)["fires_after_s"] <= stays_s + 100
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("selector", "pods"),
     [
@@ -131,6 +135,7 @@ def test_the_selectors_of_a_discovery_choose_its_targets(answer, selector, pods)
     assert [row["subject"] for row in answer(objects, stop("c")).alerts.rows()] == pods
 
 
+@pytest.mark.slow
 def test_an_invalid_selector_of_a_discovery_is_reported(answer):
     discovery = {"role": "pod", "selectors": [{"role": "pod", "label": "!app=cart"}]}
     job = {"job_name": "pods", "kubernetes_sd_configs": [discovery]}
@@ -178,6 +183,7 @@ def operated(**more):
     ]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("excluded", "alerts"),
     [([], {"shop"}), ([{"resource": "prometheusrules", "namespace": "monitoring"}], {"shop", "monitoring"})],
@@ -191,6 +197,7 @@ def test_without_the_secret_of_alertmanager_it_is_unknown_who_gets_what_no_confi
     assert only(answer(operated(), fail("cart")).alert_failures)["is_unknown"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("node", "holds"), [("c", False), ("b", True)])
 def test_no_notification_is_certain_whose_alertmanager_may_be_on_the_lost_node(answer, node, holds):
     objects = operated()

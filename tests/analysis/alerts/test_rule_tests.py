@@ -77,6 +77,7 @@ def test_all_checks_of_the_kubernetes_mixin_hold():
     assert (len(answer.checks), [row for row in answer.checks.rows() if not row["passed"]]) == (198, [])
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not CASES.is_dir(), reason="needs the cases of alerts")
 def test_what_happens_holds_and_what_was_believed_fails():
     assert gxsim.rule_tests(sorted(CASES.glob("*/test.yaml"))).passed
@@ -125,6 +126,7 @@ def with_scenario(folder: Path, checks: str, head: str = "") -> Path:
     return written(folder, f"{head}tests:\n- scenario: scenario.json\n{checks}")
 
 
+@pytest.mark.slow
 def test_a_scenario_gives_the_series_the_rules_and_its_notes(tmp_path):
     labels = "{node: c, condition: Ready, status: 'true', job: objects, instance: 'kube-state-metrics.monitoring:8080'}"
     checks = f"""  alert_rule_test:
@@ -164,6 +166,7 @@ def test_a_check_on_a_scenario_says_what_its_series_rest_on(tmp_path):
     assert {("assumed", "node_cpu_seconds_total"), ("unknown", '{__name__=~"orders_.*"}')} <= notes
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("version", [None, 2, 3])
 def test_the_version_that_is_asked_for_holds_in_a_scenario_and_is_not_called_assumed(tmp_path, version):
     left_end = rule("count_over_time(vector(1)[5m:1m] @ 600) == 6")

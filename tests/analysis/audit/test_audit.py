@@ -204,6 +204,7 @@ def test_the_exit_code_follows_the_verdicts(value, options, code):
     assert CliRunner().invoke(app, ["audit", file, *options]).exit_code == code
 
 
+@pytest.mark.slow
 def test_the_command_of_a_value_that_no_other_shows_is_the_audit_of_that_statement():
     first, _ = audited({"value": 1, "measure": "a_count"}, {"value": 1, "measure": "some_cores"}).claims.rows()
     shown = CliRunner().invoke(app, shlex.split(first["command"])[1:]).stdout
@@ -254,6 +255,7 @@ def write_web_and_loss(**spec_of_loss):
     Path("loss.json").write_text(json.dumps(loss))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("measure", "has_scenario", "verdict", "words"),
     [
@@ -335,6 +337,7 @@ def test_a_promise_of_recovery_needs_the_time_that_the_pods_take_to_start(timing
     assert audit.claims.columns["verdict"] == [verdict]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("measure", ["ready_pods(shop/postgres)", "stay_available(shop/postgres)", "pending"])
 def test_a_pod_that_waits_for_what_the_input_lacks_contradicts_nothing(measure):
     objects = [one for one in yaml.safe_load_all((EXAMPLE / "shop.yaml").read_text()) if one["kind"] != "StorageClass"]
@@ -349,6 +352,7 @@ def test_more_pods_than_nodes_are_not_one_on_each():
     assert audit.claims.columns["verdict"] == ["contradicted"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("horizon", "expected", "holds"),
     [
@@ -364,6 +368,7 @@ def test_the_end_of_a_run_fulfils_no_expectation_of_its_scenario(horizon, expect
     assert (verdict.holds, bool(verdict.why_unknown)) == (holds, not holds)
 
 
+@pytest.mark.slow
 def test_what_the_run_of_a_scenario_assumes_is_listed_once():
     write_web_and_loss()
     claim = {"value": "1h", "measure": "no_endpoint(shop/web), at most", "scenario": "loss.json"}
@@ -373,6 +378,7 @@ def test_what_the_run_of_a_scenario_assumes_is_listed_once():
     assert len(own) == len(set(own))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("value", "measure", "verdict"),
     [

@@ -122,6 +122,7 @@ def losing_db_0(calm: AuditSubject, folder: Path, lasts: str) -> AuditSubject:
     return subject_with(folder, LOSS.replace("NODE", node).replace("LASTS", lasts))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("call", "value"),
     [
@@ -218,6 +219,7 @@ def test_availability_at_the_rates_of_the_model_depends_on_the_chosen_ones(calm)
     assert "node" not in uptime.depends_on
 
 
+@pytest.mark.slow
 def test_without_a_rate_of_nodes_availability_is_unknown(calm, tmp_path):
     subject = losing_db_0(calm, tmp_path, "1h")
     (tmp_path / "model.yaml").write_text(MODEL.replace("mtbf: 100d, ", ""))

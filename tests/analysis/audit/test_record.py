@@ -46,6 +46,7 @@ def verdicts(*arguments, **options):
     return [(row["verdict"], row["record_verdict"]) for row in gxsim.audit(*arguments, **options).claims.rows()]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("record", "entry", "verdict"),
     [

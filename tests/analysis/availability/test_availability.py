@@ -127,6 +127,7 @@ def test_the_scenario_of_the_input_is_the_base_of_those_that_are_written(tmp_pat
     assert gxsim.simulate(tmp_path / "out" / "cut-set-1.yaml").tables["node_losses"].columns["node"] == ["a"]
 
 
+@pytest.mark.slow
 def test_a_cluster_in_a_notebook_gives_the_same_figures(answer, file):
     table = gxsim.cluster(file).availability().table("availability")
     assert list(table["down_minutes"]) == answer.availability.columns["down_minutes"]
@@ -159,6 +160,7 @@ def test_a_product_that_is_too_large_to_solve_still_has_its_first_fix(file, answ
     assert len(render(sampled).caveats) == len(render(answer).caveats) + 1
 
 
+@pytest.mark.slow
 def test_a_product_that_is_too_large_lies_within_its_bounds(file, answer, monkeypatch):
     monkeypatch.setattr("gxsim.analysis.availability.availability.solve_tractable_subjects", lambda _: {})
     bounded, exact = next(gxsim.availability(file).availability.rows()), next(answer.availability.rows())
@@ -196,6 +198,7 @@ def test_an_audit_leaves_a_recovery_open_that_waits_for_the_repair(file):
     assert "repair" in measured.depends_on
 
 
+@pytest.mark.slow
 def test_parts_that_gain_alike_are_named_together(tmp_path):
     objects = [*documents([])]
     objects[2]["kind"], objects[2]["spec"]["template"]["spec"]["nodeSelector"] = "DaemonSet", {}
@@ -207,6 +210,7 @@ def model(**spec):
     return {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": spec}
 
 
+@pytest.mark.slow
 def test_a_product_of_which_a_part_never_works_is_not_called_available(tmp_path):
     path = remediation.written(
         tmp_path, [*remediation.pinned_app("db", cpu="64"), *remediation.pinned_app("web")], nodes="a"
@@ -247,6 +251,7 @@ def test_the_product_of_a_namespace_is_down_with_what_it_needs_and_nothing_else(
     assert {row["subject"]: row["down_minutes"] for row in rows} == {"product": minutes, "shop/web": minutes}
 
 
+@pytest.mark.slow
 def test_inferred_needs_leave_a_promise_open_only_between_the_two_figures(tmp_path):
     web = remediation.pinned_app("web", on="a")
     web[0]["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "DB_HOST", "value": "db"}]
@@ -261,6 +266,7 @@ def test_inferred_needs_leave_a_promise_open_only_between_the_two_figures(tmp_pa
     assert verdicts == {"99.5": "holds", "99.7": "depends", "99.9": "contradicted"}
 
 
+@pytest.mark.slow
 def test_a_rate_for_parts_that_the_cluster_lacks_is_named_as_without_effect(tmp_path):
     rates = ({"target": target, "mtbf": "9d", "mttr": ["1h", "2h"], "source": "log"} for target in ("node", "zone"))
     notes = gxsim.availability(written(tmp_path, *rates)).beginning.notes

@@ -75,6 +75,7 @@ def close(value: float):
     return pytest.approx(value, rel=1e-9, abs=1e-14)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("seed", SEEDS)
 def test_all_figures_equal_those_of_trying_every_state(seed):
     system = random_system(seed)
@@ -98,6 +99,7 @@ def test_all_figures_equal_those_of_trying_every_state(seed):
         assert result.outages_per_s == close(outages)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("seed", SEEDS)
 def test_cut_sets_equal_those_of_trying_every_set(seed):
     system = random_system(seed)
@@ -171,6 +173,7 @@ def test_pods_stand_beside_their_node_so_that_daemon_sets_stay_small():
     assert results["set2"].unavailability == pytest.approx((1 - 0.999**2) ** nodes, rel=1e-9, abs=0)
 
 
+@pytest.mark.slow
 def test_results_and_limits_are_the_same_without_cudd(monkeypatch):
     def results() -> str:
         systems = [*map(random_system, range(8)), replicas(20, 10)]

@@ -52,6 +52,7 @@ def test_two_failures_take_as_long_as_in_the_full_simulation(tmp_path: Path, nam
             assert formula_s == pytest.approx(simulated_s, abs=MOVE_S), (other, key)
 
 
+@pytest.mark.slow
 def test_a_wait_after_the_repair_changes_neither_the_rate_of_a_node_nor_its_importance(tmp_path: Path):
     structure = cluster(tmp_path, "a pod that waits needs another to start")
     web, (n0,) = solve(structure.system)["Service default/web"], parts_of(structure, "node n0")

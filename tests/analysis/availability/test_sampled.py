@@ -74,6 +74,7 @@ def agrees(result: AvailabilityEstimate, truth: float) -> bool:
     return 2 * result.low - result.unavailability <= truth <= 2 * result.high - result.unavailability
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("processes", "truth"), [(False, 4.7491816e-5), (True, 5.9344264e-5)])
 def test_both_estimators_find_the_unavailability_of_the_quorum(processes, truth):
     system = quorum(2000, 8, processes=processes)
@@ -167,6 +168,7 @@ def test_a_rare_long_outage_is_not_hidden_by_frequent_short_ones():
     assert result.is_within(0.01)
 
 
+@pytest.mark.slow
 def test_the_size_of_windows_and_matrices_changes_no_outage(monkeypatch):
     subject = subject_of(moved_pods(2), "two")
     whole = renewal.count_outages(subject, Streams(1), 0.1 * YEAR_S)

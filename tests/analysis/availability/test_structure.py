@@ -134,6 +134,7 @@ def test_nothing_is_moved_while_the_control_plane_is_down(shop: tuple[ClusterFau
     assert both_s == pytest.approx(350 + 614, abs=30)  # the move, and the mean age of a failure of 5 to 30 minutes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by", ["start", "webhook"])
 def test_a_replica_is_not_moved_while_what_it_needs_to_start_is_down(tmp_path: Path, by: str):
     off_n1 = {"nodeSelectorTerms": [{"matchExpressions": [{"key": HOST, "operator": "NotIn", "values": ["n1"]}]}]}
@@ -165,6 +166,7 @@ def test_what_fails_from_the_start_is_set_apart(shop: tuple[ClusterFaultTree, Pa
     assert list(structure.system.subjects) == ["product", "Service default/db", "Service default/web"]
 
 
+@pytest.mark.slow
 def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[ClusterFaultTree, Path], tmp_path: Path):
     structure, folder = shop
     parts = parts_of(structure, "disk of n1", "zone a", "link of zone b", "kube-scheduler", "pod default/db-0")
@@ -175,6 +177,7 @@ def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[ClusterFa
     assert {event.fault for event in simulate(case).timeline.fault_events} == {f.name for f in case.scenario.faults}
 
 
+@pytest.mark.slow
 def test_a_cycle_through_a_probe_is_named(tmp_path: Path):
     needs = [need("Deployment/web", "Service/cache", kind="ready"), need("Deployment/cache", "Service/web")]
     structure = built(tmp_path, [node("a"), *app("web"), *app("cache")], needs=needs)

@@ -36,6 +36,7 @@ WAYS = {  # whether web is closed for certain; None: it is open
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", WAYS)
 def test_a_service_is_closed_for_certain_only_if_all_its_ways_are(tmp_path, name):
     objects, is_certain = WAYS[name]
@@ -44,6 +45,7 @@ def test_a_service_is_closed_for_certain_only_if_all_its_ways_are(tmp_path, name
     assert (closed and closed.is_certain) is is_certain
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("model", "member"), [({}, "Service default/web"), (HOME, "path home")])
 def test_a_product_that_no_user_reaches_is_down_though_its_controller_works(tmp_path, model, member):
     structure = built(tmp_path, [*ROUTED, admitting()], **model)
@@ -51,6 +53,7 @@ def test_a_product_that_no_user_reaches_is_down_though_its_controller_works(tmp_
     assert ["NetworkPolicy default/only" in why for why in structure.shut_out] == [True]
 
 
+@pytest.mark.slow
 def test_a_closed_service_with_callers_in_the_cluster_keeps_its_row(tmp_path):
     objects = [*ROUTED, *app("front", 3), admitting(OWN_NAMESPACE)]
     structure = built(tmp_path, objects, needs=[need("Deployment/front", "Service/web")])

@@ -220,6 +220,7 @@ def test_a_doubt_is_raised_only_for_a_cluster_that_it_concerns(tmp_path_factory:
     assert not [doubt for doubt in other.caveats if doubt.code is not ERASED]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_off_node", [True, False])
 def test_a_lost_disk_costs_restore_and_start_and_is_doubted_without_a_backup(tmp_path: Path, is_off_node: bool):
     backup = STORE | {"every": "1d", "keep": 3, "restore": ["20m", "20m"], "offNode": is_off_node}
@@ -230,6 +231,7 @@ def test_a_lost_disk_costs_restore_and_start_and_is_doubted_without_a_backup(tmp
     assert max(one.after_repair_s for one in of_disk) == pytest.approx(2400 + 1200 * is_off_node, abs=10)
 
 
+@pytest.mark.slow
 def test_data_in_a_host_path_fail_with_their_disk_and_are_restored(tmp_path: Path):
     backup = STORE | {"every": "1d", "keep": 3, "restore": ["20h", "20h"], "offNode": True}
     system = built(tmp_path, PINNED[0], backups=[backup]).system
@@ -241,6 +243,7 @@ def with_users(tmp_path: Path, **model: object):
     return built(tmp_path, THREE_WEBS, **entering("n0", "n1") | model)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("model", [{}, {"paths": []}])
 def test_the_product_is_down_while_some_users_have_no_way_in(tmp_path: Path, model: Object):
     structure = with_users(tmp_path, **model)
@@ -257,12 +260,14 @@ def test_dns_moves_users_after_half_a_ttl_if_they_have_another_node(tmp_path: Pa
     assert by_formula(structure, both)["entry u0"] == pytest.approx(by_simulation(structure, both)["entry u0"], abs=10)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("paths", "served"), [([], "default/web"), (entering()["paths"], "home")])
 def test_the_controller_of_an_ingress_is_part_of_the_product(tmp_path: Path, paths: list[Object], served: str):
     structure = built(tmp_path, [*THREE_WEBS, INGRESS, *TRAEFIK], paths=paths)
     assert [one.name for one in structure.product] == [served, "kube-system/traefik"]
 
 
+@pytest.mark.slow
 def test_a_stated_rate_cuts_off_the_only_region(tmp_path: Path):
     objects, model = in_one_region(has_servers=False)
     structure = built(tmp_path, objects, **model)

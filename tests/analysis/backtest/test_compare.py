@@ -202,6 +202,7 @@ def test_what_something_else_changed_is_named_and_not_counted(tmp_path: Path) ->
     }
 
 
+@pytest.mark.slow
 def test_files_in_the_wrong_order_are_swapped() -> None:
     comparison = compare(file("node_lost_75s"), file("healthy"))
     assert comparison.swapped

@@ -69,6 +69,7 @@ ETCD_WRITES = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", ETCD_WRITES)
 def test_real_etcd_writes_as_fast_and_on_without_a_follower(name: str) -> None:
     checks = etcd_writes.FAMILY.replay(recording(name))
@@ -93,6 +94,7 @@ def test_every_logged_role_change_of_real_etcd_keeps_the_rules(name: str) -> Non
     judged(etcd_events.FAMILY, checks)
 
 
+@pytest.mark.slow
 def test_other_timers_than_the_recorded_ones_are_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
     """With an election timeout a fifth longer neither the trials nor the logged pauses agree."""
     monkeypatch.setitem(etcd_settings.ELECTION_MS, 100, 1200)
@@ -117,6 +119,7 @@ def test_transactions_share_blocks_as_recorded() -> None:
     assert [check for check in checks if not check.agreed] == []
 
 
+@pytest.mark.slow
 def test_every_block_was_cut_for_a_reason_the_cutter_has() -> None:
     checks = fabric_ordering.FAMILY.replay(recording("fabric_load_blocks.csv"))
     assert len(checks) == 7 * 3
@@ -147,6 +150,7 @@ def test_each_recording_is_known_by_one_family_only() -> None:
         assert sum(family.recognises(document) for family in families) == 1, name
 
 
+@pytest.mark.slow
 def test_a_wrong_rule_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
     """Without the leader's lease the grid does not agree: the checks can fail."""
     real = elections.ElectionConfig

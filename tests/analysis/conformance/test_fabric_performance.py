@@ -166,6 +166,7 @@ def test_couchdb_stores_no_bytes_of_the_envelope() -> None:
 # ---- relations ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", RELATIONS)
 def test_each_relation_holds(name: str) -> None:
     assert not [str(figure) for figure in RELATIONS[name]() if not figure.holds]

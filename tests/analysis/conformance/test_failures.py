@@ -73,6 +73,7 @@ def test_a_recording_is_reported_once_as_fitted_strictly_and_once_with_every_pha
     ]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("name", "quarantine_first", "syncs_first"),
     [
@@ -91,6 +92,7 @@ def test_the_explanations_are_about_recordings_that_are_there() -> None:
     assert [pattern for pattern, _ in explanations() if not any(fnmatchcase(name, pattern) for name in NAMES)] == []
 
 
+@pytest.mark.slow
 def test_a_milestone_that_is_late_is_a_disagreement_with_both_times() -> None:
     recorded = document("b_node_dies_short__r1_partition120s")
     pod = next(p for p in recorded["summary"]["pods"] if "created_ms" in p)

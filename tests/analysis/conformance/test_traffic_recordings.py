@@ -33,6 +33,7 @@ def disagreements(family: RecordingFamily, name: str) -> list[str]:
     return [f"{check.name}: {check.detail}" for check in family.replay(document) if not check.agreed]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("setting", ["none", "b20", "b20nd", "b20d8"])
 def test_every_decision_of_nginx_is_the_recorded_one(setting: str) -> None:
     assert disagreements(rate_limit.FAMILY, f"nginx_limit_req/{setting}.csv") == []
@@ -50,6 +51,7 @@ def test_a_limit_that_is_slightly_off_is_told_apart(wrong: dict[str, int]) -> No
     assert (told.delay_ms != delays).mean() > 0.01
 
 
+@pytest.mark.slow
 @settings(max_examples=60)
 @given(
     st.lists(st.tuples(st.integers(-70_000, 4000), st.integers(0, 5)), max_size=120),
@@ -123,6 +125,7 @@ def test_a_chain_without_endpoints_refuses() -> None:
     assert pick_random(np.array([0.2, 0.99]), np.array([0, 3])).tolist() == [-1, 2]
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.tuples(st.integers(0, 50), st.integers(0, 2), st.integers(0, 3)), max_size=40),
     st.integers(0, 40),

@@ -30,6 +30,7 @@ def cluster(tmp_path):
     return builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("ask", "expected"),
     [

@@ -76,6 +76,7 @@ def test_which_custom_resources_declare_pods(kind, spec, declares_pods):
     assert find_creator_of_pods(resource(kind, "data/main", spec=spec)) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [gxsim.headroom, gxsim.place, gxsim.size, gxsim.optimise, gxsim.check])
 def test_counting_needs_the_pods_of_an_operator(tmp_path, command):
     assert command(manifests(tmp_path)).verdict <= Verdict.WARNING
@@ -108,12 +109,14 @@ def test_place_ignores_the_operators_of_other_namespaces(tmp_path):
     assert (placed.verdict_in("shop"), placed.verdict_in("data")) == (Verdict.OK, Verdict.UNKNOWN)
 
 
+@pytest.mark.slow
 def test_unknown_fails_check_only_on_warning(tmp_path):
     assert not gxsim.check(manifests(tmp_path), fail_on="warning").fails
     path = manifests(tmp_path, BROKER)
     assert [gxsim.check(path, fail_on=level).fails for level in ("error", "warning")] == [False, True]
 
 
+@pytest.mark.slow
 def test_device_claims_matter_only_to_their_workload(tmp_path):
     path = snapshot(tmp_path, *running(deployment("ml/infer", cpu="100m", pod_spec=CLAIMS), "c"))
     assert reasons(gxsim.headroom(path, workload="ml/infer")) == [GapReason.DEVICE_CLAIMS]
@@ -122,6 +125,7 @@ def test_device_claims_matter_only_to_their_workload(tmp_path):
     assert reasons(gxsim.lose(path, "a", advise=False)) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("webhook", "is_gap"),
     [
@@ -139,12 +143,14 @@ def test_a_webhook_decides_evictions(tmp_path, webhook, is_gap):
     assert reasons(gxsim.lose(path, "a", advise=False)) == []
 
 
+@pytest.mark.slow
 def test_a_drain_needs_the_pdbs(tmp_path):
     path = snapshot(tmp_path, has_pdbs=False)
     assert reasons(gxsim.drain(path, "a", advise=False)) == [GapReason.MISSING_PDBS]
     assert reasons(gxsim.lose(path, "a", advise=False)) == []
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "failed", "is_gap"),
     [
@@ -181,6 +187,7 @@ def test_pods_of_an_unknown_controller(tmp_path):
     assert reasons(gxsim.lose(path, "a", advise=False)) == []
 
 
+@pytest.mark.slow
 def test_an_operator_may_revert_an_edit(tmp_path):
     owned = deployment("shop/cache", metadata={"ownerReferences": [owner_reference("Cache", "main")]})
     path = snapshot(tmp_path, *running(owned, "c"))
@@ -188,6 +195,7 @@ def test_an_operator_may_revert_an_edit(tmp_path):
     assert reasons(gxsim.lose(path, "c", advise=False)) == []
 
 
+@pytest.mark.slow
 def test_losing_a_node_that_may_run_the_control_plane_is_unknown(tmp_path):
     path = manifests(tmp_path, node("master-1", unschedulable=True))
     assert reasons(gxsim.lose(path, "master-1", advise=False)) == [GapReason.UNKNOWN_CONTROL_PLANE]
@@ -221,6 +229,7 @@ def test_a_skipped_helm_hook_is_no_caveat(tmp_path):
     assert not any("migrate" in caveat for caveat in ranked_caveats(answer))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("key", "is_unsafe"), [("kube-system/scheduler-metrics", False), ("shop/old", True)])
 def test_a_service_whose_pods_the_manifests_cannot_show_does_not_fail_survive(tmp_path, key, is_unsafe):
     assert gxsim.survive(manifests(tmp_path, service(key)), sizes=1, jobs=1).is_unsafe is is_unsafe

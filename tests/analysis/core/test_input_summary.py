@@ -62,6 +62,7 @@ def compared(path: Path) -> tuple[bool, InputSummary | None]:
     return answer.newly_pending == 0, answer.beginning
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ask", [scaled, one_more, compared])
 def test_answers_with_new_volumes_say_that_their_class_is_missing(
     tmp_path: Path, ask: Callable[[Path], tuple[bool, InputSummary]]

@@ -45,6 +45,7 @@ def limits(count: int) -> list[Object]:
     return [{"apiVersion": api, "kind": "CSINode", "metadata": one, "spec": {"drivers": drivers}} for one in names]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "node", "unknown"),
     [
@@ -78,6 +79,7 @@ def written(folder: Path, exported: str, *manifests: Object) -> list[Path]:
     return files[: 1 + bool(manifests)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("exported", "manifests", "unknown"),
     [
@@ -109,6 +111,7 @@ def test_a_drain_without_evictions_needs_no_budgets(tmp_path: Path) -> None:
     assert MISSING_PDBS not in plan.beginning.notes
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("target", "down"), [("node-0", []), ("node-2", ["shop/api"]), ("deploy/web", ["shop/web"])])
 def test_the_service_of_a_manifest_is_not_taken_for_all_of_a_cluster(tmp_path: Path, target: str, down: list) -> None:
     files = written(tmp_path, WEB + deployment("api", [2], service=False), SERVICE)

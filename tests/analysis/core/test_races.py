@@ -49,6 +49,7 @@ def replicated(tmp_path):
     return write_cluster(tmp_path, {"a": "8", "b": "4", "c": "2", "d": "8", "e": "2"}, *objects)
 
 
+@pytest.mark.slow
 def test_drain_marks_a_service_that_is_preempted_in_some_orders_as_at_risk(bystander):
     plan = gxsim.drain(bystander, "a", timeout_s=60, advise=False)
     assert len(plan.away) == 0
@@ -167,6 +168,7 @@ def test_pools_spare_further_runs_only_if_no_pod_can_lose_a_race(
     assert bool(compared) == is_repeated
 
 
+@pytest.mark.slow
 def test_a_pod_that_is_evicted_earlier_gets_the_capacity_in_every_order(tmp_path):
     unreachable = {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute"}
     objects = [

@@ -75,6 +75,7 @@ def test_rescheduling_matches_simulation(tmp_path: Path, seed: int, disruption: 
                 assert outcome in (["moved"] if all_fit else ["moved", "Pending"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_eviction_blocker_matches_drain(tmp_path: Path, seed: int) -> None:
     cluster = random_cluster(seed)
@@ -94,6 +95,7 @@ def test_overlapping_pdbs_block_eviction(tmp_path: Path) -> None:
     assert eviction_blocker(state, 0).code is ReasonCode.MULTIPLE_PDBS
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "code", "blocked"),
     [

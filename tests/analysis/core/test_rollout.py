@@ -88,6 +88,7 @@ def test_a_partition_keeps_the_pods_below_it(pods_after: Placed) -> None:
     assert after == {"web-0": "1 on a", "web-1": "1 on b", "web-2": "2 on c"}
 
 
+@pytest.mark.slow
 def test_a_finished_rollout_is_not_repeated(tmp_path: Path) -> None:
     items = [node("a"), node("b"), live(workload("StatefulSet")), *(numbered(i, "aba"[i]) for i in range(3))]
     service = {"selector": {"app": "web", "role": "primary"}, "ports": [{"port": 80}]}
@@ -177,6 +178,7 @@ def test_a_new_workload_preempts_those_of_lower_priority(tmp_path: Path) -> None
     ]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("strategy", ["RollingUpdate", "Recreate"])
 @pytest.mark.parametrize("replicas", [1, 2, 5])
 def test_a_workload_is_scaled_and_then_rolled(pods_after: Placed, strategy: str, replicas: int) -> None:
@@ -222,6 +224,7 @@ def service(**selector: str) -> dict:
     return builders.service("shop/web", selector=selector, ports=None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "manifest",
     [
@@ -245,6 +248,7 @@ def test_a_service_that_the_manifests_take_down_is_an_outage(tmp_path: Path, man
     assert (after.is_outage, after.taken_down) == (True, ("shop/web",))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "manifest",
     [workload("Deployment", NEW, TOO_LARGE, strategy={"type": "Recreate"}), web_deployment(replicas=0)],
@@ -282,6 +286,7 @@ def outages(folder: Path, items: list[dict], manifest: dict) -> list[bool]:
     return [gxsim.lose(given, "a", duration_s=600, namespace="shop").is_outage for given in (files[0], files)]
 
 
+@pytest.mark.slow
 def test_a_manifest_that_makes_room_lets_pods_start_that_waited_for_it(tmp_path: Path) -> None:
     large = workload("Deployment", NEW, {"requests": {"cpu": "3950m"}})
     large["spec"]["replicas"] = 1
@@ -294,6 +299,7 @@ def test_a_manifest_that_makes_room_lets_pods_start_that_waited_for_it(tmp_path:
     assert outages(tmp_path, [live(large), holder, waiting()], removed) == [True, False]
 
 
+@pytest.mark.slow
 def test_a_manifest_with_the_missing_configuration_lets_pods_start(tmp_path: Path) -> None:
     settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings", "namespace": "shop"}}
     assert outages(tmp_path, [waiting("b", "CreateContainerConfigError")], settings) == [True, False]
@@ -308,6 +314,7 @@ def test_a_larger_quota_admits_the_pods_that_were_refused(tmp_path: Path) -> Non
     assert outages(tmp_path, [live(quota(1))], quota(9)) == [True, False]
 
 
+@pytest.mark.slow
 def test_new_pods_take_as_long_to_be_ready_as_those_before_the_change(tmp_path: Path) -> None:
     """The image alone is new; those of the snapshot were ready 200 s after their start."""
     slow = web_pod(0, "a")
@@ -349,6 +356,7 @@ SIZE = {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": 
 SHARE = {"accessModes": ["ReadWriteMany"], "capacity": {"storage": "2Gi"}, "nfs": {"server": "nas", "path": "/a"}}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "is_outage"),
     [

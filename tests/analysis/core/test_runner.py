@@ -24,6 +24,7 @@ def loss(node: str) -> RunSpec:
     return RunSpec(faults=(node_stop_fault([node], 60.0, 600.0),), horizon_s=1200.0)
 
 
+@pytest.mark.slow
 def test_a_future_equals_a_run_of_the_same_faults(case: Case) -> None:
     future = next(simulate_failures(case, (), [loss("node-1")], ("services", "pods")))
     scenario = replace(case.scenario, faults=loss("node-1").faults, horizon_s=1200.0)
@@ -33,6 +34,7 @@ def test_a_future_equals_a_run_of_the_same_faults(case: Case) -> None:
     }
 
 
+@pytest.mark.slow
 def test_the_order_of_futures_changes_none_of_them(case: Case) -> None:
     there = [
         dict(one.tables["pods"].columns)

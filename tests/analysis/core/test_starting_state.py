@@ -40,6 +40,7 @@ def test_the_cluster_has_every_supported_kind():
     assert {*KINDS, *READERS, *kept_fields.KINDS, *DEVICE_KINDS, *ROUTE_KINDS} - {*APPLIED_KINDS} == never_applied
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_the_order_of_objects_does_not_decide_which_pods_fit(seed):
     competing = [b.deployment(f"shop/app-{cpu}", 3, cpu=cpu) for cpu in "123"]

@@ -44,6 +44,7 @@ FLAWED = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("flaw", FLAWED)
 def test_flawed_usage_is_a_gap(tmp_path, flaw):
     result = lose(tmp_path, FLAWED[flaw])
@@ -61,6 +62,7 @@ def test_most_pods_stand_for_the_rest(tmp_path):
     assert lose(tmp_path, history(2, 100)).verdict is Verdict.OK
 
 
+@pytest.mark.slow
 def test_hours_missing_from_a_series_are_a_gap(tmp_path):
     other = usage_csv(2, api_0=lambda day: (10, 100))
     objects = started([*web(None, on=ON), *web(None, on=["a2"], key="shop/api")])

@@ -45,6 +45,7 @@ def write_snapshot(folder: Path, objects: list[builders.Object]) -> Path:
     return builders.write_list(folder / "cluster.json", snapshot)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("on", "runs", "is_repeated"), [("a", 1, False), ("a", 2, True), ("abc", 1, True)])
 def test_drain_skips_slow_timings_only_if_the_verdict_is_decided(tmp_path, monkeypatch, on, runs, is_repeated):
     monkeypatch.setattr(WorkBudget, "remaining", 0)

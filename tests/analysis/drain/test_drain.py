@@ -116,6 +116,7 @@ def test_a_budget_of_an_operator_is_relaxed_in_its_own_object(tmp_path: Path) ->
     assert "PDB pdb through Cluster db" in remedy
 
 
+@pytest.mark.slow
 def test_a_node_that_a_budget_blocks_is_drained_after_one_that_frees_it(tmp_path: Path) -> None:
     web = crashing(deployment("web", [0, 1]), "web-abc-1") + yaml_stream(budget({"app": "web"}, minAvailable=1))
     plan = drained(tmp_path, web, "node-0", "node-1")
@@ -152,6 +153,7 @@ def test_a_service_of_bare_pods_is_away_for_good(tmp_path: Path) -> None:
     assert impacts(plan) == ["down permanently", "deleted"]
 
 
+@pytest.mark.slow
 def test_a_pod_that_makes_room_for_an_evicted_one_is_named(tmp_path: Path) -> None:
     """No Service selects it, so that it is in no other table."""
     high = "---\n{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}, value: 9}\n"

@@ -17,6 +17,7 @@ def write_cluster(tmp_path, **pod_spec):
     return write_list(tmp_path / "cluster.json", snapshot(*NODES, *WEB, *controller))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "simulate", [lambda path: drain(path, "a", advise=True), lambda path: upgrade(path, advise=True)]
 )

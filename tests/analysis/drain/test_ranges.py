@@ -20,6 +20,7 @@ def impacts(plan) -> dict[str, str]:
     return {name.text: impact.text for name, impact, _ in reversed(render(plan, with_fixes=False).table.rows)}
 
 
+@pytest.mark.slow
 def test_stated_ranges_give_the_times_of_their_ends(tmp_path: Path) -> None:
     def plan_with(**times: Any) -> Any:
         return drain(written(tmp_path, *workers(2), *workload("web", 1, readinessProbe=PROBE), timings(**times)), "n1")
@@ -32,6 +33,7 @@ def test_stated_ranges_give_the_times_of_their_ends(tmp_path: Path) -> None:
     assert plan.is_drawn
 
 
+@pytest.mark.slow
 def test_a_service_that_only_slow_starts_take_away_is_named_with_its_longest_outage(tmp_path: Path) -> None:
     web = workload("web", 2, readinessProbe=PROBE)
     plan = upgrade(written(tmp_path, *workers(2), *web, timings(stop=["1s", "25s"], ready=["20s", "8m"])), surge=1)
@@ -47,6 +49,7 @@ def test_the_start_of_a_daemon_set_after_a_reboot_is_a_range(tmp_path: Path) -> 
     assert row["slowest_away_s"] - row["fastest_away_s"] == pytest.approx(58, abs=3)
 
 
+@pytest.mark.slow
 def test_a_majority_that_only_slow_starts_cost_is_named(tmp_path: Path) -> None:
     store = workload("zk", 3, image="zookeeper:3.9", readinessProbe=PROBE, local=True)
     store = [one | {"provisioner": "ebs.csi.aws.com"} if "provisioner" in one else one for one in store]
@@ -55,6 +58,7 @@ def test_a_majority_that_only_slow_starts_cost_is_named(tmp_path: Path) -> None:
     assert impacts(plan)["zk"].startswith("no quorum up to ")
 
 
+@pytest.mark.slow
 def test_a_drain_of_two_members_names_the_lost_majority(tmp_path: Path) -> None:
     plan = drain(written(tmp_path, *workers(3), *workload("zk", 3, local=True, image="zookeeper:3.9")), ["n1", "n2"])
     assert impacts(plan)["zk"] == "no quorum until uncordon"
@@ -84,6 +88,7 @@ def test_runs_keep_the_first_one_and_name_the_seed_of_the_longest(tmp_path: Path
     assert document(f"--seed {figure['high_seed']}")["duration_s"] == figure["high"]
 
 
+@pytest.mark.slow
 def test_a_single_run_says_that_it_is_one(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(2), *workload("web", 1))
     assert [plan.beginning.one_run.seed for plan in (drain(path, "n1"), upgrade(path))] == [1, 1]
@@ -94,6 +99,7 @@ def test_no_run_is_refused(tmp_path: Path) -> None:
         drain(written(tmp_path, *workers(1)), "n1", runs=0)
 
 
+@pytest.mark.slow
 def test_jobs_that_fail_for_good_are_named_and_those_that_are_tried_again_are_not(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(1), job("migrate"), job("patient", backoffLimit=6), timings(run="2h"))
     for plan in (upgrade(path), drain(path, "n1")):

@@ -14,6 +14,7 @@ from tests.support.builders import pdb, resource
 from tests.support.cases.capacity import node, timings, workers, workload, written
 
 
+@pytest.mark.slow
 def test_servers_go_first_and_three_of_them_keep_etcd(tmp_path: Path) -> None:
     plan = upgrade(written(tmp_path, *workers(2), *(node(f"s{n}", server=True) for n in "123"), *workload("web", 2)))
     assert plan.nodes.columns["node"] == ["s1", "s2", "s3", "n1", "n2"]
@@ -88,6 +89,7 @@ def test_a_negative_surge_is_refused(tmp_path: Path) -> None:
         upgrade(written(tmp_path, *workers(1)), surge=-1)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("words", "code"),
     [("--all --timeout 1m", 1), ("--all --surge 1 --for 1m --json", 1), ("", 2), ("n1 --all", 2), ("n1 --surge 1", 2)],
@@ -110,6 +112,7 @@ def test_stated_times_leave_no_range(tmp_path: Path) -> None:
     assert (plan.duration_s, plan.slowest_duration_s, plan.assumed) == (7.0, 7.0, "")
 
 
+@pytest.mark.slow
 def test_a_grace_period_beyond_the_time_out_leaves_the_range_open(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(2), *workload("web", 1, grace_s=3600))
     for plan in (drain(path, "n1"), upgrade(path)):
@@ -149,6 +152,7 @@ def test_a_stated_range_is_named_as_one_draw(tmp_path: Path) -> None:
     assert 5 <= plan.nodes.columns["drain_s"][0] <= 10
 
 
+@pytest.mark.slow
 def test_a_surge_replaces_the_nodes_of_a_consensus_group_of_pods(tmp_path: Path) -> None:
     group = {"name": "db", "source": "test", "namespace": "default", "podSelector": {"app": "db"}}
     model = {
@@ -161,6 +165,7 @@ def test_a_surge_replaces_the_nodes_of_a_consensus_group_of_pods(tmp_path: Path)
     assert plan.nodes.columns["outcome"] == ["replaced"] * 3
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("servers", "words", "code"),
     [("12", "--all", 0), ("12", "--all --fail-on quorum", 1), ("123", "--all --fail-on quorum --fail-on blocked", 0)],

@@ -35,6 +35,7 @@ def test_invalid_factors(text):
         parse_load(text)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("load", "expected"),
     [("2x", 12), ("shop=2x", 12), ("shop/deploy/web=2x", 12), ("blog=2x", 6), (["2x", "shop=1.5x"], 18)],
@@ -55,12 +56,14 @@ def test_cluster_method(tmp_path):
     assert len(loaded.pods) == 12
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [gxsim.whatif, gxsim.size])
 def test_load_without_usage_is_unknown(tmp_path, command):
     result = command(load_cluster(tmp_path, *web(None)), load="2x")
     assert (result.verdict, [gap.reason for gap in result.beginning.gaps]) == (Verdict.UNKNOWN, [GapReason.NO_USAGE])
 
 
+@pytest.mark.slow
 def test_hpa_on_memory_is_unknown_within_the_scope_only(tmp_path):
     memory = {
         "type": "Resource",

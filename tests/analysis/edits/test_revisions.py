@@ -89,6 +89,7 @@ def test_a_scale_up_after_another_change(tmp_path, snapshot, first, replicas, po
     assert [one.fails for one in (*(answer.difference for answer in answers), *differences)] == [fails] * 5
 
 
+@pytest.mark.slow
 def test_a_later_change_does_not_hide_what_refuses_pods(tmp_path, snapshot):
     answer = gxsim.whatif([snapshot, saved(tmp_path, "q.json", QUOTA)], scale="deploy/web=5", add_node="like=a")
     assert "exceeded quota: q" in answer.difference.unready_rollouts.columns["why"][0]

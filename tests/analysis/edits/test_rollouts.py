@@ -95,6 +95,7 @@ def test_a_rollout_without_trouble_says_so(file: Path) -> None:
     assert {state.templates[index].containers[0].image for index in state.pod_template[state.pod_active]} == {"api:2"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("surge", "interrupted"), [(3, True), (0, False)])
 def test_new_pods_of_higher_priority_preempt_the_old_ones(file: Path, surge: int, interrupted: bool) -> None:
     """As in the post-mortem behind kubernetes#109714: maxUnavailable does not count for preemption."""
@@ -118,6 +119,7 @@ def test_a_preempted_pod_without_a_controller_is_gone(tmp_path: Path) -> None:
     assert list(answer.difference.preempted.rows()) == [{"workload": "Pod default/cheap", "pods": 1}]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "name", "why"),
     [
@@ -153,6 +155,7 @@ def test_a_claim_grows_where_its_class_allows_it(file: Path) -> None:
     assert not any(found.fails for found in both(file, file.read_text().replace("20Gi", "30Gi")))
 
 
+@pytest.mark.slow
 def test_the_pods_of_an_invalid_update_stay(file: Path) -> None:
     for found in both(file, file.read_text().replace('image: "api:1"', f'image: "api:2", {ABOVE_LIMIT}')):
         assert [(row["object"], row["exists"]) for row in found.refused_updates.rows()] == [
@@ -161,6 +164,7 @@ def test_the_pods_of_an_invalid_update_stay(file: Path) -> None:
         assert (len(found.moves), found.fails, len(found.interrupted_services)) == (0, True, 0)
 
 
+@pytest.mark.slow
 def test_a_new_object_that_is_rejected_is_reported_once(file: Path) -> None:
     new = file.with_name("new.yaml")
     spec = f"{{containers: [{{name: c, image: c, {ABOVE_LIMIT}}}]}}"
@@ -178,6 +182,7 @@ def test_a_file_to_apply_does_not_give_its_objects_twice(file: Path) -> None:
     assert not [note for note in gxsim.whatif(file, apply=new).beginning.notes if note.first]
 
 
+@pytest.mark.slow
 def test_a_selector_that_matches_no_pod_takes_the_service_down(file: Path) -> None:
     for found in both(file, file.read_text().replace("selector: {app: api}, ports", "selector: {app: v2}, ports")):
         assert (permanently_down(found), found.fails) == (["default/api"], True)
@@ -198,6 +203,7 @@ def test_a_service_whose_workload_is_deleted_is_named(file: Path) -> None:
     assert permanently_down(gxsim.diff(file, new)) == ["default/api"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("toleration", "moves"),
     [("", True), ("{key: gpu, operator: Exists}", False), ("{key: gpu, operator: Exists, effect: NoExecute}", False)],
@@ -222,6 +228,7 @@ def test_a_node_that_goes_is_drained_first(file: Path) -> None:
     assert gxsim.whatif(file, remove_node="ash").difference.drain_obstacles.columns["blocks"] == [True]
 
 
+@pytest.mark.slow
 def test_a_new_node_ends_the_rollout_that_was_stuck_without_it(file: Path) -> None:
     file.write_text(file.read_text().replace("maxUnavailable: 1", "maxUnavailable: 0"))
     answer = gxsim.whatif(file, set=IMAGE, add_node="like=ash")
@@ -230,6 +237,7 @@ def test_a_new_node_ends_the_rollout_that_was_stuck_without_it(file: Path) -> No
     assert (images, answer.difference.fails) == (["api:2"] * 3, False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("nodes", "pods", "pending"), [(1, 5, 1), (3, 6, 0)])
 def test_a_stateful_set_goes_on_once_its_pending_pod_has_a_node(
     file: Path, nodes: int, pods: int, pending: int
@@ -241,11 +249,13 @@ def test_a_stateful_set_goes_on_once_its_pending_pod_has_a_node(
     assert unready(answer.difference) == ([("StatefulSet default/logs", 1)] if pending else [])
 
 
+@pytest.mark.slow
 def test_pods_without_room_are_in_the_verdict_on_a_node_that_goes(file: Path) -> None:
     found = gxsim.whatif(file, remove_node="ash").difference
     assert unready(found) == [("Deployment default/api", 1)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("hard", "refused"),
     [("requests.storage: 10Gi", "PersistentVolumeClaim default/shared"), ("count/statefulsets.apps: 0", "StatefulSet")],
@@ -259,6 +269,7 @@ def test_a_quota_in_manifests_holds_for_what_follows_it(file: Path, hard: str, r
         assert not found.refused_updates.columns["exists"][0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", ["priorityClassName", "runtimeClassName"])
 def test_a_class_that_the_input_lacks_is_named(file: Path, field: str) -> None:
     file.write_text(file.read_text().replace("metadata: {name: api}\n", "metadata: {name: api, uid: u}\n"))
@@ -301,6 +312,7 @@ def test_a_twin_does_not_reach_the_disks_of_its_original(file: Path) -> None:
     )
 
 
+@pytest.mark.slow
 def test_a_volume_for_one_node_serves_the_pods_of_one_node(file: Path) -> None:
     volume = "      volumes: [{name: v, persistentVolumeClaim: {claimName: shared}}]\n      affinity:"
     api = API.replace("SURGE", "1").replace("      affinity:", volume)

@@ -56,6 +56,7 @@ def test_the_months_are_those_of_whatif_and_headroom(tmp_path: Path) -> None:
         assert next(row["pending"] for row in rows if row["situation"] == "n-1") == pending
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("more", "shape", "first_row"),
     [
@@ -88,6 +89,7 @@ def test_pods_that_wait_today_are_not_counted(tmp_path: Path) -> None:
     assert "January 2028" in str(reply)
 
 
+@pytest.mark.slow
 def test_disks_have_the_dates_of_the_forecast_without_growth(tmp_path: Path) -> None:
     model = tmp_path / "model.yaml"
     spec = {"hostGrowth": [{"name": "logs", "perDay": ["1Gi", "2Gi"], "source": "test"}]}

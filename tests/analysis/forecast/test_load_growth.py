@@ -15,6 +15,7 @@ def months(result):
     return {row["situation"]: row["month"] for row in result.tables["load_months"].rows()}
 
 
+@pytest.mark.slow
 def test_months_match_the_closed_form(tmp_path, request):
     result = gxsim.forecast(load_cluster(tmp_path, *web(500), cpu_hpa(12, 50)), load="10%/month")
     cpus = {"now": 12, "n-1": 10, "zone": 8}  # for a demand of 3
@@ -25,6 +26,7 @@ def test_months_match_the_closed_form(tmp_path, request):
     assert_transcript(request, "forecast-load", screen(result))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("used_milli", "verdict"),
     [(10, Verdict.OK), (820, Verdict.AT_RISK), (1200, Verdict.DEGRADED), (None, Verdict.UNKNOWN)],
@@ -33,6 +35,7 @@ def test_verdict(tmp_path, used_milli, verdict):
     assert gxsim.forecast(load_cluster(tmp_path, *web(used_milli)), load="1%/month").verdict is verdict
 
 
+@pytest.mark.slow
 def test_other_namespaces_keep_their_load(tmp_path):
     case = load_cluster(tmp_path, *web(10), *web(900, key="blog/front"))
     assert set(months(gxsim.forecast(case, load="shop=1%/month")).values()) == {None}

@@ -66,6 +66,7 @@ def test_short_or_flat_history_gives_no_date(tmp_path, options, verdict):
     assert screen(result).startswith(verdict.name)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("now_gib", "per_day_gib", "warns"), [(88, 1, True), (70, 1, False), (95, 0, False), (100, 0, True)]
 )
@@ -74,6 +75,7 @@ def test_check_warns_two_weeks_ahead(tmp_path, now_gib, per_day_gib, warns):
     assert [finding.object for finding in findings if finding.rule == "disk-full"] == ["shop/data-db-0"] * warns
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("options", [{}, {"load": "2%/month"}])
 def test_a_leak_leads_the_forecast(tmp_path, options):
     objects = web(None, on=["a1"], containers=[container(resources={"limits": {"cpu": "1", "memory": "1000Mi"}})])
@@ -88,6 +90,7 @@ def test_a_leak_leads_the_forecast(tmp_path, options):
     assert lines["measured"].get_ydata()[-1] == pytest.approx(760 / 1024, rel=0.01)
 
 
+@pytest.mark.slow
 def test_a_small_growing_workload_is_not_hidden_by_a_large_one(tmp_path):
     def growing(day):
         return (335 + 10 * day) * math.sin(math.pi * day) ** 2, 100  # 400m at the last noon

@@ -358,6 +358,7 @@ def fits(answer: Headroom) -> dict[str, int]:
     return {row["counting"]: row["fits"] for row in answer.fits.rows() if row["situation"] == "now"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("manifest", "by_requests"),
     [

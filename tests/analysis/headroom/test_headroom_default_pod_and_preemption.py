@@ -28,6 +28,7 @@ def test_default_pod_of_a_cluster_without_requests(tmp_path):
     assert count_fits(tmp_path, [builders.deployment("shop/idle", 2)])["requests"] == 80
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("workload", ["", "web"])
 @pytest.mark.parametrize(("situation", "expected"), [("now", (2, 6)), ("n-1", (0, 2))])
 def test_placeholders_can_be_preempted(tmp_path, workload, situation, expected):
@@ -42,11 +43,13 @@ def test_the_simulation_runs_as_many_replicas(tmp_path, replicas):
     assert sum(pod["workload"] == "shop/web" and bool(pod["node"]) for pod in pods) == 2 + 6
 
 
+@pytest.mark.slow
 def test_victims_still_count_against_the_quota(tmp_path):
     quota = builders.resource("ResourceQuota", "shop/team", spec={"hard": {"pods": "9"}})
     assert count_fits(tmp_path, [*PLACEHOLDERS, WEB, quota], workload="web")["preemption"] == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "pod_spec",
     [
@@ -61,6 +64,7 @@ def test_pods_that_cannot_preempt(tmp_path, pod_spec):
     assert "preemption" not in count_fits(tmp_path, [*PLACEHOLDERS, polite, web], workload="web")
 
 
+@pytest.mark.slow
 def test_a_node_failure_that_preempts_a_large_placeholder_adds_no_headroom(tmp_path):
     spare = builders.deployment("shop/spare", cpu="3", pod_spec={"priorityClassName": "spare", "priority": -10})
     objects = builders.snapshot(PLACEHOLDERS[0], *builders.running(spare, "ab"), *builders.running(WEB, "ab"))

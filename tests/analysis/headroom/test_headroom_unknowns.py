@@ -61,6 +61,7 @@ def test_survive_without_usage_says_unknown(tmp_path: Path) -> None:
     assert set(answer.matrix.columns["usage_percent"]) == {None}
 
 
+@pytest.mark.slow
 def test_headroom_without_usage_does_not_repeat_the_requests(tmp_path: Path) -> None:
     answer = gxsim.headroom(scenario(tmp_path))
     assert {(row["fits"], row["other_fits"]) for row in answer.fits.rows() if row["counting"] == "usage"} == {
@@ -69,6 +70,7 @@ def test_headroom_without_usage_does_not_repeat_the_requests(tmp_path: Path) -> 
     assert set(answer.nodes.columns["usage_cpu_milli"]) == {None}
 
 
+@pytest.mark.slow
 def test_headroom_counts_the_pods_with_known_usage(tmp_path: Path) -> None:
     result = gxsim.headroom(scenario(tmp_path, model=WEB_USAGE), usage=True)
     assert (result.usage.known, result.usage.pods) == (2, 4)
@@ -80,6 +82,7 @@ def test_allocation_without_usage_does_not_repeat_the_requests(tmp_path: Path) -
     assert {row["cpu_milli"] for row in rows if row["counting"] == "usage"} == {None}
 
 
+@pytest.mark.slow
 def test_whatif_without_usage_does_not_know_whether_memory_runs_out(tmp_path: Path) -> None:
     answer = gxsim.whatif(scenario(tmp_path), scale=["deploy/web=3"])
     assert set(answer.emptying.columns["out_of_memory"]) == {None}
@@ -141,6 +144,7 @@ def test_small_servers_count_where_only_the_largest_losses_are_played(tmp_path: 
     assert by_requests(scenario(tmp_path, workers=70), "n-2")["fits"] == 0
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("servers", [0, 5])
 def test_a_control_plane_outside_or_on_five_servers_outlasts_two_nodes(tmp_path: Path, servers: int) -> None:
     assert by_requests(scenario(tmp_path, servers=servers, workers=3), "n-2")["fits"] > 0

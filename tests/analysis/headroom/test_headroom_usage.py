@@ -14,10 +14,12 @@ from tests.support.cases.usage import GI, METRICS, cluster, free, of_node, of_po
 from tests.support.cases.web_app import deployment
 
 
+@pytest.mark.slow
 def test_each_node_has_left_what_its_measurement_says(tmp_path: Path) -> None:
     assert free(written(tmp_path, [*cluster(), *METRICS])) == [(3300, 2), (3700, 3)]
 
 
+@pytest.mark.slow
 def test_without_measurements_of_nodes_their_pods_add_up(tmp_path: Path) -> None:
     assert free(written(tmp_path, [*cluster(), *METRICS[:2]])) == [(3800, 3), (3900, 5)]
 
@@ -26,6 +28,7 @@ def test_a_pod_that_was_not_measured_is_part_of_what_its_node_uses(tmp_path: Pat
     assert free(written(tmp_path, [*cluster("7Gi"), *METRICS[2:]])) == [(3300, 2), (3700, 3)]
 
 
+@pytest.mark.slow
 def test_copies_use_the_mean_of_their_workload_and_moved_pods_take_theirs_along(tmp_path: Path) -> None:
     small = [of_pod("web-5d9c-0", ("0", "3Gi")), of_pod("web-5d9c-1", ("0", "1Gi"))]
     answer = gxsim.headroom(written(tmp_path, [*cluster(), *small]), workload="web")
@@ -33,6 +36,7 @@ def test_copies_use_the_mean_of_their_workload_and_moved_pods_take_theirs_along(
     assert (fits["now"], fits["n-1"]) == (2 + 3, 2)  # of 2Gi each in 5Gi and 7Gi, then in 4Gi
 
 
+@pytest.mark.slow
 def test_the_newest_measurement_holds_in_any_order(tmp_path: Path) -> None:
     later = written(tmp_path, [of_pod("web-5d9c-1", ("100m", "1Gi"), time="2026-03-09T23:00:00+01:00")], "later.json")
     first = written(tmp_path, [*cluster(), *METRICS[:2]])
@@ -40,6 +44,7 @@ def test_the_newest_measurement_holds_in_any_order(tmp_path: Path) -> None:
     assert any("2026-03-09 21:00 to 2026-03-09 22:00" in note.reason for note in gxsim.load([first, later]).notes)
 
 
+@pytest.mark.slow
 def test_a_model_holds_before_measurements(tmp_path: Path) -> None:
     usage = [{"namespace": "shop", "workload": "web", "cpu": "2", "memory": "2Gi", "source": "chosen"}]
     (tmp_path / "model.json").write_text(
@@ -48,6 +53,7 @@ def test_a_model_holds_before_measurements(tmp_path: Path) -> None:
     assert free(written(tmp_path, [*cluster(), *METRICS]), tmp_path / "model.json") == [(1500, 5), (1800, 4)]
 
 
+@pytest.mark.slow
 def test_the_advice_follows_the_pod_that_uses_most(tmp_path: Path) -> None:
     (row,) = gxsim.headroom(written(tmp_path, [*cluster(), *METRICS])).requests.rows()
     assert (row["usage_cpu_milli"], row["cpu_advice"]) == (200, "lower")
@@ -55,6 +61,7 @@ def test_the_advice_follows_the_pod_that_uses_most(tmp_path: Path) -> None:
     assert not len(gxsim.headroom(written(tmp_path, cluster())).requests)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["headroom", "lose a", "survive"])
 def test_answers_name_the_time_of_the_measurement(tmp_path: Path, command: str) -> None:
     file = written(tmp_path, [*cluster(), *METRICS])
@@ -62,6 +69,7 @@ def test_answers_name_the_time_of_the_measurement(tmp_path: Path, command: str) 
     assert "2026-03-09 21:00 UTC" in " ".join(output.split())
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("metrics", "killed"), [([], False), (METRICS, True)], ids=["requests", "measured"])
 def test_pods_that_fit_by_requests_run_out_of_memory_after_a_loss(tmp_path: Path, metrics: list, killed: bool) -> None:
     answer = gxsim.lose(written(tmp_path, [*cluster(), *metrics]), "a", duration_s="1h")
@@ -76,6 +84,7 @@ def test_a_drain_names_the_pods_that_run_out_of_memory_after_it(tmp_path: Path, 
     assert len(gxsim.whatif(file, remove_node="a").difference.drain_obstacles) == killed
 
 
+@pytest.mark.slow
 def test_an_anonymised_snapshot_has_the_same_usage(tmp_path: Path) -> None:
     objects = anonymise_snapshot([*cluster(), *METRICS], SnapshotHeader()).objects
     assert "shop" not in json.dumps(objects)

@@ -33,6 +33,7 @@ def summarise(result):
     }
 
 
+@pytest.mark.slow
 def test_fixed_replicas_are_limited_by_their_cpu_limit(tmp_path, request):
     result = gxsim.headroom(load_cluster(tmp_path, *web(400, pod_spec=EVICTABLE)))
     assert summarise(result) == {  # 6, 5 and 4 CPUs for a demand of 2.4
@@ -46,6 +47,7 @@ def test_fixed_replicas_are_limited_by_their_cpu_limit(tmp_path, request):
     assert_transcript(request, "headroom-load", screen(result))
 
 
+@pytest.mark.slow
 def test_a_factor_that_the_simulation_contradicts_is_lowered(tmp_path):
     case = load_cluster(tmp_path, *web(400, pod_spec=EVICTABLE))
     load, placed = gxsim.headroom(case).load, gxsim.place(case)
@@ -56,6 +58,7 @@ def test_a_factor_that_the_simulation_contradicts_is_lowered(tmp_path):
     assert (unconfirmed.limits[N_MINUS_1].factor, len(unconfirmed.notes)) == (2.4, len(load.notes) + 1)
 
 
+@pytest.mark.slow
 def test_a_factor_beyond_the_budget_is_unknown(tmp_path, monkeypatch):
     monkeypatch.setattr("gxsim.analysis.headroom.confirmation.WorkBudget", lambda: WorkBudget(0))
     result = gxsim.headroom(load_cluster(tmp_path, *web(400, pod_spec=EVICTABLE)))
@@ -64,6 +67,7 @@ def test_a_factor_beyond_the_budget_is_unknown(tmp_path, monkeypatch):
     assert "--load 2.05x" in screen(result)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("max_replicas", "quota", "expected"),
     [(12, None, (4.0, Bottleneck.MAX_REPLICAS)), (99, None, (8.0, Bottleneck.NODES)), (99, 9, (3.0, Bottleneck.QUOTA))],
@@ -85,6 +89,7 @@ def test_node_pool_grows_to_its_limit(tmp_path):
     assert summarise(gxsim.headroom(path, autoscaling=False))[NOW] == (8.0, 8.0, Bottleneck.NODES)
 
 
+@pytest.mark.slow
 def test_pods_without_a_limit_use_idle_cpu(tmp_path):
     result = gxsim.headroom(load_cluster(tmp_path, *web(500, limit=None)))
     assert summarise(result)[NOW] == (8.0, 8.0, Bottleneck.BUSY_NODES)
@@ -97,6 +102,7 @@ def test_lasting_overload_after_a_node_failure_is_at_risk(tmp_path):
     assert result.load.verdict is Verdict.AT_RISK
 
 
+@pytest.mark.slow
 def test_single_replica_that_no_longer_fits_limits_the_load(tmp_path):
     nodes = ("a1", "a2")
     wiki = web(10, on=["a1"], key="shop/wiki", pod_spec=EVICTABLE)  # scheduled after shop/web
@@ -105,6 +111,7 @@ def test_single_replica_that_no_longer_fits_limits_the_load(tmp_path):
     assert [(str(entry.workload), entry.bottleneck) for entry in limit.overloaded] == [("shop/wiki", Bottleneck.NODES)]
 
 
+@pytest.mark.slow
 def test_workloads_without_a_surviving_pod_are_named(tmp_path):
     objects = [*web(400), *web(10, on=["a1"], key="shop/cart"), *web(10, on=["b1", "b2"], key="shop/api")]
     result = gxsim.headroom(load_cluster(tmp_path, *objects))
@@ -113,6 +120,7 @@ def test_workloads_without_a_surviving_pod_are_named(tmp_path):
     assert "can take down shop/cart" in screen(result)
 
 
+@pytest.mark.slow
 def test_load_leads_only_with_most_of_the_requests_measured(tmp_path):
     case = load_cluster(tmp_path, *web(400), *web(None, key="shop/other", request="2", limit=None))
     result, asked = gxsim.headroom(case), gxsim.headroom(case, usage=True)
@@ -122,12 +130,14 @@ def test_load_leads_only_with_most_of_the_requests_measured(tmp_path):
     assert gxsim.headroom(load_cluster(tmp_path, *web(400)), workload="shop/web").load is None
 
 
+@pytest.mark.slow
 def test_namespace_raises_only_its_own_load(tmp_path):
     case = load_cluster(tmp_path, *web(250), *web(900, key="blog/web"))
     assert gxsim.headroom(case, namespace="shop").load.limits[NOW].factor == 4.0
     assert gxsim.headroom(case).load.limits[NOW].factor == 1.11
 
 
+@pytest.mark.slow
 def test_hpa_on_another_metric_is_unknown_only_if_it_sets_the_limit(tmp_path):
     objects = [*web(250), live(hpa("shop/web", metrics=[QUEUE]))]
     result = gxsim.headroom(load_cluster(tmp_path, *objects))

@@ -34,6 +34,7 @@ def path(tmp_path: Path) -> Path:
     return b.write_list(tmp_path / "cluster.json", OBJECTS)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("targets", ["a", "b", "c", "d", "b c", "sts/db"])
 def test_outages_match_the_full_simulation(path: Path, targets: str) -> None:
     full = gxsim.lose(b.write_list(path.with_name("full.json"), NODES + OBJECTS), targets.split(), advise=False)
@@ -58,6 +59,7 @@ def test_a_namespace_limits_the_answer(path: Path) -> None:
     assert [gxsim.lose(path, "c", namespace=name).down for name in ("shop", "jobs")] == [(), ("jobs/worker",)]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "command", ["headroom", "place", "drain a", "survive --score", "size", "lose zone/a", "lose a --scale deploy/web=3"]
 )

@@ -83,6 +83,7 @@ def lose(shop: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixt
 # ---- what is lost ---------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_service_whose_replicas_share_the_node_is_away_until_they_run_elsewhere(shop: Path) -> None:
     answer = gxsim.lose(shop, "node-1", duration_s=3600)
     row = next(row for row in answer.lost if row["service"] == "shop/cart")
@@ -91,6 +92,7 @@ def test_a_service_whose_replicas_share_the_node_is_away_until_they_run_elsewher
     assert list(outage_reasons(answer, "shop/cart")) == ["BOTH_PODS_AFFECTED"]
 
 
+@pytest.mark.slow
 def test_a_service_that_no_other_node_may_run_is_away_as_long_as_its_node(shop: Path) -> None:
     answer = gxsim.lose(shop, "node-1", duration_s=3600)
     row = next(row for row in answer.lost if row["service"] == "shop/pinned")
@@ -98,6 +100,7 @@ def test_a_service_that_no_other_node_may_run_is_away_as_long_as_its_node(shop: 
     assert "SELECTOR_MATCHES_NO_NODE" in outage_reasons(answer, "shop/pinned")
 
 
+@pytest.mark.slow
 def test_the_reason_says_of_each_other_node_why_it_does_not_fit(shop: Path) -> None:
     nodes = node(0, "a", cpu="150m") + node(1, "b") + node(2, "b", ready="False")
     _, why = why_cart(shop, nodes + deployment("web", [0]) + deployment("cart", [1, 1]), 3600)
@@ -167,6 +170,7 @@ def test_two_pods_preempt_at_once_on_a_node_each(shop: Path) -> None:
     assert MISSING_PDBS_FOR_PREEMPTION not in gxsim.lose(shop, "node-2", duration_s=3600).beginning.notes
 
 
+@pytest.mark.slow
 def test_a_pod_that_has_preempted_before_the_snapshot_preempts_no_other(shop: Path) -> None:
     """PodEligibleToPreemptOthers: it waits for the pods that end on its ``nominatedNodeName``."""
     high = "---\n{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}, value: 9}\n"
@@ -184,6 +188,7 @@ def test_a_pod_that_has_preempted_before_the_snapshot_preempts_no_other(shop: Pa
     assert {row["service"]: row["fewest_answering"] for row in services}["shop/web"] == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rooms", "names"),
     [
@@ -205,6 +210,7 @@ def test_chance_decides_who_finds_room_where_the_order_of_pods_does(
     assert list(answer.contending) == names
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lost_cpu", "names"),
     [
@@ -238,6 +244,7 @@ def test_a_seed_breaks_ties_as_place_does(shop: Path) -> None:
         assert {f"shop/{row['pod']}" for row in lost} == there
 
 
+@pytest.mark.slow
 def test_which_nodes_are_emptied_before_evictions_end_is_chance(shop: Path) -> None:
     """ComputeZoneState: three nodes of five in one zone are a partial disruption, which ends evictions."""
     nodes = "".join(node(row, "a") for row in range(5))
@@ -274,12 +281,14 @@ def why_cart(shop: Path, text: str, duration_s: float | None = None, lost: str =
     return row["none_s"], outage_reasons(answer, "shop/cart")
 
 
+@pytest.mark.slow
 def test_a_quota_that_still_counts_the_lost_pods_is_named(shop: Path) -> None:
     none_s, why = why_cart(shop, NODES + deployment("cart", [1, 1]) + quota(pods="2"))
     assert 600 < none_s < 900
     assert (list(why), why["QUOTA_EXCEEDED"].object) == (["BOTH_PODS_AFFECTED", "QUOTA_EXCEEDED"], "team")
 
 
+@pytest.mark.slow
 def test_a_quota_on_pod_objects_counts_the_lost_pods_until_their_node_is_back(shop: Path) -> None:
     none_s, _ = why_cart(shop, NODES + deployment("cart", [1, 1]) + quota(**{"count/pods": "2"}), 1500.0)
     assert 1400 < none_s < 2600  # the ReplicaSet backs off for up to 1000 s
@@ -291,12 +300,14 @@ def test_a_quota_that_is_spent_for_good_is_named_in_the_same_words(shop: Path) -
     assert list(why_cart(shop, text)[1]) == ["BOTH_PODS_AFFECTED", "QUOTA_EXCEEDED"]
 
 
+@pytest.mark.slow
 def test_a_quota_that_has_a_pod_left_does_not_prolong_the_outage(shop: Path) -> None:
     none_s, why = why_cart(shop, NODES + deployment("cart", [1, 1]) + quota(pods="3"))
     assert none_s < 370
     assert list(why) == ["BOTH_PODS_AFFECTED"]
 
 
+@pytest.mark.slow
 def test_what_a_quota_wants_specified_is_named(shop: Path) -> None:
     text = NODES + deployment("cart", [1]) + quota(**{"requests.memory": "1Gi", "limits.cpu": "4"})
     assert list(why_cart(shop, text)[1]["QUOTA_NEEDS_RESOURCES"].denial.resources) == ["limits.cpu", "requests.memory"]
@@ -338,6 +349,7 @@ def test_what_else_refuses_pods_is_no_limit_range(message: str, short: str) -> N
     assert (reason.code, reason.denial.problem) == (ReasonCode.API_SERVER_REJECTS, short)
 
 
+@pytest.mark.slow
 def test_a_pod_that_was_missing_before_is_not_why_the_last_one_stays_away(shop: Path) -> None:
     """The cluster refuses cart-1 for long; cart-0 was ready, and waits for its node."""
     text = deployment("cart", [1]).replace("cart-abc-0", "cart-0").replace("kind: ReplicaSet, name: cart-abc", "%s")
@@ -415,6 +427,7 @@ status: {phase: Running, conditions: [{type: Ready, status: "True", lastTransiti
 """
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("service", [True, False])
 @pytest.mark.parametrize("node", ["node-2", "deleted-node"])
 def test_a_terminating_pod_on_another_node_is_no_replica(shop: Path, node: str, service: bool) -> None:
@@ -444,6 +457,7 @@ def test_a_node_that_returns_at_once_is_not_noticed(shop: Path) -> None:
     assert (answer.is_outage, answer.node_losses.columns["noticed_s"]) == (True, [None])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("selector", "nodes"),
     [
@@ -457,6 +471,7 @@ def test_a_label_selector_chooses_the_nodes(shop: Path, selector: str, nodes: li
     assert [target.name for target in gxsim.lose(shop, selector=selector).targets] == nodes
 
 
+@pytest.mark.slow
 def test_a_zone_is_all_its_nodes(shop: Path) -> None:
     assert gxsim.lose(shop, "zone/b").node_losses.columns["node"] == ["node-1", "node-2"]
 
@@ -465,12 +480,14 @@ def test_a_workload_is_down_for_as_long_as_it_fails(shop: Path) -> None:
     assert none_s(gxsim.lose(shop, "deploy/web", duration_s=600)) == {"shop/web": pytest.approx(600, abs=60)}
 
 
+@pytest.mark.slow
 def test_a_restart_by_the_liveness_probe_does_not_end_the_loss_of_a_workload(shop: Path) -> None:
     probed = "image: a:1, livenessProbe: {httpGet: {port: 80}, periodSeconds: 10, failureThreshold: 3}"
     shop.write_text(NODES + deployment("web", [0, 1, 2]).replace("image: a:1", probed))
     assert none_s(gxsim.lose(shop, "deploy/web", duration_s=600)) == {"shop/web": pytest.approx(600, abs=10)}
 
 
+@pytest.mark.slow
 def test_pods_that_take_the_place_of_a_lost_workloads_fail_as_long(shop: Path) -> None:
     """Its pod on the lost node is replaced elsewhere after six minutes."""
     lost = none_s(gxsim.lose(shop, ["deploy/web", "node-1"], duration_s=1800))
@@ -505,6 +522,7 @@ ATTACHED = ["ONLY_POD_AFFECTED", "VOLUME_ASSUMED_ATTACHED"]
 THERE = ["VOLUMES_ASSUMED_AFFECTED"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "why"),
     [
@@ -566,6 +584,7 @@ def test_jobs_that_fail_for_good_are_named(
     assert ("Job fails" in lose("node-0", "--no-advise")[1]) == bool(why)
 
 
+@pytest.mark.slow
 def test_a_job_that_fails_without_the_loss_too_is_not_named(shop: Path) -> None:
     shop.write_text(
         SHOP + BATCH.replace('startTime: "2026-01-01T00:00:00Z", active', 'startTime: "2025-12-31T23:50:00Z", active')
@@ -584,6 +603,7 @@ def test_the_answer_is_a_view_on_a_run(shop: Path, lose: Lose, tmp_path: Path) -
     assert run == {name: answer[name] for name in run}
 
 
+@pytest.mark.slow
 def test_the_reason_names_the_zone_that_is_lost(shop: Path) -> None:
     reasons = outage_reasons(gxsim.lose(shop, "zone/b"), "shop/cart")
     assert reasons["BOTH_PODS_AFFECTED"].details["place"] == "in zone b"
@@ -624,6 +644,7 @@ def test_what_ends_without_the_loss_does_not_count(shop: Path) -> None:
 # ---- the command ----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("selector", "named"),
     [("zone in a", "'zone in a'"), ("!a=b", "'!a=b'"), ("pool=a", "'pool'"), ("kubernetes.io/hostname=x", "=x'")],
@@ -632,6 +653,7 @@ def test_a_wrong_label_selector_is_rejected(lose: Lose, selector: str, named: st
     assert lose("-l", selector) == (2, "", Like(f"error: --selector: ...{named}..."))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("target", "code"), [("node-1", 1), ("node-2", 0)])
 def test_the_exit_code_says_whether_there_is_an_outage(lose: Lose, target: str, code: int) -> None:
     assert lose(target, "--for", "1h", "-q")[0] == code
@@ -652,6 +674,7 @@ def without(kind: str) -> str:
     return "---\n".join(part for part in SHOP.split("---\n") if f"kind: {kind}\n" not in part)
 
 
+@pytest.mark.slow
 def test_services_that_the_input_lacks_are_not_said_to_be_missing_in_the_cluster(shop: Path) -> None:
     shop.write_text(without("Service"))
     assert ("Service",) in [note.missing for note in gxsim.lose(shop, "node-1").notes]
@@ -765,6 +788,7 @@ def test_where_two_objects_have_the_name_the_message_says_how_to_choose(lose: Lo
     assert lose("cart") == (2, "", Like("error: cart: ...deploy/cart...svc/cart..."))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "name",
     [
@@ -791,6 +815,7 @@ def made_by(kind: str, name: str, label: str = "pod-template-hash") -> str:
     return pods.replace("kind: ReplicaSet, name: cart-abc", f"kind: {kind}, name: {name}")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "name", ["rollout/cart", "ro/cart", "rollout.argoproj.io/cart", "shop/rollouts/cart", "rs/cart-abc"]
 )
@@ -807,6 +832,7 @@ def test_a_deployment_config_has_the_short_name_of_openshift(shop: Path) -> None
     assert list(none_s(gxsim.lose(shop, "dc/cart"))) == ["shop/cart"]
 
 
+@pytest.mark.slow
 def test_a_replication_controller_has_its_own_kind(shop: Path) -> None:
     template = "{metadata: {labels: {app: cart}}, spec: {containers: [{name: main, image: a:1}]}}"
     controller = f"""---
@@ -833,6 +859,7 @@ def test_pods_with_claims_of_their_own_are_one_workload(shop: Path) -> None:
     assert list(none_s(gxsim.lose(shop, "basket"))) == ["shop/cart"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", ["cart-abc-0", "pod/cart-abc-0", "deployment.apps/cart", "shop/deploy/cart", "cart"])
 def test_explain_takes_the_names_that_lose_takes(shop: Path, name: str) -> None:
     explained = explain(place([shop]), name, "node/node-2")
@@ -847,11 +874,13 @@ def test_drain_and_whatif_take_nodes_as_kubectl_names_them(shop: Path, name: str
     assert [node.name for node in answer.after.state.nodes] == ["node-0", "node-1-twin-1", "node-2"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["deployment.apps/cart", "deploy/shop/cart", "shop/cart", "cart"])
 def test_whatif_takes_the_names_that_lose_takes(shop: Path, name: str) -> None:
     assert whatif([shop], scale=[f"{name}=3"]).steps.columns["new"] == [1]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("wrong", "right"),
     [("node-11", "node-1"), ("ip-7", "ip-7.example"), ("svc/crt", "svc/cart"), ("zone/bb", "zone/b")],
@@ -862,6 +891,7 @@ def test_an_unknown_name_is_answered_with_the_nearest(shop: Path, wrong: str, ri
         gxsim.lose(shop, wrong)
 
 
+@pytest.mark.slow
 def test_the_nearest_name_says_which_object_is_meant(shop: Path) -> None:
     shop.write_text(shop.read_text() + shop.read_text().replace("namespace: shop", "namespace: blog"))
     with pytest.raises(ScenarioError, match="did you mean") as refused:
@@ -937,6 +967,7 @@ def test_survive_counts_a_service_that_gets_ready_before_the_loss(shop: Path) ->
     assert rows == {"node-0": "", "node-1": "shop/cart", "node-2": ""}
 
 
+@pytest.mark.slow
 def test_images_are_taken_to_run_on_other_processors_and_that_is_said(shop: Path) -> None:
     def nodes(*architectures: str) -> str:
         labels = [f"kubernetes.io/arch: {name}, topology" for name in architectures]
@@ -960,6 +991,7 @@ def test_a_pod_with_a_local_volume_has_a_known_node_in_a_snapshot_without_pods(t
     assert [row["service"] for row in gxsim.lose(tmp_path / "c.yaml", "node-1").lost] == ["shop/db"]
 
 
+@pytest.mark.slow
 def test_the_pods_of_a_node_that_is_not_ready_take_their_room_first(tmp_path: Path) -> None:
     (tmp_path / "c.yaml").write_text(node(0, "a", cpu="1") + node(1, "a", ready="Unknown") + deployment("cart", [1, 1]))
     answer = headroom(tmp_path / "c.yaml", workload="cart")

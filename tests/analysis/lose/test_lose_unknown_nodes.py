@@ -59,6 +59,7 @@ def snapshot(folder: Path, objects: list[Object], **origin: object) -> Path:
 REFUSED = "the user may not list them"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("not_listed", [{}, {"Pod": REFUSED}], ids=["not exported", "refused"])
 def test_a_snapshot_without_pods_leaves_node_failures_unknown(tmp_path: Path, not_listed: Object) -> None:
     """With the pods, the failure of either node may take down the database."""
@@ -94,6 +95,7 @@ def test_the_answer_and_the_page_agree_on_lost_data(tmp_path: Path, has_claim: b
     assert bool(why_data_is_unknown(answer.state, answer.unknown_volumes)) == has_claim
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["lose a", "lose b", "drain a", "survive", "explain shop/sts/db"])
 def test_answers_on_pods_that_gxsim_places_say_so(tmp_path: Path, command: str) -> None:
     path = snapshot(tmp_path, [node("a"), node("b"), *database("shop")])
@@ -133,6 +135,7 @@ def test_who_may_not_list_nodes_is_not_told_to_list_them(tmp_path: Path) -> None
         gxsim.headroom(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("drained", ["a", "b"])
 def test_a_drain_says_that_pods_of_other_namespaces_may_block_it(tmp_path: Path, drained: str) -> None:
     """Also where no pod of the only namespace runs on the node."""

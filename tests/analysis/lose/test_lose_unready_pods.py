@@ -90,6 +90,7 @@ def assumptions(found: LossAnswer) -> list[str]:
     return [note.reason for note in notes if note.subject.startswith(("Pod", "ReplicaSet"))]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "pod",
     [

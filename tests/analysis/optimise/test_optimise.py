@@ -145,6 +145,7 @@ def test_pods_whose_budget_allows_no_eviction_stay(tmp_path):
     assert goals_of(answer)["nodes"]["bound"] == 3
 
 
+@pytest.mark.slow
 def test_a_workload_whose_successor_fails_on_the_clock_stays_and_another_moves(tmp_path):
     objects = [constrained_deployment(name, 1, 1) for name in "ab"]
     objects[1]["metadata"]["namespace"] = "capped"
@@ -156,6 +157,7 @@ def test_a_workload_whose_successor_fails_on_the_clock_stays_and_another_moves(t
     assert set(answer.planned_moves.columns["workload"]) == {"default/a"}
 
 
+@pytest.mark.slow
 def test_greedy_moves_on_a_cluster_too_large_for_the_solver_keep_replicas_apart_and_end_near_the_bound(tmp_path):
     objects = [constrained_deployment(f"w{number}", 3, 1 + number % 2, "apart") for number in range(30)]
     case = gxsim.load(write_apps(tmp_path, *objects), nodes(24, cpu=8))
@@ -194,6 +196,7 @@ def test_bad_input_is_named(tmp_path, objects, goal, said):
         optimise(write_apps(tmp_path, *objects), goal=goal, node_shapes=nodes(1))
 
 
+@pytest.mark.slow
 def test_the_scheduler_places_every_pod_of_manifests_with_the_patches(asked, tmp_path):
     objects = [constrained_deployment("a", 2, 1, "zone a"), constrained_deployment("b", 1, 4)]
     shapes = [f"{shape},zone=a" for shape in nodes(2)]
@@ -203,6 +206,7 @@ def test_the_scheduler_places_every_pod_of_manifests_with_the_patches(asked, tmp
     assert gxsim.place(write_apps(tmp_path, *objects), shapes).waiting == 0
 
 
+@pytest.mark.slow
 def test_patches_are_rolled_out_in_a_running_cluster(tmp_path):
     case = gxsim.load(write_apps(tmp_path, constrained_deployment("a", 4, 2)), nodes(3))
     running = gxsim.cluster(case).scale("a", 3).scale("a", 4)
@@ -248,6 +252,7 @@ def test_a_pod_with_other_requests_than_its_template_moves_on_a_stated_assumptio
     assert "requests of default/a" in {note.subject for note in optimise(case).notes}
 
 
+@pytest.mark.slow
 def test_patches_name_the_services_that_their_rollout_interrupts(tmp_path):
     own = constrained_deployment("a", 2, 1)
     own["spec"]["strategy"] = {"type": "Recreate"}

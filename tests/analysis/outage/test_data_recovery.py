@@ -73,6 +73,7 @@ def downtime_s(result):
     return next(impact.downtime_s for impact in result.impacts if impact.is_down and impact.name == "default/db")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("objects", "answer"),
     [
@@ -104,6 +105,7 @@ def test_without_a_model_no_backup_is_declared():
     assert "no backup is declared" in screen(gxsim.lose(cluster(), "a", advise=False))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("second_at", "copy"), [("10m", "none"), ("20m", "none"), ("40m", "replica")])
 def test_a_replica_counts_only_once_it_is_rebuilt(second_at, copy):
     result = run(cluster(2, backups=[DUMP], stores=[STANDBY]), reinstall("a"), reinstall("b", at=second_at))
@@ -111,6 +113,7 @@ def test_a_replica_counts_only_once_it_is_rebuilt(second_at, copy):
     assert (result.tables["data_recovery"].columns["restored_s"][0] is None) == (copy == "none")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("backup", "faults", "expected_s"),
     [
@@ -147,6 +150,7 @@ CRASH = RESTORE | {"kind": "PodChaos", "action": "container-kill"}
 SNAPSHOTS = cluster(backups=[DUMP], stores=[DB | {"name": "rdb", "persistence": "snapshot"}])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "fault", "observed"),
     [
@@ -184,6 +188,7 @@ def on_empty_dir(kind="StatefulSet", replicas=1, medium="", backups=(), **contai
     return [node("a"), node("b"), workload, service, builders.document("Model", "small", backups=list(backups))]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("options", "fault", "recovers"),
     [
@@ -215,11 +220,13 @@ def test_a_restore_fills_an_empty_dir(kind):
     assert downtime_s(run(on_empty_dir(kind, backups=[OFFSITE]), KILL, RESTORE)) == 2400
 
 
+@pytest.mark.slow
 def test_lose_and_its_report_give_the_time_until_an_empty_database_restarts():
     result = gxsim.lose(on_empty_dir("Deployment"), "a", advise=False)
     assert downtime_s(rerun_as_scenario(result)) == downtime_s(result) < math.inf
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
 @pytest.mark.parametrize(("port", "is_store"), [(5432, True), (11211, False), (8080, False)])
 def test_check_finds_the_lost_data_of_a_custom_database_image(kind, port, is_store):

@@ -67,6 +67,7 @@ def test_a_job_without_retries_is_never_proven_harmless(tmp_path):
     assert [impact.effect for damage in damages for impact in damage.impacts] == [Effect.JOB_FAILS]
 
 
+@pytest.mark.slow
 def test_targets_are_decided_beyond_the_budget_unless_max_losses_forbids_it(tmp_path, monkeypatch):
     path = write(tmp_path, [obj for node in "abc" for obj in workload(f"app-{node}", node)])
     monkeypatch.setattr("gxsim.analysis.survive.survive.SWEEP_WORK", 0)

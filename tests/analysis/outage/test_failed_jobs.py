@@ -45,6 +45,7 @@ def interrupted(answer: LossAnswer) -> dict[str, bool]:
     return services | {row["workload"]: row["none_to_s"] is not None for row in answer.lost_workloads}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("duration_s", [120.0, 3600.0])
 @pytest.mark.parametrize("owner", ["Workflow/build", "TaskRun/build", "Pod/driver", ""])
 def test_a_step_of_a_build_fails_with_its_node_and_is_no_outage(tmp_path: Path, owner: str, duration_s: float) -> None:
@@ -103,6 +104,7 @@ def test_a_drain_names_work_that_it_ends(tmp_path: Path, owner: str, cause: str,
     assert (plan.obstacles.columns["cause"], "--force" in plan.nodes.columns["command"][0]) == ([cause], force)
 
 
+@pytest.mark.slow
 def test_a_drain_names_jobs_that_it_makes_fail_for_good(tmp_path: Path) -> None:
     template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "main", "image": "a:1"}]}}
     job = {

@@ -51,6 +51,7 @@ def test_screen_matches_exhaustive_simulation(tmp_path, seed):
     assert {pair.nodes for pair in pairs if screen.risk(pair) == FailureRisk.OUTAGE} <= screen.candidate_pairs()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("enumerated", [0, 5000], ids=["derived pairs", "enumerated pairs"])
 def test_survive_reports_dangerous_failures_beyond_its_budget(tmp_path, monkeypatch, enumerated):
     monkeypatch.setattr(failure_sweep, "MAX_ENUMERATED", enumerated)
@@ -86,6 +87,7 @@ def test_only_risky_failures_are_simulated_by_default(tmp_path, monkeypatch):
         assert first == second
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["preemption", "memory"])
 def test_outage_that_the_graph_cannot_show_is_worth_simulating(tmp_path, cause):
     pod_spec = {"affinity": builders.anti_affinity("web")}
@@ -112,6 +114,7 @@ def test_pair_that_prolongs_an_outage_is_worth_simulating(tmp_path):
     assert sweep.screen.risk(pair) == FailureRisk.LONGER_OUTAGE
 
 
+@pytest.mark.slow
 def test_verdict_is_unknown_while_a_node_is_inconclusive(tmp_path):
     control_plane = [builders.node(name, control_plane=True, ready=True) for name in "xyz"]
     paths = write_cluster(tmp_path, [*control_plane, *app("web", "ab")], "ab")
@@ -143,6 +146,7 @@ def test_pod_failures_that_share_a_fault_have_the_impact_of_separate_runs(tmp_pa
     assert runs.full_run_count < len(runs.failures)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "nodes", "percent"),
     [

@@ -104,6 +104,7 @@ def test_a_host_whose_backend_is_down_for_good_cannot_go_down(classifier_of):
     assert worst_verdict(find_impacts(observed, classifier_of(*proxy("a"), *shop("b")), "shop")) is Verdict.OK
 
 
+@pytest.mark.slow
 def test_lose_names_the_host_and_fixes_the_proxy_of_another_namespace(tmp_path):
     result = gxsim.lose(write_snapshot(tmp_path, *proxy("a"), *shop("bc")), "a", namespace="shop")
     (row,) = result.tables["impacts"].rows()
@@ -203,6 +204,7 @@ def test_a_well_run_cluster_with_stock_controllers_is_no_error_anywhere(tmp_path
     assert gxsim.check(files).verdict is Verdict.OK
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("namespace", ["", "shop"])
 @pytest.mark.parametrize(("nodes", "expected"), [("a", ["edge/nginx"]), ("ab", [])])
 def test_check_reports_the_only_pod_of_a_proxy(tmp_path, namespace, nodes, expected):
@@ -212,12 +214,14 @@ def test_check_reports_the_only_pod_of_a_proxy(tmp_path, namespace, nodes, expec
     assert all("shop.example.com" in finding.message for finding in findings)
 
 
+@pytest.mark.slow
 def test_check_has_no_single_point_among_background_software(tmp_path):
     flux = app("tls/kustomize", "b", "ghcr.io/fluxcd/kustomize-controller:v1.4.0")
     files = write_snapshot(tmp_path, *cert_manager("a"), *flux, needs=needs("kustomize", "cert-manager", "tls"))
     assert gxsim.check(files).verdict is Verdict.OK
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("image", "verdict"), [("worker:1", Verdict.OUTAGE), ("stakater/reloader:1", Verdict.WARNING)])
 def test_drain_and_lose_count_a_workload_without_a_service(tmp_path, image, verdict):
     *worker, _ = app("shop/worker", "a", image)

@@ -51,6 +51,7 @@ def test_survivors_are_overloaded_until_the_replacements_are_ready(tmp_path: Pat
     assert lose_answer(result, with_fixes=False).headline == "Losing zone a overloads shop.example.com for ~6m."
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("objects", [web(600), web(None), web(900, limit=None)])
 def test_survivors_with_spare_cpu_or_without_usage_are_fine(tmp_path: Path, objects: list[Object]) -> None:
     result = lose_zone(load_cluster(tmp_path, *objects))
@@ -87,6 +88,7 @@ def test_displaced_pods_starve_a_neighbour_with_a_small_request(tmp_path: Path) 
     assert (impact.name, impact.is_permanent, blockers(impact)) == ("shop/small", True, [ReasonCode.NO_IDLE_CPU])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("percent", "expected"), [(50, []), (90, ["2023-11-14 23:13 UTC"])])
 def test_a_failure_is_judged_at_the_busy_time_with_the_replicas_of_that_time(
     tmp_path: Path, percent: int, expected: list[str]

@@ -21,6 +21,7 @@ def write(tmp_path, **fields):
     return b.write_list(tmp_path / "cluster.json", objects)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("command", COMMANDS.values(), ids=COMMANDS)
 @pytest.mark.parametrize("owner", [None, OWNER], ids=["bare", "owned"])
 def test_only_a_pod_without_an_owner_is_called_bare(tmp_path, command, owner):

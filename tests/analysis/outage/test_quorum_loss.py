@@ -44,6 +44,7 @@ def write(folder: Path, *stores: str) -> Path:
     return builders.write_text(folder / "cluster.yaml", NODES + "".join(stores))
 
 
+@pytest.mark.slow
 def test_a_store_without_a_majority_is_an_outage_although_a_member_runs(tmp_path: Path) -> None:
     """etcd FAQ: a cluster of 3 tolerates 1 failure."""
     path = write(tmp_path, store(ETCD, [1, 1, 2]))
@@ -54,6 +55,7 @@ def test_a_store_without_a_majority_is_an_outage_although_a_member_runs(tmp_path
     assert CliRunner().invoke(app, ["lose", "node-1", "-f", str(path)]).exit_code == 1
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("stores", "lost"),
     [
@@ -101,6 +103,7 @@ def test_members_may_have_their_volumes_from_claim_templates(tmp_path: Path) -> 
     assert gxsim.lose(write(tmp_path, mongo), "node-1").is_outage
 
 
+@pytest.mark.slow
 def test_an_arbiter_votes(tmp_path: Path) -> None:
     """Bitnami's chart of MongoDB has two members with data and an arbiter: two of three votes are left."""
     mongo = store("etcd:3", [0, 1])
@@ -160,6 +163,7 @@ def ceph(folder: Path, *monitors: int) -> Path:
     return write(folder, *texts, deployment("web", [2], spec=mount), *(f"---\n{json.dumps(o)}\n" for o in storage))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("monitors", "hanging"), [((1, 1, 2), ("shop/web",)), ((0, 1, 2), ()), ((1,), ("shop/web",)), ((2,), ())]
 )
@@ -172,6 +176,7 @@ def test_volumes_of_ceph_hang_without_a_majority_of_its_monitors(
     assert [row["workload"] for row in answer.without_majority] == ["shop/rook-ceph-mon"] * (monitors == (1, 1, 2))
 
 
+@pytest.mark.slow
 def test_a_drain_says_which_evicted_member_leaves_no_majority(tmp_path: Path) -> None:
     pods = ["shop/rook-ceph-mon-a-abc-0", "shop/rook-ceph-mon-b-abc-0"]
     for monitors, named in (((1, 1, 2), pods), ((0, 1, 2), [])):

@@ -20,6 +20,7 @@ def scaled(folder: Path, image: str, replicas: int, groups: list[Object]) -> Pat
     return write(folder, [node("a"), *store], faults, "20m", consensusGroups=groups)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("groups", [[], [GROUP]])
 @pytest.mark.parametrize(("replicas", "state"), [(1, "fails"), (2, "degraded")])
 def test_etcd_keeps_its_voters_whether_its_group_is_stated_or_not(
@@ -29,6 +30,7 @@ def test_etcd_keeps_its_voters_whether_its_group_is_stated_or_not(
     assert explain_failure(case, "svc/store", "10m").state == state
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("image", "notes"), [("bitnami/etcd:3.5", 1), ("zookeeper:3.9", 1), ("etcd:3.5", 0)])
 def test_run_and_explain_say_where_members_are_taken_to_be_removed(tmp_path: Path, image: str, notes: int) -> None:
     path = scaled(tmp_path, image, 1, [])

@@ -42,12 +42,14 @@ def etcd(folder: Path, group: str, nodes: str = "xyz") -> list[Path]:
     return [cluster, *([own(folder, "Model", "model.json", consensusGroups=[GROUP])] if group == "kv" else [])]
 
 
+@pytest.mark.slow
 @named_or_not
 def test_an_upgrade_that_takes_every_log_loses_the_majority_for_good(tmp_path: Path, group: str) -> None:
     plan = upgrade(resolve_case(etcd(tmp_path, group)))
     assert [(row["group"], row["fewest_up"], row["lasts"]) for row in plan.quorums.rows()] == [(group, 0, True)]
 
 
+@pytest.mark.slow
 @named_or_not
 @pytest.mark.parametrize(("lost", "fewest"), [("xy", 1), ("xyz", 0)])
 def test_ready_pods_without_their_logs_are_no_majority(tmp_path: Path, group: str, lost: str, fewest: int) -> None:
@@ -56,6 +58,7 @@ def test_ready_pods_without_their_logs_are_no_majority(tmp_path: Path, group: st
     assert grid_rows(render(answer).table)[0]["Downtime"] == "permanent"
 
 
+@pytest.mark.slow
 @named_or_not
 def test_a_member_that_cannot_vote_again_is_named(tmp_path: Path, group: str) -> None:
     answer = gxsim.lose(etcd(tmp_path, group), "x", duration_s="20m")
@@ -71,6 +74,7 @@ def test_survive_names_a_lost_majority_once_and_as_it_lasts(tmp_path: Path, grou
     assert (answer.groups, set(lost.values())) == ((group,), {"", group})
 
 
+@pytest.mark.slow
 @named_or_not
 def test_a_drain_says_that_members_which_wait_for_the_uncordon_do_not_vote_then(tmp_path: Path, group: str) -> None:
     assert drain(resolve_case(etcd(tmp_path, group)), ["x", "y"]).obstacles.columns["cause"].count(LOST_VOTER) == 2
@@ -100,6 +104,7 @@ def test_a_service_that_has_moved_goes_on_failing_without_what_it_needs(tmp_path
     assert "shop/db" in answer.outlasting["shop/moving"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("more", [[], [{"from": "Deployment/web", "to": "nothing"}]])
 def test_an_entry_that_is_still_inferred_goes_with_its_host_name(tmp_path: Path, more: list[dict]) -> None:
     files = shop(tmp_path, need("web", "db", label="inferred"), *more, env=DB_HOST)
@@ -114,6 +119,7 @@ def test_an_inferred_entry_that_the_manifests_never_give_stays_a_hint(tmp_path: 
     assert [one[2] for one in intervals(result, "shop/web")] == ["may fail"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expectation", "is_doubted"),
     [
@@ -135,6 +141,7 @@ def test_the_verdict_says_that_jobs_may_fail(tmp_path: Path, expectation: str, i
     assert ("shop/backup" in result.verdicts[0].may_fail_s) == is_doubted
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("least", "is_doubted"), [("99%", True), ("10%", False)])
 def test_the_verdict_says_that_a_path_may_fail(tmp_path: Path, least: str, is_doubted: bool) -> None:
     source = {"source": "chosen"}

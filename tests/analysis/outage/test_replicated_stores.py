@@ -65,6 +65,7 @@ INGRESS = b.resource(
 )
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "objects",
     [[*redis(), *client("member-x")], [*redis(), INGRESS], redis(sidecars=()), redis("aab")],
@@ -76,6 +77,7 @@ def test_a_member_that_nothing_replaces_is_down(tmp_path, objects):
     assert result.is_outage
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("settings", "detection_s"),
     [
@@ -121,6 +123,7 @@ DATA = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("objects", "is_lost"), DATA.values(), ids=DATA)
 def test_only_the_last_copy_is_lost_data(tmp_path, objects, is_lost):
     assert bool(names(lose(tmp_path, *objects, duration_s=540), Effect.STARTS_EMPTY)) == is_lost

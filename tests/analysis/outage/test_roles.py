@@ -36,6 +36,7 @@ WORKLOADS = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("kind", WORKLOADS)
 def test_a_drained_primary_is_labelled_again_where_it_starts(tmp_path: Path, kind: str) -> None:
     plan = drain(resolve_case(written(tmp_path, *WORKLOADS[kind])), ["node-0"])
@@ -44,6 +45,7 @@ def test_a_drained_primary_is_labelled_again_where_it_starts(tmp_path: Path, kin
     assert 0 < interrupted[0]["none_s"] < 60
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("kind", WORKLOADS)
 def test_a_primary_is_back_with_its_node_or_where_its_pod_is_made_anew(tmp_path: Path, kind: str) -> None:
     path = written(tmp_path, *WORKLOADS[kind])
@@ -81,6 +83,7 @@ def test_a_label_whose_value_was_overwritten_is_a_role(tmp_path: Path) -> None:
     assert lost["none_to_s"] is not None  # the recreated pod gets its role back
 
 
+@pytest.mark.slow
 def test_the_label_of_an_older_revision_is_no_role(tmp_path: Path) -> None:
     objects = stateful_database(2)
     objects[0]["spec"]["template"]["metadata"] = {"labels": STATEFUL | {"db-role": "next"}}

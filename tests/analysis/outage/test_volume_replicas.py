@@ -35,6 +35,7 @@ def data_risk(tmp_path: Path, objects: Object, what: str = "a") -> str:
     return ON_DISK if len(answer.volumes) or len(answer.host_paths) else SAFE
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("driver", "parameters", "expected"),
     [

@@ -38,5 +38,6 @@ def test_whatif_names_the_users_of_a_node_that_goes(files, name):
     assert ("users whose entry point is c" in said_first(gxsim.whatif(files, remove_node=name))) == (name == "c")
 
 
+@pytest.mark.slow
 def test_an_upgrade_names_the_users_of_a_node_that_reboots(files):
     assert "users whose entry point is c" in said_first(upgrade(files))

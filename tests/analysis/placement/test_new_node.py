@@ -55,6 +55,7 @@ def severities(paths, rule, name):
     return [row["severity"] for row in findings if row["rule"] == rule and name in row["object"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("objects", "gets_node", "autoscaler", "cause"),
     [
@@ -98,6 +99,7 @@ def test_a_group_that_spans_zones_may_miss_the_zone_of_the_pod(write):
     assert web.gets_node is GetsNode.YES
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "expected"),
     [
@@ -111,6 +113,7 @@ def test_a_cron_job_may_rely_on_a_new_node(write, objects, expected):
     assert severities(write([*objects, *APPS, cron_job("9")]), "pinned", "report") == expected
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("pool", "manifests", "stops"), [(OPEN_POOL, [], False), (OPEN_POOL, [NO_AUTOSCALING], True), (FULL_POOL, [], True)]
 )
@@ -161,6 +164,7 @@ def not_ready_finding(paths, **options):
     return finding
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("objects", "message", "fix"),
     [
@@ -201,6 +205,7 @@ def replace_after(duration):
     return document("Model", nodePools=[{"name": "workers", "replaceAfter": duration}])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("manifests", "expected"),
     [([], []), ([replace_after("10m")], []), ([replace_after("2h")], ["warning"]), ([NO_AUTOSCALING], ["warning"])],
@@ -209,6 +214,7 @@ def test_n_minus_1_capacity_counts_a_prompt_replacement_node(write, manifests, e
     assert severities(write([eks_node("a"), eks_node("b"), *APPS], *manifests), "capacity", "") == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("limit", "expected"), [(12, ["warning"]), (16, [])])
 def test_pods_that_are_already_pending_use_up_the_limit_before_a_failure(write, limit, expected):
     paths = write([*NODES, node_pool(limits={"cpu": limit}), *APPS, *pending()])

@@ -178,6 +178,7 @@ terms = st.builds(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(100))
 @given(st.lists(terms, max_size=3).map(tuple).map(NodeSelector))
 def test_the_index_finds_the_nodes_that_a_selector_matches(selector: NodeSelector) -> None:
@@ -240,6 +241,7 @@ def test_whatif_does_not_lose_a_node_again_for_its_difference(tmp_path: Path) ->
     assert (len(found.difference.survival), again.call_count) == (4, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ignored", "pending"), [([], 1), (["example.com/gpu"], 0)])
 def test_losses_follow_the_configuration_of_the_scheduler(tmp_path: Path, ignored: list[str], pending: int) -> None:
     """Each of two nodes has one GPU and a pod that uses it."""
@@ -282,6 +284,7 @@ def test_workers_give_the_same_headroom_as_one_process(monkeypatch: pytest.Monke
     assert list(compute_headroom(state, median_pod(state), MODEL).fits.rows()) == list(alone.fits.rows())
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(25))
 @given(clusters(), st.lists(st.sampled_from(["200m", "500m"]), min_size=2, max_size=2), templates("app-0"))
 def test_replacements_that_are_judged_alike_are_not_newly_refused(

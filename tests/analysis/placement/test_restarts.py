@@ -185,6 +185,7 @@ def secret(title: str, **data: str) -> Object:
     return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": title, "namespace": "shop"}, "data": data}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("others", "optional", "reasons", "unknown"),
     [
@@ -215,6 +216,7 @@ def test_secrets_are_all_listed_only_with_most_of_those_that_pods_need(
     assert ([*checked.not_restartable.columns["reason"]], len(checked.restart_unknown)) == (reasons, unknown)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("needed", "files", "reasons", "unknown"),
     [("abc", ["ab"], ['secret "c" not found'], 0), ("abc", ["ax"], [], 2), ("abc", ["a", "b"], [], 1)],
@@ -241,6 +243,7 @@ def test_pods_without_their_nodes_are_checked_and_their_restart_is_unknown(tmp_p
         gxsim.place(path)
 
 
+@pytest.mark.slow
 def test_a_cordon_is_no_error_where_the_input_lacks_other_nodes(tmp_path: Path) -> None:
     objects = snapshot(namespace(), spec())
     for obj in (obj for obj in objects if obj["kind"] == "Node"):
@@ -266,6 +269,7 @@ def test_a_default_limit_below_the_request_names_its_limit_range(tmp_path: Path)
     assert [*checked.not_restartable.columns["field"]] == ["spec.limits of LimitRange shop/low"]
 
 
+@pytest.mark.slow
 def test_a_missing_pull_secret_is_a_warning(tmp_path: Path) -> None:
     pod = spec(envFrom=[{"secretRef": {"name": "other"}}]) | {"imagePullSecrets": [{"name": "registry"}]}
     objects = snapshot(namespace(), pod)
@@ -282,6 +286,7 @@ def test_survive_says_what_is_broken_before_any_loss(tmp_path: Path) -> None:
     assert answer.matrix.columns["pods_short"][0] == 1
 
 
+@pytest.mark.slow
 def test_the_successor_has_the_template_of_its_owner_and_the_room_of_its_predecessor(tmp_path: Path) -> None:
     def reasons(cpu: str) -> list[str]:
         template, pod = (spec(resources={"requests": {"cpu": amount}}) for amount in (cpu, "3"))
@@ -299,6 +304,7 @@ SCOPED = of_shop("ResourceQuota", "team", {"hard": {"pods": "0"}, "scopes": ["Be
 OTHER_CLASS = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": "other"}, "handler": "runc"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("other", "fields", "expected"),
     [
@@ -331,6 +337,7 @@ def test_a_stateful_set_makes_a_missing_claim_anew_which_is_a_warning(tmp_path: 
     assert [(row["pod"], row["stage"], row["stops"]) for row in rows] == [(name(pods[0]), "volume", False)]
 
 
+@pytest.mark.slow
 def test_a_pod_is_not_in_the_way_of_its_own_successor(tmp_path: Path) -> None:
     term = {"labelSelector": {"matchLabels": LABELS}, "topologyKey": "kubernetes.io/hostname"}
     apart = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
@@ -356,6 +363,7 @@ def test_manifests_say_that_no_pod_runs(tmp_path: Path) -> None:
     assert "pod restarts" in [note.subject for note in checked.notes]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("strategy", "revision", "image", "expected"),
     [

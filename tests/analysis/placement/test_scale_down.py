@@ -30,6 +30,7 @@ LOCAL, UNGUARDED = "1 pod with an emptyDir or hostPath", "1 pod of kube-system w
 BUDGET = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: web, namespace: kube-system}, spec: "
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("namespace", "annotation", "volume", "budget", "kept"),
     [
@@ -54,6 +55,7 @@ def test_pods_that_keep_their_node(
     assert kept_for(tmp_path, text + budget) == {(0, ""), (1, kept)}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("key", [DISABLED, KARPENTER])
 @pytest.mark.parametrize("value", ["true", "false"])
 def test_an_annotation_keeps_its_node(tmp_path: Path, key: str, value: str) -> None:

@@ -9,6 +9,7 @@ CREATE_PODS = {"apiGroups": [""], "resources": ["pods", "secrets"], "verbs": ["c
 IMPERSONATE = {"apiGroups": [""], "resources": ["users", "groups"], "verbs": ["impersonate"]}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("image", "rule", "severity"),
     [

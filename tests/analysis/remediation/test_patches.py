@@ -59,6 +59,7 @@ def write_patches(command):
     return sorted(Path("out/patches").glob("*"))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("workload", [WEB, CUSTOMISED], ids=["plain", "customised"])
 @pytest.mark.parametrize("texts", ["replica=web budget=web", "spread=web any-node=web toleration=web taint=web:gpu"])
 def test_kubectl_and_the_simulation_agree(workload, texts):
@@ -101,6 +102,7 @@ def test_lower_requests_are_patched():
     assert kubectl_patch(WEB, file)["spec"]["template"]["spec"]["containers"] == [k8s.container(cpu="130m")]
 
 
+@pytest.mark.slow
 def test_new_pdb_is_a_whole_manifest():
     web = k8s.running(k8s.deployment("shop/web"), "aa")
     k8s.write_yaml("cluster.yaml", k8s.snapshot(*NODES, *web, k8s.service("shop/web")))
@@ -116,6 +118,7 @@ def test_standby_has_no_patch():
     assert (answer.gains.columns["options"][0], answer.patches) == ("--with replica=default/db", ())
 
 
+@pytest.mark.slow
 def test_earlier_patches_are_no_input_and_are_replaced():
     assert write_patches("drain a")
     assert len(gxsim.load(".").objects) == len(gxsim.load("cluster.yaml").objects)
@@ -134,6 +137,7 @@ def test_odd_names_are_quoted_and_stay_in_the_folder():
     assert shlex.split(text.splitlines()[1])[-3:] == ["../it's $x", "--patch-file", Path(path).name]
 
 
+@pytest.mark.slow
 def test_standbys_do_not_displace_a_fix_with_a_patch(monkeypatch):
     monkeypatch.setattr("gxsim.analysis.survive.score_fixes.MAX_LISTED_FIXES", 1)
     database = k8s.stateful_set("db", containers=[k8s.container(image="postgres:16")])

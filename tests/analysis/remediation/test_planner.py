@@ -85,6 +85,7 @@ def test_the_printed_command_shows_the_gain(lose, cluster, target, change):
     assert json.loads(simulate_first_fix(text))["verdict"] in ("ok", "warning", "degraded")
 
 
+@pytest.mark.slow
 def test_a_second_pod_of_a_stateful_set_needs_replication(lose):
     assert "replicate" in rows(lose(NODES + STORE, "node-1", "-o", "rows"))[0]["caveat"]
 
@@ -173,6 +174,7 @@ def run(lose):
     return ask
 
 
+@pytest.mark.slow
 def test_a_workload_without_a_service_is_replaced_sooner_but_not_scaled(lose):
     cluster = NODES + deployment("mailer", [1], service=False)
     (row,) = rows(lose(cluster, "node-1", "-o", "rows"))
@@ -186,6 +188,7 @@ def test_one_of_two_volumes_on_a_node_moves_to_another(lose):
     assert rows(simulate_first_fix(text), "services")[0]["fewest_answering"] == 1
 
 
+@pytest.mark.slow
 def test_a_majority_on_one_node_is_taken_apart(lose):
     cluster = NODES + store([0, 1, 1], volumes="local", image="quay.io/coreos/etcd:v3.5.9")
     (row,) = rows(lose(cluster, "node-1", "-o", "rows"))
@@ -238,6 +241,7 @@ def best_action(text):
     return row
 
 
+@pytest.mark.slow
 def test_the_taint_frees_a_network_disk_sooner_than_a_forced_deletion(lose):
     text = lose(NODES + store([1]), "node-1", "-o", "rows")
     taint, force = rows(text, "recovery_actions")
@@ -268,6 +272,7 @@ spec:
     assert [(row["action"], row["restore_s"]) for row in found if row["is_best"]] == [("restore", 1200)] * is_advised
 
 
+@pytest.mark.slow
 def test_an_outage_under_way_has_its_commands_without_being_asked(lose):
     down = node(1, "b", ready="Unknown")
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
@@ -278,6 +283,7 @@ def test_an_outage_under_way_has_its_commands_without_being_asked(lose):
     assert "kubectl taint node node-1" in text
 
 
+@pytest.mark.slow
 def test_a_service_of_one_pod_among_several_needs_a_failover(lose):
     cluster = store([1, 0]).replace(
         "spec: {selector: {app: db}, ports", "spec: {selector: {app: db, role: main}, ports"
@@ -309,6 +315,7 @@ def test_a_replica_that_takes_the_room_for_the_loss_of_another_node_comes_with_a
     assert "a second replica and spread over nodes (it uses the capacity needed if node-1 fails)" in row["tried"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("target", ["node-0", "node-1", "node-2"])
 def test_what_ends_an_outage_under_way_does_not_depend_on_the_loss_that_is_asked_for(lose, target):
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
@@ -316,6 +323,7 @@ def test_what_ends_an_outage_under_way_does_not_depend_on_the_loss_that_is_asked
     assert (row["action"], row["is_under_way"], row["left_with_action_s"] < 60) == ("out-of-service taint", True, True)
 
 
+@pytest.mark.slow
 def test_a_second_replica_with_data_on_its_node_needs_replication(lose):
     cluster = NODES + deployment("db", [1], spec=", volumes: [{name: data, hostPath: {path: /var/lib/mysql}}]")
     cluster = cluster.replace("image: a:1", "image: a:1, volumeMounts: [{name: data, mountPath: /data}]")
@@ -430,6 +438,7 @@ def test_a_node_that_is_up_again_has_its_evicted_pods_and_not_their_successors(l
     assert (pod.node_name, pod.ready, pod.terminating) == ("node-1", True, False)
 
 
+@pytest.mark.slow
 def test_a_pod_that_waits_for_the_lost_node_of_its_volume_gets_advice(lose):
     pod = store([1], volumes="local").replace("  nodeName: node-1\n", "")
     pod = pod.replace('{phase: Running, conditions: [{type: Ready, status: "True"}]}', "{phase: Pending}")
@@ -454,6 +463,7 @@ def servers(zones, count):
     return nodes + deployment("web", [len(zones) - 2, len(zones) - 1])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("zones", "count", "targets", "option", "change"),
     [
@@ -468,6 +478,7 @@ def test_the_fewest_servers_keep_the_control_plane(lose, zones, count, targets, 
     assert not gxsim.lose("c.yaml", targets, changes=option).control_plane_down
 
 
+@pytest.mark.slow
 def test_servers_in_two_zones_only_move_the_risk(lose):
     assert "goes down with zone b" in rows(lose(servers("abb", 1), "zone/a", "-o", "rows"))[0]["caveat"]
 
@@ -483,6 +494,7 @@ def test_two_nodes_are_too_few_for_a_majority(lose):
     assert "eligible" in rows(lose(servers("aa", 1), "node-0", "-o", "rows"))[0]["caveat"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("cluster", "change", "said"),
     [
@@ -536,6 +548,7 @@ def test_a_set_without_a_deployment_gets_advice(lose, kind, count, change):
     assert rows(simulate_first_fix(text), "services")[0]["none_s"] == 0
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("kind", "said"), [("", "bare Pod"), ("Job", "of a Job"), ("DaemonSet", "a DaemonSet has")])
 def test_pods_without_replicas_say_why_nothing_is_tried(lose, kind, said):
     assert said in rows(lose(owned_by(kind, 1), "node-1", "-o", "rows"))[0]["caveat"]

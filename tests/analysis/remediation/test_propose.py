@@ -100,6 +100,7 @@ def proposal_of(result, *rules):
     return next(finding.fix for finding in result.all_findings if finding.rule in rules)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("on", "options", "remedy", "kinds", "code"),
     [
@@ -124,11 +125,13 @@ def test_service_of_one_member_needs_failover_and_no_spread():
     assert proposal.objection.code is ObjectionCode.ONE_PRIMARY
 
 
+@pytest.mark.slow
 def test_repeat_is_advised_only_for_the_same_fix():
     path = write("cluster", *web(None, on="a"), *web(None, on="b", key="shop/z", **HAZARDS["nfs"]))
     assert "Repeat" not in printed("check", "-f", path).output
 
 
+@pytest.mark.slow
 def test_headroom_adds_a_node_that_takes_the_pending_pod():
     nodes = [*ZONES, k8s.node("c", cpu="16", zone="x"), k8s.node("d", zone="y", labels={"pool": "new"})]
     objects = web(None, on="bd", request="3", limit=None, pod_spec={"nodeSelector": {"pool": "new"}})
@@ -149,6 +152,7 @@ def with_disk(key, on, zone, **options):
     return [*k8s.running(stateful_set, on), volume, k8s.pvc(claim, bound_to=name)]
 
 
+@pytest.mark.slow
 def test_attach_limit_is_named():
     nodes = [k8s.node(name, zone="x") for name in "ab"]
     drivers = [{"name": "ebs.csi.aws.com", "nodeID": "i", "allocatable": {"count": 1}}]
@@ -157,6 +161,7 @@ def test_attach_limit_is_named():
     assert proposal_of(gxsim.check(path), "capacity").remedy is Remedy.ATTACH_LIMIT
 
 
+@pytest.mark.slow
 def test_zone_of_the_volume_is_named():
     old = write("old", *with_disk("shop/db", "a", "x"), nodes=ZONES)
     moved = k8s.stateful_set("shop/db", 1, storage=k8s.pvc_spec(), pod_spec={"nodeSelector": {"pool": "new"}})
@@ -172,6 +177,7 @@ def using_memory(key, on, used, **options):
     return [*objects, k8s.service(key), *metrics]
 
 
+@pytest.mark.slow
 def test_memory_limit_below_usage_is_named():
     old = write("old", *using_memory("shop/web", "ab", "900Mi"))
     container = k8s.container(resources={"requests": {"memory": "100Mi"}, "limits": {"memory": "500Mi"}})
@@ -179,6 +185,7 @@ def test_memory_limit_below_usage_is_named():
     assert proposal_of(gxsim.diff([old], [old, new]), "not-ready").remedy is Remedy.MEMORY_LIMIT
 
 
+@pytest.mark.slow
 def test_memory_exhaustion_after_a_failure_is_not_answered_with_a_spread():
     worker = using_memory("shop/worker", "a", "4Gi", pod_spec={"tolerations": TOLERATIONS})
     objects = [*(obj for obj in worker if obj["kind"] != "Service"), *using_memory("shop/web", "b", "5Gi")]
@@ -207,6 +214,7 @@ def test_node_agents_keep_their_host_access(kind, is_advised):
     assert ("host access" in finding.remediation) == is_advised
 
 
+@pytest.mark.slow
 def test_a_pool_at_its_limit_gets_a_higher_limit_and_no_node():
     nodes = [node_pools.karpenter_node(name) for name in "ab"]
     objects = [node_pools.node_pool(limits={"cpu": 8}), *node_pools.app("api", "ab")]

@@ -22,6 +22,7 @@ def without_budget(monkeypatch):
     monkeypatch.setattr(WorkBudget, "can_overdraw", lambda *_: False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("simulate", "kinds"),
     [
@@ -59,6 +60,7 @@ def test_an_unsafe_fix_is_not_proposed(tmp_path):
     assert [objection.code for objection in row["change"].grounds.objections] == [ObjectionCode.SINGLETON]
 
 
+@pytest.mark.slow
 def test_advise_simulates_whatever_the_budget(tmp_path, monkeypatch):
     monkeypatch.setattr("gxsim.analysis.core.work_budget.OVERDRAFT_WORK", 0)
     monkeypatch.setattr("gxsim.analysis.lose.lose.FIX_WORK", 0)

@@ -37,6 +37,7 @@ def test_running_writer_is_not_replaced(tmp_path, action, remedy):
     assert unrecovered_remedies(tmp_path, action, workload, *storage) == [remedy]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "is_advised"),
     [

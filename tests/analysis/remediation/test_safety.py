@@ -44,6 +44,7 @@ def load(tmp_path):
     return load
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "fix", "code"),
     [
@@ -119,6 +120,7 @@ def test_all_commands_give_the_same_safe_advice(load, workload, expected):
     assert (plan.patches, [decision.name for decision in plan.decisions]) == ((), ["default/app"])
 
 
+@pytest.mark.slow
 def test_full_workers_get_a_node_and_no_control_plane_toleration(load):
     case = load(k8s.deployment("app", cpu="3"), nodes=[k8s.node("a"), k8s.node("b", cpu="1"), CONTROL_PLANE])
     assert gxsim.lose(case, "a").tables["advice"].columns["options"] == ["--with node=a --with replica=default/app"]
@@ -131,6 +133,7 @@ def test_other_taints_are_tolerated_where_a_new_node_cannot_help(load):
     assert options.startswith("--with taint=default/app:gpu --with replica=default/app")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "patched"),
     [
@@ -152,6 +155,7 @@ def test_pdb_of_an_operator_is_not_patched(load, metadata, count):
     assert len(gxsim.drain(case, "a", timeout_s=60, with_range=False).remedy_patches) == count
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("policy", "has_full_neighbour", "is_advised"),
     [("Ignore", False, True), ("Ignore", True, False), ("Honor", True, False)],
@@ -165,6 +169,7 @@ def test_honor_is_advised_only_where_it_schedules_the_pod(load, policy, has_full
     assert ("Honor" in remedy) == bool(plan.remedy_patches) == is_advised
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("off_node", [None, False, True])
 def test_restore_needs_an_off_node_backup_and_retains_the_volume_first(load, off_node):
     backup = {"name": "b", "namespace": "default", "workload": "app", "every": "1d", "keep": 1, "source": "test"}
@@ -180,6 +185,7 @@ def test_restore_needs_an_off_node_backup_and_retains_the_volume_first(load, off
     assert [(row["is_best"], row["commands"].split()[1]) for row in restores] == ([(True, "patch")] if off_node else [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("action", "count"), [("node-stop", 2), ("kubelet-stop", 0)])
 def test_stateful_pods_are_not_forced_off_a_running_node(load, action, count):
     fault = {"kind": "NodeChaos", "action": action, "at": "1m", "selector": {"nodes": ["a"]}}
@@ -188,6 +194,7 @@ def test_stateful_pods_are_not_forced_off_a_running_node(load, action, count):
     assert (len(tables["advice"]), len(tables["recovery_actions"])) == (1, count)
 
 
+@pytest.mark.slow
 def test_a_new_replica_must_not_preempt_another_service(load):
     urgent = k8s.stateful_set("app", cpu="3", pod_spec={"priorityClassName": "high", "priority": 100})
     victim = [*k8s.running(k8s.deployment("blog", cpu="3"), "b"), k8s.service("blog")]
@@ -195,11 +202,13 @@ def test_a_new_replica_must_not_preempt_another_service(load):
     assert "--with replica=default/app" not in plan.tables["advice"].columns["options"]
 
 
+@pytest.mark.slow
 def test_drain_does_not_advise_capacity_against_anti_affinity(load):
     plan = gxsim.drain(load(app(affinity=k8s.anti_affinity("app")), on="ab"), "a")
     assert plan.obstacles.columns["remedy"] == [SATISFY_POD_RULES.format(node="a")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("on", "drained", "remedy"), [("aab", "a", SPREAD_MEMBERS), ("abc", "ab", REMEDIES[LOST_MAJORITY])]
 )

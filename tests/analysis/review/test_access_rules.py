@@ -38,6 +38,7 @@ BASE = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("where", "rules", "has_path"),
     [
@@ -112,6 +113,7 @@ def test_a_persistent_volume_gets_a_pod_past_pod_security(tmp_path):
     assert "PersistentVolume" in findings(answer, "escalation")["shop/web"]["message"]
 
 
+@pytest.mark.slow
 def test_a_secret_gives_a_token_only_where_such_a_secret_may_exist(tmp_path):
     reader = [*BASE, *granted("shop/web", "ops", "get secrets")]
     token = resource("Secret", "ops/token", type="kubernetes.io/service-account-token")
@@ -126,6 +128,7 @@ def projected(**token) -> dict:
     return {"automountServiceAccountToken": False, "volumes": [{"name": "t", "projected": {"sources": sources}}]}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("of_account", "spec", "has_path"),
     [
@@ -185,6 +188,7 @@ def agent_beside_admin(on: str) -> list[dict]:
     return [node("a"), node("b"), node("server", is_server=True), *pods, binding("ops/admin", "cluster-admin")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("on", "through"), [("a", "runs Deployment ops/admin"), ("server", "node server"), ("b", "")])
 def test_a_node_gives_the_tokens_of_its_own_pods_and_a_server_all(tmp_path, on, through):
     path = findings(gxsim.check(written(tmp_path, agent_beside_admin(on))), "escalation").get("open/agent")
@@ -238,6 +242,7 @@ def as_cron_job(workload: dict) -> dict:
     return workload | {"apiVersion": "batch/v1", "kind": "CronJob", "spec": spec}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", [3, 4], ids=["agent", "admin"])
 @pytest.mark.parametrize(("on", "has_path"), [("a", True), ("b", False)])
 def test_pods_that_do_not_run_yet_count_on_the_nodes_that_they_may_get(tmp_path, row, on, has_path):
@@ -246,6 +251,7 @@ def test_pods_that_do_not_run_yet_count_on_the_nodes_that_they_may_get(tmp_path,
     assert ("open/agent" in findings(gxsim.check(written(tmp_path, objects)), "escalation")) == has_path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("path", "has_path"), [("/", True), ("/mnt/data", False)])
 def test_a_folder_of_the_node_counts_behind_a_claim(tmp_path, path, has_path):
     common, size = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}, {"storage": "1Gi"}
@@ -296,6 +302,7 @@ def exported(*objects: dict) -> list[dict]:
     return [one | {"metadata": own} for one, own in zip(objects, metadata, strict=True)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rules", "has_path"),
     [
@@ -314,6 +321,7 @@ def test_what_controllers_make_counts_where_it_decides_what_runs(tmp_path, rules
     assert bool(path_of_web(tmp_path, objects)) == has_path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "has_path"), [("", True), ("admin-5d8f7c9b6d", True), ("admin-7777777777", False)])
 def test_a_snapshot_has_the_names_of_replica_sets(tmp_path, name, has_path):
     owner = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "admin", "uid": "Deployment-admin"}
@@ -323,6 +331,7 @@ def test_a_snapshot_has_the_names_of_replica_sets(tmp_path, name, has_path):
     assert any("ReplicaSet ops/admin-5d8f7c9b6d," in how for how in path_of_web(tmp_path, objects)) == has_path
 
 
+@pytest.mark.slow
 def test_requests_of_one_step_may_be_made_as_several_subjects(tmp_path):
     rules = *granted("shop/web", "shop", "create pods"), *granted("shop/labeller", "shop", "patch namespaces")
     answer = gxsim.check(written(tmp_path, [*BASE, *rules]))
@@ -336,6 +345,7 @@ def test_a_namespace_without_workloads_has_the_account_default(tmp_path):
     assert path_of_web(tmp_path, [*objects, *granted("shop/web", "ops", "create pods")])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rules", "has_path"),
     [
@@ -356,12 +366,14 @@ def test_a_bound_account_that_a_snapshot_lacks_has_to_be_created_or_impersonated
     assert bool(path_of_web(tmp_path, exported(*objects))) == has_path
 
 
+@pytest.mark.slow
 def test_without_nodes_it_is_unknown_which_pods_share_one(tmp_path):
     answer = gxsim.check(written(tmp_path, agent_beside_admin("a")[3:]))
     assert "open/agent" not in findings(answer, "escalation")
     assert any("open/agent" in text for text in answer.unknown)
 
 
+@pytest.mark.slow
 def test_the_proposed_change_is_the_one_that_leaves_fewest_paths(tmp_path):
     others = [*granted("shop/web", "ops", "create pods/exec"), *granted("shop/api", "ops", "create pods")]
     answer = gxsim.check(written(tmp_path, [*BASE, deployment("shop/api"), *others]))
@@ -369,6 +381,7 @@ def test_the_proposed_change_is_the_one_that_leaves_fewest_paths(tmp_path):
     assert answer.best_cut.workloads == 3
 
 
+@pytest.mark.slow
 def test_a_change_that_leaves_a_longer_path_is_not_proposed(tmp_path):
     objects = [node("a", is_server=True), *BASE[:3], *BASE[4:], *granted("ops/admin", "open", "create pods")]
     assert gxsim.check(written(tmp_path, objects)).best_cut.advice.endswith("token in Deployment ops/admin")
@@ -378,6 +391,7 @@ def beside_single_replicas(answer):
     return [row for row in answer.findings.rows() if row["rule"] != "node-loss"]
 
 
+@pytest.mark.slow
 def test_a_power_is_found_at_its_rule_with_scope_and_workloads(tmp_path):
     rules = ("get configmaps", "get secrets own", "list secrets")
     answer = gxsim.check(written(tmp_path, [deployment("shop/web"), *granted("shop/web", "shop", *rules)]))
@@ -389,6 +403,7 @@ def test_a_power_is_found_at_its_rule_with_scope_and_workloads(tmp_path):
     assert gxsim.check(tmp_path, fail_on="warning").fails
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("subject", "text", "severity"),
     [
@@ -403,6 +418,7 @@ def test_a_grant_to_all_or_to_a_default_account_is_a_finding(tmp_path, subject, 
     assert findings(answer, "open-grant")[subject]["severity"] == severity
 
 
+@pytest.mark.slow
 def test_what_is_shipped_is_no_finding_but_a_path_through_it_is(tmp_path):
     shipped = [deployment("kube-system/coredns"), binding("kube-system/coredns", "edit")]
     objects = [*shipped, deployment("shop/web"), *granted("shop/web", "kube-system", "create pods/exec")]
@@ -411,6 +427,7 @@ def test_what_is_shipped_is_no_finding_but_a_path_through_it_is(tmp_path):
     assert findings(answer, "escalation")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("level", "container", "severities"),
     [("baseline", PRIVILEGED, ["error"]), ("", PRIVILEGED, ["warning"]), ("restricted", {}, ["error"]), ("", {}, [])],
@@ -433,6 +450,7 @@ def test_a_snapshot_without_the_kinds_of_rbac_says_so_in_its_answer():
     assert "RBAC" in json.loads(result.stdout)["unknown"][0]
 
 
+@pytest.mark.slow
 def test_an_exception_accepts_a_finding_and_the_exit_code_follows(tmp_path):
     command = ["check", "-f", str(written(tmp_path, BASE))]
     exception = {"object": "ops/admin", "rule": "*", "reason": "It deploys all.", "lastDay": "2999-01-01"}
@@ -455,6 +473,7 @@ def changed(folder: Path, old: list[dict], new: list[dict]) -> list[tuple[str, s
     return [(row["object"], row["rule"], row["severity"], line_of(row, folder)) for row in rows]
 
 
+@pytest.mark.slow
 def test_diff_reports_a_new_rule_with_its_path_and_not_what_was_there(tmp_path):
     old, new = (granted("shop/web", "ops", "list secrets", *more) for more in ([], ["create pods/exec"]))
     assert changed(tmp_path, [*BASE, *old], [*BASE, *new]) == [
@@ -463,6 +482,7 @@ def test_diff_reports_a_new_rule_with_its_path_and_not_what_was_there(tmp_path):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("container", "on"), [({}, "server"), (PRIVILEGED, "a")])
 def test_diff_reports_a_new_path_where_no_side_has_a_binding(tmp_path, container, on):
     server = node("server", is_server=True)
@@ -470,6 +490,7 @@ def test_diff_reports_a_new_path_where_no_side_has_a_binding(tmp_path, container
     assert ("open/agent", "escalation", "error") in [row[:3] for row in changed(tmp_path, [server, old], [server, new])]
 
 
+@pytest.mark.slow
 def test_diff_reports_the_path_that_the_replica_set_of_a_new_deployment_opens(tmp_path):
     old = [*BASE[:4], BASE[5], *granted("shop/web", "ops", "patch replicasets.apps")]
     new = [*old, resource("Secret", "ops/other"), deployment("ops/tool")]
@@ -477,11 +498,13 @@ def test_diff_reports_the_path_that_the_replica_set_of_a_new_deployment_opens(tm
     assert row == ("shop/web", "escalation", "error", "apiVersion: apps/v1")
 
 
+@pytest.mark.slow
 def test_diff_reports_the_path_to_a_named_pod_that_more_replicas_bring(tmp_path):
     old, new = ([*BASE, *granted("shop/web", "ops", "get pods/exec db-1"), stateful_set("ops/db", n)] for n in (1, 2))
     assert ("shop/web", "escalation", "error", "replicas: 2") in changed(tmp_path, old, new)
 
 
+@pytest.mark.slow
 def test_diff_reports_a_pod_that_takes_a_powerful_account(tmp_path):
     old, new = (deployment("ops/job", serviceAccountName=name) for name in ("job", "admin"))
     base = [*BASE, resource("ServiceAccount", "ops/admin")]
@@ -490,6 +513,7 @@ def test_diff_reports_a_pod_that_takes_a_powerful_account(tmp_path):
     ]
 
 
+@pytest.mark.slow
 def test_diff_reports_an_account_that_begins_to_mount_its_token(tmp_path):
     old, new = (resource("ServiceAccount", "shop/web", automountServiceAccountToken=value) for value in (False, True))
     base = [*BASE, *granted("shop/web", "shop", "list secrets")]
@@ -498,6 +522,7 @@ def test_diff_reports_an_account_that_begins_to_mount_its_token(tmp_path):
     ]
 
 
+@pytest.mark.slow
 def test_diff_warns_of_a_lost_permission_only_where_pods_run_under_the_account(tmp_path):
     old, new = (
         [*BASE, *granted("shop/web", "shop", text), *granted("shop/idle", "shop", text)]
@@ -506,6 +531,7 @@ def test_diff_warns_of_a_lost_permission_only_where_pods_run_under_the_account(t
     assert [row[:3] for row in changed(tmp_path, old, new)] == [("shop/web", "lost-permission", "warning")]
 
 
+@pytest.mark.slow
 def test_diff_says_nothing_of_the_same_permissions_in_other_words(tmp_path):
     old, new = (
         granted("shop/web", "shop", "get,list secrets"),

@@ -40,6 +40,7 @@ def rules(result):
     return {(row["rule"], row["severity"]) for row in result.findings.rows()}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "objects",
     [
@@ -69,12 +70,14 @@ def test_every_pod_runs(objects):
     assert len({node.labels[ZONE] for node in case.cluster.nodes}) == 3
 
 
+@pytest.mark.slow
 def test_growth_gives_no_finding_on_capacity():
     result = review([web()], [web(40, memory="64Gi")])
     assert rules(result) == {("requests", "warning")}
     assert (result.has_assumed_nodes, len(result.nodes), len(result.survival), len(result.cost)) == (True, 0, 0, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("new", "expected"),
     [
@@ -89,18 +92,21 @@ def test_lost_resilience_is_an_error(new, expected):
     assert not any("assumed-" in row["message"] + row["summary"] for row in result.findings.rows())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("edit", [{"nodeSelector": {"pool": "genral"}}, MOUNT])
 def test_an_edit_that_only_the_assumed_cluster_satisfies_is_unknown(edit):
     result = review([web()], [web(**edit)])
     assert (result.verdict, result.fails, len(result.lacking)) == (Verdict.UNKNOWN, False, 1)
 
 
+@pytest.mark.slow
 def test_an_expectation_on_capacity_needs_nodes():
     suite = write_yaml("suite.yaml", [builders.document("BenchSuite", "limits", expect=["headroom_n1 >= 1"])])
     with pytest.raises(ScenarioError, match="headroom_n1 depends on the nodes"):
         review([web()], [web(4)], suite=suite)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("workload", "expected"),
     [
@@ -117,6 +123,7 @@ def test_check_warns_of_what_the_manifests_force(workload, expected):
     assert set(result.findings.columns["object"]) <= {"shop/web"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [["check", "-f", "new.yaml"], ["diff", "old.yaml", "new.yaml"]])
 @pytest.mark.parametrize("nodes", [[], ["--node-shape", "count=3,cpu=4,memory=16Gi"]])
 def test_the_answer_says_whether_capacity_was_judged(command, nodes):
@@ -125,6 +132,7 @@ def test_the_answer_says_whether_capacity_was_judged(command, nodes):
     assert ("Capacity was not judged" not in text, json.loads(data)["capacityJudged"]) == (bool(nodes), bool(nodes))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("in_use", "expected"), [("settings", set()), ("other", {("not-ready", "warning")})])
 def test_a_config_map_that_other_workloads_use_is_assumed_to_exist(in_use, expected):
     def reading(key, name):
@@ -136,6 +144,7 @@ def test_a_config_map_that_other_workloads_use_is_assumed_to_exist(in_use, expec
     assert (rules(result), result.lacking) == (expected, ())
 
 
+@pytest.mark.slow
 def test_a_new_database_is_not_told_to_spread():
     result = review([web()], [web(), stateful_set("shop/db", 1, storage=pvc_spec()), service("shop/db")])
     assert [(finding.rule, finding.fix.objection.code) for finding in result.all_findings] == [
@@ -165,6 +174,7 @@ def unrelated(name):
     return deployment(f"other/{name}", 1, cpu="500m")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("others_before", "others_after"),
     [
@@ -225,6 +235,7 @@ def test_workloads_that_back_each_other_up_run_in_different_zones(objects):
     assert sorted(zones[row["node"]] for row in pods) == ["zone-a", "zone-b", "zone-c"]
 
 
+@pytest.mark.slow
 def test_a_change_may_add_the_service_that_the_model_names():
     needs = model(needs=[{"from": "Deployment/web", "to": "Service/db"}])
     assert not review([web(), needs], [web(), needs, deployment("shop/db", 2), service("shop/db")]).fails
@@ -274,6 +285,7 @@ def test_pods_that_share_a_disk_get_a_multi_attach_error(new, errors, verdict, o
     assert (multi_attach_errors(result), result.verdict) == (errors, verdict)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("volumes", "finding", "verdict"),
     [
@@ -289,6 +301,7 @@ def test_a_multi_attach_error_is_certain_only_if_the_driver_is_known(volumes, fi
     assert finding in rules(gxsim.check("new.yaml"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("broken", ["web", "worker"])
 def test_workloads_that_already_share_a_pvc_of_unknown_class_are_running(broken):
     others = [service("shop/worker"), pvc("shop/data")]
@@ -324,6 +337,7 @@ def test_pods_that_can_share_their_volume_all_run(volumes, near):
     assert {rule for rule, _ in rules(gxsim.check("new.yaml"))} == {"single-point", "node-loss"}
 
 
+@pytest.mark.slow
 def test_replicas_with_their_own_pvcs_all_run():
     spec = pvc_spec(storageClassName="fast")
     old, new = (stateful_set("shop/web", count, cpu=f"{count}", storage=spec) for count in (1, 3))
@@ -331,6 +345,7 @@ def test_replicas_with_their_own_pvcs_all_run():
     assert (len(result.unready_rollouts), result.fails) == (0, False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("new", "phrases"),
     [

@@ -45,6 +45,7 @@ def gate(tmp_path: Path, **changes: str) -> tuple[bool, dict[str, str]]:
     return has_failure(findings), {finding.figure: finding.verdict for finding in findings}
 
 
+@pytest.mark.slow
 def test_an_anti_affinity_that_is_removed_shuts_the_gate(tmp_path: Path) -> None:
     start, end = SUITE_WEB.index("      affinity:"), SUITE_WEB.index("      containers:")
     shut, verdicts = gate(tmp_path, web=SUITE_WEB[:start] + SUITE_WEB[end:])
@@ -52,24 +53,28 @@ def test_an_anti_affinity_that_is_removed_shuts_the_gate(tmp_path: Path) -> None
     assert verdicts["guarded"] == "worse"
 
 
+@pytest.mark.slow
 def test_a_request_that_is_doubled_shuts_the_gate(tmp_path: Path) -> None:
     shut, verdicts = gate(tmp_path, api=SUITE_API.replace('cpu: "1"', 'cpu: "2"'))
     assert shut
     assert {verdicts["cpu_percent"], verdicts["fullest_percent"]} == {"worse"}
 
 
+@pytest.mark.slow
 def test_a_node_that_shrinks_shuts_the_gate(tmp_path: Path) -> None:
     shut, verdicts = gate(tmp_path, nodes=SUITE_NODES.replace('cpu: "4"', 'cpu: "3"', 1))
     assert shut
     assert verdicts["headroom"] == "worse"
 
 
+@pytest.mark.slow
 def test_survival_that_is_lost_shuts_the_gate(tmp_path: Path) -> None:
     shut, verdicts = gate(tmp_path, nodes=SUITE_NODES.replace('cpu: "4"', 'cpu: "2"'))
     assert shut
     assert "worse" in {verdicts["pending_n1"], verdicts["pending_n2"], verdicts["headroom_n1"]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "changes",
     [
@@ -86,6 +91,7 @@ def test_a_harmless_change_leaves_the_gate_open(tmp_path: Path, changes: dict[st
     assert set(verdicts.values()) == {"same"}
 
 
+@pytest.mark.slow
 def test_a_change_for_the_better_leaves_the_gate_open(tmp_path: Path) -> None:
     shut, verdicts = gate(tmp_path, api=SUITE_API.replace('cpu: "1"', "cpu: 500m"))
     assert not shut
@@ -173,6 +179,7 @@ def test_a_case_that_is_gone_shuts_the_gate_and_a_new_one_does_not() -> None:
     assert not has_failure(compare(suite_of(), {}, now))
 
 
+@pytest.mark.slow
 def test_the_calibration_makes_speed_a_ratio() -> None:
     work = [0]
 
@@ -210,6 +217,7 @@ def test_a_grown_cluster_has_so_many_times_the_room() -> None:
     assert abs(twice.metrics["headroom"] - 2 * once.metrics["headroom"]) <= 2
 
 
+@pytest.mark.slow
 def test_the_gate_prints_writes_and_exits(tmp_path: Path) -> None:
     run, baseline = CliRunner(), tmp_path / "baseline.json"
     suite = write_suite(tmp_path / "before")
@@ -397,6 +405,7 @@ def test_a_node_that_is_removed_takes_its_running_pods_along(tmp_path: Path) -> 
         load_case(BenchCase(name="without z", files=("cluster.yaml",), remove_nodes=("z",)), tmp_path)
 
 
+@pytest.mark.slow
 def test_a_cut_to_one_replica_is_worse_and_in_nothing_better(tmp_path: Path) -> None:
     shut, verdicts = gate(tmp_path, web=SUITE_WEB.replace("replicas: 3", "replicas: 1"))
     assert (shut, verdicts["on_one_node"], "better" in verdicts.values()) == (True, "worse", False)
@@ -428,6 +437,7 @@ def update_baseline(suite):
     return baseline
 
 
+@pytest.mark.slow
 def test_removing_pods_does_not_reduce_headroom(tmp_path):
     baseline = update_baseline(sized_suite(tmp_path, 12))
     result = gxsim.bench(sized_suite(tmp_path, 4), baseline=baseline, speed=False)
@@ -435,11 +445,13 @@ def test_removing_pods_does_not_reduce_headroom(tmp_path):
     assert (headroom.now - headroom.before, result.verdict) == (8, Verdict.OK)
 
 
+@pytest.mark.slow
 def test_an_update_keeps_the_reference_pod(tmp_path):
     update_baseline(sized_suite(tmp_path, 12))
     assert read_baseline(update_baseline(sized_suite(tmp_path, 4)))["all"].reference_pod.cpu_milli == 100
 
 
+@pytest.mark.slow
 def test_a_baseline_without_a_reference_pod_does_not_fail_on_removed_pods(tmp_path):
     baseline = update_baseline(sized_suite(tmp_path, 12))
     stored = json.loads(baseline.read_text())
@@ -448,6 +460,7 @@ def test_a_baseline_without_a_reference_pod_does_not_fail_on_removed_pods(tmp_pa
     assert gxsim.bench(sized_suite(tmp_path, 4), baseline=baseline, speed=False).passed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fail_on", "large_cpu", "passed"),
     [("regressions", "1100m", False), ("outcomes", "1100m", True), ("outcomes", "3", False)],

@@ -106,6 +106,7 @@ def test_every_released_figure_is_known_by_its_name():
     assert {FORMER_NAMES.get(name, name) for name in RELEASED.split()} <= {*METRICS, *SIMULATED_METRICS}
 
 
+@pytest.mark.slow
 def test_a_better_name_or_a_new_figure_fails_no_old_baseline(monkeypatch):
     monkeypatch.setitem(FORMER_NAMES, "room", "headroom")
     Path("suite.yaml").write_text(Path("suite.yaml").read_text().replace("{cases", "{tolerance: {room: 1}, cases"))

@@ -64,6 +64,7 @@ def named_files(result):
     return {file for entry in result.changed_unrendered for file in entry.changed_files}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", UNRESOLVED)
 def test_a_file_that_an_unresolved_release_could_read_is_named(release):
     files = APPS | {"clusters/prod/web.yaml": UNRESOLVED[release]}
@@ -71,6 +72,7 @@ def test_a_file_that_an_unresolved_release_could_read_is_named(release):
     assert (result.fails, named_files(result)) == (True, {"apps/base/web.yaml"})
 
 
+@pytest.mark.slow
 def test_a_deleted_file_is_named_in_the_terminal_and_in_json():
     review(APPS | {"prod/web.yaml": UNRESOLVED["plugin"], "prod/own.yaml": deployment("own")}, {}, "prod")
     Path("apps/base/web.yaml").unlink()
@@ -93,6 +95,7 @@ def test_two_folders_are_accounted_for_without_git(tmp_path):
     assert [Path(file).name for file in named_files(result)] == ["web.yaml"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "release",
     [
@@ -113,6 +116,7 @@ def test_the_values_of_a_generator_narrow_its_paths():
     assert named_files(review(files, edits, "argo")) == {"apps/prod/eu/web.yaml"}
 
 
+@pytest.mark.slow
 def test_only_the_files_and_settings_that_a_missing_chart_uses_count(helm):
     files = chart(more="dependencies: [{name: db, version: 1.0.0, repository: 'https://charts.example.com'}]\n")
     files["prod/web.yaml"] = helm_release()
@@ -161,6 +165,7 @@ def test_the_releases_in_a_folder_that_does_not_build_are_followed(kubectl):
     assert named_files(review(files, CHORES | {"apps/base/web.yaml": CUT}, "prod")) == {"apps/base/web.yaml"}
 
 
+@pytest.mark.slow
 def test_a_helmfile_reads_its_folder_and_the_charts_that_it_names():
     files = chart() | {
         "deploy/helmfile.yaml": "releases:\n{{ range .Values.names }}\n- chart: ../charts/app\n{{ end }}\n",
@@ -171,6 +176,7 @@ def test_a_helmfile_reads_its_folder_and_the_charts_that_it_names():
     assert named_files(review(files, CHORES | edits, "deploy")) == edits.keys()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["apps/web.jsonnet", "apps/web.yaml.j2"])
 def test_a_template_among_plain_manifests_is_named_unless_it_is_excluded(name):
     files = {"apps/own.yaml": deployment("own"), name: WEB}
@@ -186,6 +192,7 @@ def test_an_unused_values_file_counts_only_if_no_values_are_given(helm):
     assert not gxsim.diff("charts/app", base="main", values="charts/app/values-test.yaml").fails
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("files", "given", "pattern"),
     [
@@ -210,6 +217,7 @@ def test_an_exclusion_stays_below_the_working_directory():
         review({"apps/web.yaml": WEB}, {}, "apps", exclude="../apps")
 
 
+@pytest.mark.slow
 def test_a_branch_named_like_a_version_is_the_working_tree():
     files = APPS | {"prod/web.yaml": application("web", "apps/web", targetRevision="release-2.4")}
     review(files, {}, "prod")
@@ -217,6 +225,7 @@ def test_a_branch_named_like_a_version_is_the_working_tree():
     assert ("replicas", "shop/web", "error") in rules(review({}, {"apps/base/web.yaml": CUT}, "prod"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("copies", "path", "rule"),
     [
@@ -252,6 +261,7 @@ def test_a_glob_of_values_files_is_expanded(helm):
     assert (finding["before"], finding["after"]) == ("3", "1")
 
 
+@pytest.mark.slow
 def test_deleting_the_folder_behind_an_artifact_does_not_pass():
     copies = [{"from": "@git/apps/prod/**", "to": "@artifact/prod/"}]
     spec = {

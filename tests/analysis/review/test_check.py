@@ -93,6 +93,7 @@ BUDGETS = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("nodes", [[], NODES], ids=["without nodes", "with nodes"])
 @pytest.mark.parametrize(("objects", "why"), BUDGETS.values(), ids=BUDGETS)
 def test_a_budget_that_never_allows_an_eviction_is_an_error(tmp_path, nodes, objects, why):
@@ -100,6 +101,7 @@ def test_a_budget_that_never_allows_an_eviction_is_an_error(tmp_path, nodes, obj
     assert [text.startswith("error shop/web") and why in text for text in found] == [True] * bool(why)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("objects", "why"), BUDGETS.values(), ids=BUDGETS)
 def test_a_played_drain_is_refused_by_exactly_these_budgets(tmp_path, objects, why):
     result = CliRunner().invoke(app, ["drain", "a", "-f", str(written(tmp_path, [*NODES, *objects]))])
@@ -130,6 +132,7 @@ def test_a_budget_by_replicas_blocks_while_it_selects_the_pod_of_a_job(tmp_path,
     assert [text.startswith("warning") and "a pod of tidy exists" in text for text in found] == [True] * count
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PRIMARIES)
 @pytest.mark.parametrize(("pods", "severity"), [(2, "warning"), (1, "error")])
 def test_the_budget_of_a_primary_is_a_warning_where_another_pod_can_take_over(tmp_path, kind, pods, severity):
@@ -162,6 +165,7 @@ QUOTAS = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("nodes", [[], NODES], ids=["without nodes", "with nodes"])
 @pytest.mark.parametrize(("objects", "severity", "why"), QUOTAS.values(), ids=QUOTAS)
 def test_a_quota_is_held_against_replicas_surge_and_autoscaler(tmp_path, nodes, objects, severity, why):
@@ -191,6 +195,7 @@ DONE = resource(
 )
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "resource", "hard", "severity"),
     [
@@ -220,6 +225,7 @@ def test_a_daemon_set_needs_a_pod_for_each_node(tmp_path):
     assert "admits 2 of 3 pods" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("added", "rule"), [(quota(pods=3), "quota"), (budget(minAvailable=3), "drain")])
 def test_diff_gives_the_change_that_brings_a_finding_the_same_object_rule_and_severity(tmp_path, added, rule):
     old, new = (written(tmp_path, [*NODES, workload("web", 3), *more], f"{len(more)}.yaml") for more in ([], [added]))
@@ -237,6 +243,7 @@ def shop(replicas: int = 1, **spec) -> list[dict]:
     return [workload("web", 3, calls="db"), service("web"), workload("db", replicas, **spec), service("db")]
 
 
+@pytest.mark.slow
 def test_a_lone_pod_is_a_finding_only_where_something_needs_it(tmp_path):
     checked = gxsim.check(written(tmp_path, [*shop(), workload("wiki"), service("wiki")]))
     assert list(findings(checked, "single-point")) == ["shop/db"]
@@ -250,6 +257,7 @@ def test_a_stated_need_makes_the_failure_certain(tmp_path):
     assert rows == {("Service shop/db", "fails"), ("Service shop/web", "fails")}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet"])
 @pytest.mark.parametrize("nodes", [[], NODES], ids=["without nodes", "with nodes"])
 def test_two_replicas_are_no_single_point(tmp_path, nodes, kind):
@@ -288,6 +296,7 @@ def test_the_smallest_area_with_all_replicas_is_one(tmp_path, selector, lost):
     assert text.endswith("shop/db and shop/web (simulated placement)")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("members", "found"), [(2, True), (3, False)])
 def test_a_quorum_that_needs_each_member_is_an_error(tmp_path, members, found):
     etcd = workload(
@@ -296,6 +305,7 @@ def test_a_quorum_that_needs_each_member_is_an_error(tmp_path, members, found):
     assert [row[:2] for row in summarise(tmp_path, [etcd], "single-point")] == [("error", "shop/etcd")] * found
 
 
+@pytest.mark.slow
 def test_what_fails_already_is_not_put_down_to_a_loss(tmp_path):
     down = workload("web", 2, calls="db", pod={"nodeSelector": {"no": "node"}})
     assert said(tmp_path, [*NODES, down, *shop()[1:]], "single-point") == []
@@ -316,6 +326,7 @@ MIXED = [
 ]
 
 
+@pytest.mark.slow
 def test_the_list_goes_by_severity_then_by_what_is_at_stake(tmp_path):
     rows = gxsim.check(written(tmp_path, MIXED)).findings.rows()
     assert [(row["rule"], row["object"]) for row in rows] == [
@@ -395,6 +406,7 @@ def test_real_inputs_have_only_findings_with_a_reason(request):
     assert now == TRANSCRIPT.read_text()
 
 
+@pytest.mark.slow
 def test_no_node_is_a_single_point_where_the_input_lacks_others(tmp_path):
     far = resource("Pod", "shop/far", spec={"nodeName": "absent", "containers": [{"name": "app", "image": "app:1"}]})
     objects = [node("a"), workload("web", 2), service("web")]
@@ -404,6 +416,7 @@ def test_no_node_is_a_single_point_where_the_input_lacks_others(tmp_path):
     assert any("zone failures" in text for text in checked.unknown)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("labels", "found"), [({"tier": "control-plane"}, []), ({}, ["kube-system/etcd-a"])])
 def test_the_file_of_a_static_pod_of_the_control_plane_is_shipped(tmp_path, labels, found):
     spec = {"nodeName": "a", "hostNetwork": True, "containers": [{"name": "etcd", "image": "etcd:3"}]}

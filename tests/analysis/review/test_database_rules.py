@@ -39,6 +39,7 @@ def two(kind: str = "StatefulSet", **second) -> list[dict]:
     return [*database(kind, "dba", "a"), *database(kind, "dbb", second.pop("node", "b"), **second)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_only_the_loss_of_the_one_with_the_data_is_an_outage(tmp_path, kind):
     store = {"workload": "db?", "podsWithData": ["dba-0" if kind == "StatefulSet" else "dba"]}
@@ -46,6 +47,7 @@ def test_only_the_loss_of_the_one_with_the_data_is_an_outage(tmp_path, kind):
     assert [gxsim.lose(given, node, duration_s="1h").is_outage for node in "ab"] == [True, False]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "stores", "severities"),
     [

@@ -58,6 +58,7 @@ def test_a_rule_names_the_object_and_the_line(diff, old, new, rule, severity, li
     assert result.exit_code >= (severity == "error")
 
 
+@pytest.mark.slow
 def test_a_selector_that_leaves_one_node_is_an_error(diff):
     new = FREE.replace(POD, f"      nodeSelector: {{kubernetes.io/hostname: node-1}}\n{POD}")
     found = findings(diff(new, "-o", "rows", old=FREE))
@@ -65,6 +66,7 @@ def test_a_selector_that_leaves_one_node_is_an_error(diff):
     assert line_of(found["node-loss"]).startswith("nodeSelector")
 
 
+@pytest.mark.slow
 def test_a_volume_that_gets_a_node_ties_its_pods(diff):
     old = FREE.replace(POD, f"      volumes: [{{name: d, persistentVolumeClaim: {{claimName: data}}}}]\n{POD}") + CLAIM
     term = "{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [node-0]}]}"
@@ -83,6 +85,7 @@ def test_a_longer_toleration_makes_an_outage_longer(diff):
     assert (finding["before"][:2], finding["after"][:3], line_of(finding)[:11]) == ("5m", "15m", "tolerations")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -120,6 +123,7 @@ def test_an_edit_that_is_not_modelled_is_named(diff):
     assert (document["verdict"], document["unchecked"]) == ("unknown", ["Canary shop/web"])
 
 
+@pytest.mark.slow
 def test_a_new_service_with_one_replica_is_a_warning(diff):
     one = FREE.partition("---\napiVersion: scheduling")[0].replace("web", "blog").replace("replicas: 2", "replicas: 1")
     result = diff(f"{WEB}---\n{one.replace('tier: front, ', '')}", "-o", "rows")
@@ -135,11 +139,13 @@ def test_fail_on_chooses_the_exit_code(diff):
         diff(larger, "--fail-on", "all")
 
 
+@pytest.mark.slow
 def test_pods_that_were_pending_before_are_no_finding(diff):
     old = WEB.replace("500m", "9")
     assert "not-ready" not in findings(diff(old.replace("replicas: 2", "replicas: 1"), "-o", "rows", old=old))
 
 
+@pytest.mark.slow
 def test_a_pod_that_is_made_anew_between_two_snapshots_is_no_refused_update(tmp_path):
     for name, uid, place in (("old.yaml", "first", "node-1"), ("new.yaml", "second", "node-2")):
         pod = STORE.replace("  name: db-0\n", f"  name: db-0\n  uid: {uid}\n").replace("node-1", place)
@@ -161,6 +167,7 @@ NEEDS = """\
 """
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("gone", [*NEEDED, "key"])
 def test_what_pods_need_may_not_be_removed(diff, gone):
     parts = {kind: f"---\n{{apiVersion: v1, kind: {kind}, {fields}}}\n" for kind, fields in NEEDED.items()}
@@ -171,6 +178,7 @@ def test_what_pods_need_may_not_be_removed(diff, gone):
     assert (finding["object"], gone in finding["message"]) == ("shop" if gone == "Namespace" else "shop/web", True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "rule", "severity"),
     [
@@ -213,6 +221,7 @@ spec:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "severity"),
     [
@@ -236,6 +245,7 @@ def cron_job(schedule="0 3 * * *", cpu="1", more=""):
     return f"---\n{{apiVersion: batch/v1, kind: CronJob, metadata: {{name: j, namespace: shop}}, spec: {spec}}}\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("schedule", ["0 3 * * *", "*/5 * * * *"])
 @pytest.mark.parametrize("is_new", [True, False])
 def test_a_cron_job_that_no_node_takes_is_one_error_whatever_its_schedule(tmp_path, schedule, is_new):
@@ -253,6 +263,7 @@ def test_a_new_cron_job_is_named_if_its_pods_are_refused(tmp_path, schedule):
     assert found_between(tmp_path, CLUSTER + WEB, CLUSTER + WEB + cron_job(schedule, "10m"))[1] == []
 
 
+@pytest.mark.slow
 def test_the_surge_pod_of_a_stuck_rollout_is_no_growth(tmp_path):
     old = CLUSTER + WEB.replace(PROBE, f"        ports: [{{name: http, containerPort: 80}}]\n{PROBE}")
     old = old.replace("{port: 80}, period", "{port: http}, period")
@@ -260,6 +271,7 @@ def test_the_surge_pod_of_a_stuck_rollout_is_no_growth(tmp_path):
     assert rules & {"not-ready", "capacity", "headroom", "cost"} == {"not-ready"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "name", "rule"),
     [
@@ -273,6 +285,7 @@ def test_what_may_stop_new_pods_is_a_warning(tmp_path, old, new, name, rule):
     assert found_between(tmp_path, before, before.replace(old, new))[1] == [(name, rule, "warning")]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("is_selected", [False, True])
 def test_a_label_of_nodes_counts_only_if_something_selects_it(tmp_path, monkeypatch, is_selected):
     seen = []
@@ -283,6 +296,7 @@ def test_a_label_of_nodes_counts_only_if_something_selects_it(tmp_path, monkeypa
     assert seen[0].changes_nodes == is_selected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "rule", "line"),
     [

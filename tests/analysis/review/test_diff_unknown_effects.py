@@ -40,6 +40,7 @@ def review(tmp_path):
     return ask
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "severity", "words"),
     [
@@ -66,6 +67,7 @@ def test_a_likely_harm_is_a_finding(review, old, new, severity, words):
     assert words in finding["message"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "words"),
     [
@@ -118,12 +120,14 @@ def site(name, host):
     return [dump_yaml([obj]) for obj in (deployment(f"default/{name}", 1), service(f"default/{name}"), route)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("host", "is_unknown"), [("blog.example", False), ("shop.example", True), ("", False)])
 def test_the_route_of_a_new_app_is_unknown_only_if_it_may_take_requests_from_another(review, host, is_unknown):
     shop = site("shop", "shop.example")
     assert bool(review(shop, [*shop, *site("blog", host)]).unjudged) == is_unknown
 
 
+@pytest.mark.slow
 def test_a_removed_route_is_judged(review):
     shop, blog = site("shop", "shop.example"), site("blog", "blog.example")
     assert review([*shop, *blog], shop).unjudged == ()
@@ -137,6 +141,7 @@ def annotated(route, annotation):
     return dump_yaml([obj])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("edit", "verdict"),
     [
@@ -160,6 +165,7 @@ def web(fields):
     return [dump_yaml([obj]) for obj in (*objects, service("db"), service("cache"))]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "is_unknown"),
     [
@@ -184,6 +190,7 @@ def test_a_container_edit_is_unknown_only_if_it_reaches_outside(review, old, new
     assert review(web(old), web(new)).verdict is (Verdict.UNKNOWN if is_unknown else Verdict.OK)
 
 
+@pytest.mark.slow
 def test_a_new_secret_is_a_warning_if_secrets_are_kept_elsewhere(review):
     old, new = "envFrom: [{secretRef: {name: a}}]", "envFrom: [{secretRef: {name: a}}, {secretRef: {name: b}}]"
     result = review(web(old), web(new))
@@ -196,11 +203,13 @@ def test_an_annotation_of_an_unknown_kind_is_unknown_only_if_it_looks_like_a_com
     assert review([cron(), custom], [cron(), annotated(custom, annotation)]).verdict is verdict
 
 
+@pytest.mark.slow
 def test_an_unknown_verdict_fails_only_with_fail_on_warning(diff):
     new = WEB + "---\n{apiVersion: example.com/v1, kind: Store, metadata: {name: a}}\n"
     assert [diff(new, *words).exit_code for words in ((), ("--fail-on", "warning"))] == [0, 1]
 
 
+@pytest.mark.slow
 def test_a_new_app_with_one_pod_is_advised_a_second_replica(review):
     nodes = [dump_yaml([node(name)]) for name in "bc"]
     findings = review([*nodes, cron()], [*nodes, cron(), *site("blog", "blog.example")]).all_findings

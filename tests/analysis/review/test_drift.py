@@ -33,6 +33,7 @@ def folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("live", "wanted", "drift"),
     [
@@ -51,6 +52,7 @@ def test_what_differed_before_is_named_and_is_no_finding(live, wanted, drift):
     assert (found.drift, set(found.findings.columns["object"]), found.fails) == (drift, {"cluster"}, False)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("old", "new", "warned"), [(None, 1, True), (4, 2, True), (2, 4, True), (None, 6, False)])
 def test_replicas_beside_an_autoscaler_are_a_warning_where_each_apply_scales_down(old, new, warned):
     found = review([deployment(replicas=6), SCALER], *([deployment(replicas=one), SCALER] for one in (old, new)))
@@ -64,6 +66,7 @@ def test_a_snapshot_of_nodes_and_pods_shows_drift_by_its_pods():
     assert (found.drift, found.has_effect) == (Drift(API, ("Deployment shop/blog",)), False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("form", "more"), [("markdown", []), ("table", [deployment("blog")]), ("markdown", [deployment("blog")])]
 )
@@ -74,6 +77,7 @@ def test_drift_is_said_once(form, more):
     assert (text.count(LINE), text.count("shop/api")) == (1, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("live", "old", "new", "rule"),
     [
@@ -101,6 +105,7 @@ def test_more_replicas_than_the_status_counts_get_a_note():
 LARGER = deployment(resources={"requests": {"cpu": "200m"}})
 
 
+@pytest.mark.slow
 def test_a_change_and_its_restart_are_the_only_rollouts_and_share_their_start(monkeypatch):
     starts, played = [], rollout.Rollout
     monkeypatch.setattr(rollout, "Rollout", lambda case, start: starts.append(start) or played(case, start))
@@ -109,6 +114,7 @@ def test_a_change_and_its_restart_are_the_only_rollouts_and_share_their_start(mo
     assert starts[0] is starts[1]
 
 
+@pytest.mark.slow
 def test_a_restart_ends_the_same_from_a_start_of_its_own(monkeypatch):
     def both(before, templates, start):
         shared, own = roll_out_templates(before, templates, start), roll_out_templates(before, templates)
@@ -150,6 +156,7 @@ def test_an_eviction_that_is_due_in_the_snapshot_is_not_put_down_to_the_change()
         assert "Service shop/api" in [note.subject for note in answer.beginning.notes]
 
 
+@pytest.mark.slow
 def test_more_pending_pods_are_counted_beside_those_that_waited_before():
     nodes, large = write("nodes.json", running([])), {"requests": {"cpu": "3"}}
     found = gxsim.diff(
@@ -160,6 +167,7 @@ def test_more_pending_pods_are_counted_beside_those_that_waited_before():
     ]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("old", "new", "expected"), [(2, 2, ["2"]), (2, None, ["1"]), (None, None, []), (6, 6, [])])
 def test_an_apply_that_undoes_the_scaling_of_an_hpa_is_reported(old, new, expected):
     changed = deployment(replicas=new, image="a:2")

@@ -64,6 +64,7 @@ def any_size(request, monkeypatch):
 ETCD = {"name": "etcd", "controlPlane": True, "source": "chosen"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -88,10 +89,12 @@ def test_a_control_plane_that_one_loss_stops_is_an_error(losses, old, new):
     assert LEADER in found["control plane"]["message"]
 
 
+@pytest.mark.slow
 def test_a_cluster_without_its_only_server_is_an_error(losses):
     assert losses(nodes(3, 1), nodes(3)[1:], served("web", 2))["control plane"]["severity"] == "error"
 
 
+@pytest.mark.slow
 def test_servers_that_come_into_one_zone_are_an_error(losses):
     old, new = ([node(n, **{SERVER: "", ZONE: zone}) for n, zone in enumerate(zones)] for zones in ("abc", "abb"))
     finding = losses(old, new, served("web", 3))["control plane"]
@@ -104,12 +107,14 @@ def test_servers_that_still_bear_a_loss_are_no_finding(losses):
     assert not losses(nodes(5, 5), nodes(5, 4)[1:], singles)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("any_size")
 def test_a_pod_on_the_leader_is_not_replaced_without_a_second_server(losses):
     found = losses(nodes(3, 3), nodes(3, 1), served("web"))["web"]
     assert (found["after"], LEADER in found["message"]) == ("until repaired", True)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.usefixtures("any_size")
 def test_a_service_fails_through_what_it_needs(losses):
     needs = model(needs=[{"from": "default/Deployment/web", "to": "Service/db"}])
@@ -117,18 +122,21 @@ def test_a_service_fails_through_what_it_needs(losses):
     assert (set(found), found["web"]["cause"]) == ({"db", "web"}, "Deployment default/db")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("any_size")
 def test_a_new_need_of_a_single_pod_is_found(losses):
     needs = model(needs=[{"from": "default/Deployment/web", "to": "Service/db"}])
     assert set(losses([], [needs], [*nodes(4), *served("web", 3), *served("db")])) == {"web"}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("any_size")
 def test_a_service_is_left_with_the_pod_of_another_workload(losses):
     blue, green = (deployment(name, app="web", **on(number)) for number, name in enumerate(("blue", "green")))
     assert losses([green], [], [*nodes(3), blue, service("web")])["web"]["summary"].startswith("losing node-0 ")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("any_size")
 def test_a_quorum_of_several_workloads_loses_a_member(losses):
     members = [deployment(f"db{number}", app="db", **on(number)) for number in range(3)]
@@ -137,6 +145,7 @@ def test_a_quorum_of_several_workloads_loses_a_member(losses):
     assert "no quorum" in found["raft"]["message"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("any_size")
 def test_a_pod_of_another_team_has_no_room_after_a_loss(losses):
     pool = [node(number, pool="db") for number in (4, 5)]
@@ -156,6 +165,7 @@ def test_a_node_that_is_taken_out_brings_two_replicas_together(losses):
     assert {name: row["severity"] for name, row in found.items()} == {"web": "error"}
 
 
+@pytest.mark.slow
 def test_a_service_that_gets_its_first_pod_is_no_worse_for_that(losses):
     assert not losses([], [node(1, 8)], [node(0), *served("web", 1, "6")])
 
@@ -187,6 +197,7 @@ def two_zones(*cpus):
     return [node(number, cpu, **{ZONE: "ab"[number > 1]}) for number, cpu in enumerate((16, 16, *cpus))]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("any_size")
 def test_pods_that_each_fit_after_a_zone_failure_no_longer_fit_together(losses):
     share = [*two_zones(5), *served("cart", 1, "2"), *served("web", 1, "2")]
@@ -195,6 +206,7 @@ def test_pods_that_each_fit_after_a_zone_failure_no_longer_fit_together(losses):
     assert (finding["rule"], finding["after"], finding["severity"]) == ("zone-loss", "until repaired", "error")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("any_size")
 def test_a_larger_request_that_still_fits_after_a_zone_failure_is_decided(tmp_path):
     for name, cpu in (("old", "500m"), ("new", "600m")):

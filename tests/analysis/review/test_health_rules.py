@@ -52,6 +52,7 @@ def test_healthy_cluster(check):
     assert (summarise(checked), checked.verdict) == ([], Verdict.OK)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reason", ["CrashLoopBackOff", "ImagePullBackOff", "CreateContainerConfigError"])
 def test_service_whose_pods_all_fail(check, reason):
     *owners, first, second = running(WEB, "ab")
@@ -62,6 +63,7 @@ def test_service_whose_pods_all_fail(check, reason):
     assert {finding.why for finding in checked.all_findings} == {reason}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("reason", "verdict"), [("CrashLoopBackOff", Verdict.DEGRADED), ("ContainerCreating", Verdict.OK)]
 )
@@ -85,6 +87,7 @@ def test_failed_node_is_one_root_cause(check):
     assert (root_causes(checked), checked.verdict) == ({("Node", "", "d")}, Verdict.OUTAGE)
 
 
+@pytest.mark.slow
 def test_lost_quorum(check):
     etcd = builders.stateful_set("shop/etcd", containers=[container(image="quay.io/coreos/etcd:v3.5.0")])
     owner, healthy, *failing = running(etcd, "abc")
@@ -97,6 +100,7 @@ def test_single_replica_is_a_warning(check):
     assert (summarise(checked), checked.fails) == ([("warning", "node-loss", "a")], False)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("nodes", "verdict"), [("a", Verdict.WARNING), ("aa", Verdict.AT_RISK), ("ab", Verdict.OK)])
 def test_dns_replicas_on_one_node(check, nodes, verdict):
     labels = {"k8s-app": "kube-dns"}
@@ -104,6 +108,7 @@ def test_dns_replicas_on_one_node(check, nodes, verdict):
     assert check(*snapshot(*NODES, *dns, service("kube-system/kube-dns", 53, selector=labels))).verdict is verdict
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cpu", "pod_spec", "is_short"),
     [("3", {}, True), ("2", {}, False), ("3", {"affinity": builders.anti_affinity("web")}, False)],
@@ -216,6 +221,7 @@ def test_copied_selector_is_one_entry(check):
     assert (len(checked.findings), len(root_causes(checked) - {None})) == (2, 1)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("kind", "image", "severity"),
     [
@@ -252,6 +258,7 @@ def test_cluster_admin_is_expected_of_gitops_controllers(check, image, severity,
     assert not any(fix.startswith("Narrow") for fix in checked.findings.columns["fix"])  # the role is built in
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("others", [[], [WEB], snapshot(*NODES, *running(WEB, "ab"))])
 @pytest.mark.parametrize(
     "invalid",

@@ -69,6 +69,7 @@ def test_an_answer_without_effect_names_the_skipped_files_that_are_edited_and_no
     assert [name in said for name in ("edited.yaml.txt", "overlays", "same.yaml.txt")] == [True, True, False]
 
 
+@pytest.mark.slow
 def test_a_renamed_container_has_no_edited_fields():
     assert review({"a.yaml": WEB}, {"a.yaml": WEB.replace("name: main", "name: server")}).unjudged == ()
 

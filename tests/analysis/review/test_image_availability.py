@@ -26,6 +26,7 @@ def reviewed(folder: Path, old: list[Object], new: list[Object], local_before: l
     return diff(files(folder / "old", old, localImages=local_before), files(folder / "new", new, localImages=LOCAL))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "local_before", "words"),
     [
@@ -55,6 +56,7 @@ def test_a_change_that_gets_stuck_like_any_restart_is_a_warning_with_the_reason(
     assert (row["severity"], "image web:1" in row["message"]) == ("warning", True)
 
 
+@pytest.mark.slow
 def test_the_protocol_belongs_to_a_target_port(tmp_path: Path) -> None:
     old, new = (web(ports=[{"containerPort": 8080}]) for _ in range(2))
     for objects, protocol in ((old, "TCP"), (new, "UDP")):

@@ -21,6 +21,7 @@ def apply(folder, case, *objects):
     return gxsim.whatif(case, apply=[b.write_yaml(folder / "new.yaml", objects)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
@@ -42,12 +43,14 @@ def test_diff_judges_a_limit_by_the_peak(tmp_path, old, new, expected):
     assert severities(gxsim.diff(*sides), "memory-limit") == expected
 
 
+@pytest.mark.slow
 def test_whatif_judges_a_limit_by_the_peak(tmp_path):
     case = load_cluster(tmp_path, *web(None, on=["a1", "b1"], containers=[sized("2Gi")]), usage=PEAKY)
     result = apply(tmp_path, case, b.deployment("shop/web", 2, containers=[sized("1Gi")]))
     assert severities(result, "memory-limit") == ["error"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("percent", "expected"), [(80, ["warning"]), (105, [])])
 def test_a_memory_target_below_the_usage_fills_the_hpa(tmp_path, percent, expected):
     case = load_cluster(tmp_path, *web(10, on=["a1", "b1"], containers=[sized("1Gi")]))
@@ -75,6 +78,7 @@ def probe(path="/", port=8080, **fields):
     return {"httpGet": {"path": path, "port": port}, "periodSeconds": 10, **fields}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("probes", "expected"),
     [
@@ -93,6 +97,7 @@ def test_probes_meet_the_start_time_of_the_snapshot(tmp_path, probes, expected):
     assert bool(severities(result, "not-ready")) == (expected == ["error"])
 
 
+@pytest.mark.slow
 def test_a_probe_that_the_pods_survived_does_not_kill(tmp_path):
     old = b.container(readinessProbe=probe(), livenessProbe=probe())
     case = load_cluster(tmp_path, *started(web(None, on=["a1", "b1"], containers=[old]), "02:00"))

@@ -81,6 +81,7 @@ def test_a_harmless_policy_passes_and_shows_what_it_closes():
     assert (findings(review), changes(review)) == ([], [("closes", "*/*, outside", "shop/db", "all ports")])
 
 
+@pytest.mark.slow
 def test_a_connection_that_depends_on_placement_is_not_changed_by_another_policy():
     nodes = [one | {"spec": {"podCIDR": f"10.42.{number}.0/24"}} for number, one in enumerate(NODES)]
     ranged = policy("db", "db", ingress=[{"from": [{"ipBlock": {"cidr": "10.42.0.0/24"}}]}])
@@ -89,6 +90,7 @@ def test_a_connection_that_depends_on_placement_is_not_changed_by_another_policy
     assert {row["to"] for row in review.connection_changes.rows()} == {"shop/web"}
 
 
+@pytest.mark.slow
 def test_a_policy_that_is_only_renamed_has_no_effect():
     assert not reviewed([*APPS, DENY], [*APPS, policy("other", ingress=[])]).has_effect
 
@@ -98,6 +100,7 @@ def test_closing_an_inferred_need_is_a_warning():
     assert findings(review) == [("warning", "connection", "shop/web", "NetworkPolicy shop/cart")]
 
 
+@pytest.mark.slow
 def test_closing_a_stated_need_is_an_error():
     needs = model(needs=[{"from": "shop/Deployment/cart", "to": "Service/db"}])
     review = reviewed([*APPS, needs], [*APPS, needs, policy("db", "db", ingress=[])])
@@ -122,6 +125,7 @@ def test_a_new_workload_whose_need_an_old_policy_refuses_is_the_cause():
     ]
 
 
+@pytest.mark.slow
 def test_a_label_of_pods_that_a_rule_selects_is_the_cause_with_its_line():
     old = deepcopy([*APPS, policy("cart", "cart", ingress=[rule("from", "web")])])
     old[-1]["spec"]["ingress"][0]["from"][0]["podSelector"]["matchLabels"] = {"tier": "front"}
@@ -132,6 +136,7 @@ def test_a_label_of_pods_that_a_rule_selects_is_the_cause_with_its_line():
     assert (row["rule"], line_of(row)) == ("connection", "labels: {app: web, tier: edge}")
 
 
+@pytest.mark.slow
 def test_a_label_of_a_namespace_opens_connections():
     trusting = policy("db", "db", ingress=[{"from": [{"namespaceSelector": {"matchLabels": {"trusted": "yes"}}}]}])
     old, new = (
@@ -148,6 +153,7 @@ def test_removing_the_last_policy_of_workloads_is_one_warning():
     ]
 
 
+@pytest.mark.slow
 def test_a_wider_ip_block_is_an_opening_to_outside_with_its_line():
     old, new = ([*APPS, policy("db", "db", ingress=[rule("from", one)])] for one in ("203.0.113.7/32", "203.0.0.0/16"))
     [row] = reviewed(old, new).findings.rows()
@@ -160,6 +166,7 @@ def test_a_policy_that_selects_no_pod_is_a_warning():
     assert findings(review) == [("warning", "selector", "shop/db", "NetworkPolicy shop/db")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_controller", [True, False])
 def test_closing_the_backend_of_an_ingress_is_an_error(has_controller):
     controller = workload("controller", "ingress")
@@ -209,10 +216,12 @@ def test_a_policy_that_admits_one_node_makes_its_loss_last_until_repaired():
     assert all("10.42.0.0/24" in line_of(row) for row in rows)
 
 
+@pytest.mark.slow
 def test_admitting_the_only_node_that_takes_the_caller_cuts_nothing():
     assert findings(on_nodes("10.42.0.0/16", "10.42.0.0/24", selector={"name": "a"})) == []
 
 
+@pytest.mark.slow
 def test_admitting_more_nodes_cuts_nothing():
     assert {one[1] for one in findings(on_nodes("10.42.0.0/24", "10.42.0.0/23"))} <= {"isolation"}
 
@@ -289,6 +298,7 @@ def without_services(old_port: int, new_port: int, *others: Object) -> DiffResul
     )
 
 
+@pytest.mark.slow
 def test_closing_a_declared_port_to_a_caller_that_a_rule_named_is_a_warning():
     assert findings(without_services(8080, 8081)) == [("warning", "connection", "shop/web", "NetworkPolicy shop/db")]
 
@@ -299,12 +309,14 @@ def test_closing_a_port_that_is_not_declared_is_no_finding_and_is_said_to_be_not
     assert (findings(review), "add the Services" in note.reason) == ([], True)
 
 
+@pytest.mark.slow
 def test_the_cut_with_failing_requests_comes_first():
     denying = [policy("egress", namespace=name, egress=[]) for name in ("batch", "shop")]
     first = next(reviewed([*APPS, PURCHASES], [*APPS, PURCHASES, *denying]).findings.rows())
     assert first["summary"].endswith("purchase requests fail")
 
 
+@pytest.mark.slow
 def test_a_finding_names_each_source_with_its_own_targets():
     apps = [*workload("web", calls="cart", kind="LoadBalancer"), *workload("cart"), PURCHASES]
     [row] = (row for row in reviewed(apps, [*apps, DENY]).findings.rows() if row["rule"] == "connection")
@@ -320,6 +332,7 @@ def test_a_new_policy_that_misses_its_pods_for_want_of_a_namespace_is_named_once
     )
 
 
+@pytest.mark.slow
 def test_a_cut_by_a_deleted_policy_says_that_it_is_deleted():
     allowing = policy("cart", "cart", ingress=[rule("from", "web")])
     (row,) = reviewed([*APPS, PURCHASES, DENY, allowing], [*APPS, PURCHASES, DENY]).findings.rows()

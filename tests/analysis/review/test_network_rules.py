@@ -59,6 +59,7 @@ def connections(answer) -> list:
     return [row for row in answer.findings.rows() if row["rule"] == "connection"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("spec", "denied", "stopped"),
     [(NEED, "box", "s/sub"), (PATH, "box", "path buy"), (CHANNEL, "p2", "channel ch"), (CHANNEL, "ord", "channel ch")],
@@ -76,12 +77,14 @@ def test_a_policy_that_refuses_no_stated_need_is_no_finding(tmp_path):
     assert not connections(gxsim.check([cluster(tmp_path, "p2"), model(tmp_path, NEED)]))
 
 
+@pytest.mark.slow
 def test_a_refused_peer_for_which_another_stands_in_is_a_warning(tmp_path):
     ledger = {**CHANNEL["ledgers"][0], "endorsers": {"a": ["s/p1", "s/p2"]}}
     checked = gxsim.check([cluster(tmp_path, "p2"), model(tmp_path, {**CHANNEL, "ledgers": [ledger]})])
     assert [row["severity"] for row in connections(checked)] == ["warning"]
 
 
+@pytest.mark.slow
 def test_diff_names_the_organisation_and_says_that_the_channel_stops(tmp_path):
     stated = model(tmp_path, CHANNEL)
     review = gxsim.diff([cluster(tmp_path), stated], [cluster(tmp_path, "p2"), stated])

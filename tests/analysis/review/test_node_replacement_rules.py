@@ -51,6 +51,7 @@ def test_slow_replicas_go_down_together_unless_they_have_a_pdb(tmp_path, cluster
     assert not find_warnings(tmp_path, *cluster, *api(540), PDB)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "objects",
     [

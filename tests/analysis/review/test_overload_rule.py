@@ -34,6 +34,7 @@ def test_a_change_that_takes_cpu_away(tmp_path: Path, used: int | None, changes:
     assert (result.verdict is Verdict.DEGRADED) == any(severity == "error" for severity, *_ in expected)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("used", "expected"), [(700, [("warning", "", "140%")]), (400, [])])
 def test_a_slow_rollout_overloads_the_pods_that_remain(tmp_path: Path, used: int, expected: list) -> None:
     probe = {"readinessProbe": {"tcpSocket": {"port": 80}, "initialDelaySeconds": 60}}
@@ -43,12 +44,14 @@ def test_a_slow_rollout_overloads_the_pods_that_remain(tmp_path: Path, used: int
     assert overloads(result.review) == expected
 
 
+@pytest.mark.slow
 def test_an_hpa_that_can_follow_prevents_the_overload(tmp_path: Path) -> None:
     case = load_cluster(tmp_path, *web(600), cpu_hpa(12))
     assert overloads(gxsim.whatif(case, scale="shop/web=3").review) == []
     assert overloads(gxsim.whatif(case, set="shop/hpa/web:spec.maxReplicas=3").review) == [("error", "60%", "120%")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("autoscalers", "expected"), [([], [("error", "70%", "140%")]), ([hpa("shop/web")], [("warning", "", "105%")])]
 )  # the HPA settles at 5

@@ -17,6 +17,7 @@ def cluster(name="main", version="16.4", size="5Gi", **spec):
     return resource("Cluster", f"pg/{name}", "postgresql.cnpg.io/v1", spec=spec)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("new", "errors", "verdict"),
     [

@@ -55,6 +55,7 @@ def generated(name, **spec):
 APPS = ROOT | {"apps/web.yaml": WEB, "apps/data.yaml": pvc()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("release", "settings", "deletes"),
     [
@@ -77,6 +78,7 @@ def test_renaming_a_release_recreates_its_objects_if_its_policy_deletes_them(rel
     assert CliRunner().invoke(app, ["diff", "--base", "main", "-f", "prod"]).exit_code == deletes
 
 
+@pytest.mark.slow
 def test_a_release_that_its_parent_does_not_prune_keeps_its_objects():
     files = APPS | {
         "prod/sync.yaml": flux_kustomization("flux-system", "./prod", prune=False),
@@ -86,6 +88,7 @@ def test_a_release_that_its_parent_does_not_prune_keeps_its_objects():
     assert (rules(result), result.object_changes) == (set(), ())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("release", "annotations", "removed", "is_deleted"),
     [
@@ -109,6 +112,7 @@ def test_the_owning_release_decides_whether_a_removed_object_is_deleted(release,
     assert (AT_RISK in rules(review(files, {removed: None}, "prod"))) == is_deleted
 
 
+@pytest.mark.slow
 def test_a_pvc_that_moves_out_of_a_pruning_release_is_a_warning():
     files = APPS | {
         "prod/apps.yaml": flux(prune=True) + flux_kustomization("data", "./data"),
@@ -133,6 +137,7 @@ def test_a_helm_release_with_another_target_is_reinstalled(helm, pvc_name, edit,
     assert review(files, edit, "prod").verdict is verdict
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("release", "fails"),
     [
@@ -148,6 +153,7 @@ def test_a_forcing_release_recreates_a_job(release, fails):
     assert review(files, {"apps/job.yaml": job.replace("migrate:1", "migrate:2")}, "prod").fails == fails
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "fails"), [(["RespectIgnoreDifferences=true"], False), ([], True)])
 def test_an_ignored_field_is_not_updated(options, fails):
     ignored = [{"group": "apps", "kind": "Deployment", "jsonPointers": ["/spec/replicas"]}]
@@ -166,6 +172,7 @@ PROJECT = manifest(
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("files", "edits", "severity"),
     [
@@ -195,12 +202,14 @@ def test_output_that_the_controller_newly_rejects(files, edits, severity):
     )
 
 
+@pytest.mark.slow
 def test_a_dependency_outside_a_partial_input_is_a_warning():
     files = APPS | {"team/apps.yaml": flux(), "other/base.yaml": flux_kustomization("base", "./base")}
     result = review(files, {"team/apps.yaml": flux(dependsOn=[{"name": "base"}])}, "team")
     assert rules(result) == {("refused", "flux-system/apps", "warning")}
 
 
+@pytest.mark.slow
 def test_flux_may_not_apply_a_switch_to_recreate():
     edit = {"apps/web.yaml": WEB.replace("  selector:", "  strategy: {type: Recreate}\n  selector:")}
     assert ("refused", "shop/web", "warning") in rules(review(APPS | {"prod/apps.yaml": flux()}, edit, "prod"))
@@ -240,6 +249,7 @@ def test_schema_validation_can_be_turned_off(helm, release):
     assert load(files, "prod").unrendered == ()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("release", "field", "severity"),
     [
@@ -283,6 +293,7 @@ def test_a_kustomization_does_not_take_its_kind_from_its_folder(kubectl, metadat
     assert [document.kind for document in load(files, "ingress").objects if document.kind] == ["Deployment"]
 
 
+@pytest.mark.slow
 def test_changed_fields_pair_named_items_and_list_metadata_last():
     def web(version, *names):
         env = ", ".join(f"{{name: {name}, value: {name}}}" for name in names)
@@ -296,6 +307,7 @@ def test_changed_fields_pair_named_items_and_list_metadata_last():
     ]
 
 
+@pytest.mark.slow
 def test_only_a_new_gateway_is_ordinary():
     def gateway(port):
         spec = {"gatewayClassName": "nginx", "listeners": [{"name": "web", "port": port, "protocol": "HTTP"}]}

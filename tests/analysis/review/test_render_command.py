@@ -22,6 +22,7 @@ WEB, CUT = deployment(replicas=3, namespace="shop"), deployment(replicas=1, name
 FINDING = ("replicas", "shop/web", "error")
 
 
+@pytest.mark.slow
 def test_the_command_runs_in_the_same_folder_of_both_trees(monkeypatch):
     review({"deploy/web.txt": WEB}, {"deploy/web.txt": CUT}, render_command="cat deploy/web.txt")
     monkeypatch.chdir("deploy")
@@ -29,11 +30,13 @@ def test_the_command_runs_in_the_same_folder_of_both_trees(monkeypatch):
     assert (result.exit_code, "shop/web" in result.stdout, "/gxsim-" in result.stdout) == (1, True, False)
 
 
+@pytest.mark.slow
 def test_two_folders_are_rendered_in_place():
     write_files({"old/web.txt": WEB, "new/web.txt": CUT})
     assert FINDING in rules(gxsim.diff("old", "new", render_command="cat web.txt"))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("command", "problem"),
     [
@@ -59,11 +62,13 @@ def test_endless_output_ends_the_command(command, monkeypatch):
         review({"web.txt": WEB}, {"web.txt": CUT}, render_command=command)
 
 
+@pytest.mark.slow
 def test_random_output_is_no_change():
     files = {"web.txt": WEB.replace("web:1", "web:TAG")}
     assert review(files, {}, render_command='sed "s/TAG/$$/" web.txt').object_changes == ()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("namespace", "fails"), [("shop", False), ("other", True)])
 def test_the_command_covers_the_plugins_of_the_namespaces_that_it_renders(namespace, fails):
     files = {"prod/web.yaml": application("web", "web", namespace=namespace, plugin={"name": "x"}), "web/a.txt": WEB}

@@ -32,6 +32,7 @@ def repository(tmp_path, monkeypatch):
     git("checkout -b change")
 
 
+@pytest.mark.slow
 def test_a_finding_names_its_file_from_the_top_of_the_repository(monkeypatch):
     commit(apps=ONE.replace(BUDGET, ""))
     monkeypatch.chdir("apps")
@@ -40,6 +41,7 @@ def test_a_finding_names_its_file_from_the_top_of_the_repository(monkeypatch):
     assert (found["budget"]["file"], git("status --short")) == ("apps/all.yaml", "")
 
 
+@pytest.mark.slow
 def test_what_others_merged_meanwhile_is_no_finding():
     git("checkout main")
     commit(apps=WEB.replace("replicas: 2", "replicas: 3"))
@@ -48,6 +50,7 @@ def test_what_others_merged_meanwhile_is_no_finding():
     assert set(git_findings("-f", ".")) == {"probe"}
 
 
+@pytest.mark.slow
 def test_a_new_path_is_empty_before_and_a_deleted_one_after():
     git("rm -r apps")
     commit(blog=ONE.replace("web", "blog"))
@@ -55,6 +58,7 @@ def test_a_new_path_is_empty_before_and_a_deleted_one_after():
     assert (found["removed"]["object"], found["node-loss"]["object"]) == ("shop/web", "shop/blog")
 
 
+@pytest.mark.slow
 def test_a_file_that_git_does_not_know_counts_on_both_sides():
     commit(apps=ONE)
     Path("nodes.yaml").write_text(NODES)
@@ -89,6 +93,7 @@ def test_an_old_file_that_cannot_be_read_is_taken_as_it_is_now_and_the_others_ar
     assert "cannot be read (blog/all.yaml:" in notes["blog/all.yaml"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("path", "is_staged"), [("deploy", True), ("deploy/all.yaml", False)])
 def test_a_moved_path_is_compared_with_where_it_came_from(path, is_staged):
     Path("apps").rename("deploy")
@@ -99,6 +104,7 @@ def test_a_moved_path_is_compared_with_where_it_came_from(path, is_staged):
     assert notes[path].startswith(f"moved from {path.replace('deploy', 'apps')}")
 
 
+@pytest.mark.slow
 def test_a_link_leads_where_it_did_on_each_side():
     Path("current").symlink_to("apps")
     commit(next=ONE)

@@ -73,6 +73,7 @@ def test_each_side_takes_nested_dependencies_from_its_own_folders():
     assert not Path("shop/charts").exists()
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "said", "listed", "archives"),
     [
@@ -109,6 +110,7 @@ HELM_4_VERSION = """version*-c*) echo "Error: unknown shorthand flag: 'c' in -c"
 version*) echo v4.0.0;;"""
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("kubectl")
 @pytest.mark.parametrize("version_command", [HELM_3_VERSION, HELM_4_VERSION], ids=["Helm 3", "Helm 4"])
 def test_the_charts_of_a_kustomization_get_the_version_of_the_cluster(version_command):

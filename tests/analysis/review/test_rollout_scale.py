@@ -65,6 +65,7 @@ def test_downtime_classes(downtime_s, expected):
     assert classify_downtime(downtime_s) is expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old_delay_s", "new_delay_s", "severity"), [(0, 20, "warning"), (20, 90, "error"), (90, 150, "warning")]
 )
@@ -73,6 +74,7 @@ def test_longer_downtime_is_an_error_only_in_a_worse_class(review, old_delay_s, 
     assert severities(result, "no-endpoint") == [severity]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [[], UNEVEN_NODES])
 @pytest.mark.parametrize("image", ["app:1", "app:2"])
 def test_recreate_may_repair_a_multi_attach_stall(review, nodes, image):
@@ -80,10 +82,12 @@ def test_recreate_may_repair_a_multi_attach_stall(review, nodes, image):
     assert (result.fails, severities(result, "strategy")) == (False, ["info"])
 
 
+@pytest.mark.slow
 def test_recreate_may_repair_a_stall_for_lack_of_capacity(review):
     assert not review(app(cpu="3"), app(cpu="3", strategy=RECREATE), [builders.node("a", cpu="4")]).fails
 
 
+@pytest.mark.slow
 def test_recreate_is_an_error_if_the_rollout_had_no_downtime(review):
     assert severities(review(app(), app(strategy=RECREATE)), "strategy") == ["error"]
 
@@ -94,6 +98,7 @@ def test_a_stall_that_the_old_version_has_is_a_warning(review, nodes):
     assert (result.verdict, result.has_effect, severities(result, "not-ready")) == (Verdict.WARNING, True, ["warning"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("edit", [{"image": "App:2"}, {"cpu": "100"}, {"replicas": 2}])
 def test_an_old_stall_does_not_hide_a_new_fault(review, edit):
     nodes = [builders.node(name) for name in "abc"]
@@ -101,11 +106,13 @@ def test_an_old_stall_does_not_hide_a_new_fault(review, edit):
     assert severities(result, "not-ready") == ["error"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("image", ["app:1", "app:2"])
 def test_leaving_recreate_with_an_attached_volume_is_an_error(review, image):
     assert review(app(pod_spec=MOUNTED, strategy=RECREATE), app(pod_spec=MOUNTED, image=image), DISK).fails
 
 
+@pytest.mark.slow
 def test_the_fix_for_preempted_pods_is_not_to_shrink_them(tmp_path):
     victim = builders.running(builders.deployment("shop/web", cpu="3"), ["a"])
     objects = builders.snapshot(builders.node("a"), builders.priority_class("high", 100), *victim)

@@ -220,18 +220,21 @@ def test_each_kind_of_idle_rule_is_found_at_its_line(tmp_path, request):
     assert text == transcript.read_text()
 
 
+@pytest.mark.slow
 def test_an_alert_belongs_to_the_namespace_of_its_object(tmp_path):
     checked(tmp_path, [*FOUND["alert pod"], workload("other/api")])
     found = [idle(gxsim.check(tmp_path / "all.yaml", namespace=name)) for name in ("shop", "other")]
     assert [[row["object"] for row in rows] for rows in found] == [["shop/Down"], []]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", FINE)
 def test_what_is_meant_is_no_finding(tmp_path, name):
     answer = checked(tmp_path, FINE[name])
     assert (idle(answer), doubts(answer)) == ([], [])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", NOT_KNOWN)
 def test_what_the_input_may_lack_is_unknown(tmp_path, name):
     answer = checked(tmp_path, NOT_KNOWN[name])

@@ -43,6 +43,7 @@ spec: {rules: [{backendRefs: [{name: web, port: 81}]}]}
 """
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [

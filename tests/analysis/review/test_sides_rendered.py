@@ -72,6 +72,7 @@ def test_a_finding_names_the_edited_line_of_the_base(kubectl):
     assert (found["file"], found["line"]) == ("new/apps/base/web.yaml", 5)
 
 
+@pytest.mark.slow
 def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(kubectl):
     write_files({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "cluster/nodes.yaml": NODES})
     sides = NamedSides(["."], [".", "cluster"]).load(resolve_case)
@@ -155,6 +156,7 @@ def test_a_value_is_followed_through_the_template(helm, template):
     assert [*dict(stand_ins(diff(side, side)))] == ["value auth.key of chart web"]
 
 
+@pytest.mark.slow
 def test_a_chart_that_fails_over_a_value_that_is_there_is_refused(helm):
     write_files(CHART | {"apps/web/templates/a.yaml": '{{ if lt (int .Values.count) 5 }}{{ fail "too few" }}{{ end }}'})
     with pytest.raises(ScenarioError, match="too few"):
@@ -191,6 +193,7 @@ def test_a_variable_without_a_value_gets_a_stand_in(kubectl, old, new, taken, fa
     assert (stand_ins(review)[-1], review.fails) == ((new, f"not provided; assumed {taken}"), fails)
 
 
+@pytest.mark.slow
 def test_a_side_from_standard_input_gets_stand_ins_too():
     write_files({"nodes.yaml": NODES, "old.yaml": WEB})
     text = WEB.replace("replicas: 2", "replicas: ${N:=1}")
@@ -198,6 +201,7 @@ def test_a_side_from_standard_input_gets_stand_ins_too():
     assert "2 → 1 replicas" in result.stdout
 
 
+@pytest.mark.slow
 def test_a_variable_that_is_given_needs_no_stand_in():
     write_files({"nodes.yaml": NODES, "old.yaml": WEB, "new.yaml": WEB.replace("replicas: 2", "replicas: ${N:=2}")})
     review = diff(["nodes.yaml", "old.yaml"], ["nodes.yaml", "new.yaml"], variables={"N": "1"})
@@ -256,6 +260,7 @@ def workload(kind, version="a", **metadata):
 FORCED = {"kustomize.toolkit.fluxcd.io/force": "enabled"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("uid", ["", "1"])
 @pytest.mark.parametrize(
     ("annotations", "fails"),
@@ -274,6 +279,7 @@ def test_a_job_that_is_made_anew_may_change(annotations, fails, uid):
     assert diff([*shared, "old.json"], [*shared, "new.json"]).fails == fails
 
 
+@pytest.mark.slow
 def test_a_deployment_that_is_made_anew_is_an_error():
     write_files({f"{version}.json": workload("Deployment", version, annotations=FORCED) for version in "ab"})
     write_files({"nodes.yaml": NODES})
@@ -317,6 +323,7 @@ def test_a_release_of_no_chart_is_refused(helm, release, problem):
         diff("apps", "apps", release=release)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("running", "words", "name"),
     [
@@ -370,6 +377,7 @@ def test_a_job_with_another_name_in_each_release_may_get_another_image(helm, suf
     assert not len(diff("old", "new", values="prod.yaml").findings)
 
 
+@pytest.mark.slow
 def test_the_keys_above_an_edited_value_tell_objects_apart(monkeypatch):
     own = RANDOM.replace("\nspec:\n", "\nspec:\n  replicas: COUNT\n")
 

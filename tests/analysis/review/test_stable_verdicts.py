@@ -78,6 +78,7 @@ def of_types(*names):
     return {"affinity": {"nodeAffinity": required}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("types", "old_memory", "new_memory", "fails"),
     [

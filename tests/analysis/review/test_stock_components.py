@@ -25,6 +25,7 @@ def test_flux_works_without_its_notification_controller(tmp_path, flag, is_neede
     assert problems(tmp_path, *caller, *app("notifications")) == {(RULES[is_needed], "ops/notifications")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("prefix", "is_needed"), [("BACKEND_URL_", False), ("URL_OF_", True)])
 def test_a_router_outlives_one_of_its_backends(tmp_path, prefix, is_needed):
     router = app(
@@ -33,6 +34,7 @@ def test_a_router_outlives_one_of_its_backends(tmp_path, prefix, is_needed):
     assert problems(tmp_path, *router, *app("blog"), *app("shop", replicas=2)) == {(RULES[is_needed], "ops/blog")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("image", "is_reported"), [("ghcr.io/fluxcd/helm-controller:v1.2.0", False), ("app:1", True)])
 def test_flux_may_bind_the_accounts_of_controllers_that_are_not_installed(tmp_path, image, is_reported):
     role = resource(

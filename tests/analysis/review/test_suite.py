@@ -54,6 +54,7 @@ def commit_on(day):
         subprocess.run(["git", *words], check=True, env=os.environ | dates)
 
 
+@pytest.mark.slow
 def test_unavailable_is_the_outage_of_the_worst_loss_of_one_node():
     finding = found(TWO, ONE, "-f", "nodes.yaml", "--suite", suite(expect=[BOUND]))["expectation"]
     assert (finding["object"], finding["severity"], finding["before"]) == ("default/web", "error", "no outage")
@@ -68,11 +69,13 @@ def test_a_new_service_has_to_keep_the_bound():
     assert diff(TWO, f"{TWO}\n---{other}", "-f", "nodes.yaml", "-f", suite(expect=[BOUND])).exit_code == 1
 
 
+@pytest.mark.slow
 def test_what_fails_as_before_is_named_and_no_error():
     result = diff(ONE, ONE.replace("1Gi", "2Gi"), "-f", "nodes.yaml", "--suite", suite(expect=[BOUND]), "-o", "rows")
     assert (result.exit_code, json.loads(result.stdout)["tables"]["expected"][0]["verdict"]) == (0, "as before")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("least", "verdict"), [(4, "holds"), (5, "broken"), (9, "broken")])
 def test_a_figure_may_not_fall_below_its_bound_nor_further(least, verdict):
     (row,) = tables(TWO, LARGER, "-f", "nodes.yaml", "--suite", suite(expect=[f"headroom_n1 >= {least}"]))["expected"]
@@ -100,6 +103,7 @@ def test_an_exception_accepts_its_rule_only_and_an_unused_one_is_only_tabulated(
     assert "Unused" not in diff(TWO, ONE, *words).stdout
 
 
+@pytest.mark.slow
 def test_a_suite_in_a_folder_is_said_to_have_no_effect():
     Path("gate").mkdir()
     Path(suite(expect=[BOUND])).rename("gate/suite.yaml")
@@ -121,6 +125,7 @@ def test_a_wrong_suite_says_where(spec, message):
         diff(TWO, TWO, "-f", "nodes.yaml", "--suite", suite(**spec))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("manifests", "exceptions", "verdict"),
     [(TWO, [], "holds"), (ONE, [], "broken"), (ONE, [UNTIL_MARCH | {"lastDay": "2999-01-01"}], "accepted")],
@@ -140,12 +145,14 @@ def test_headroom_is_counted_in_pods_of_the_old_median_size():
     assert (finding["before"], finding["after"]) == ("10 (N-1: 6)", "8 (N-1: 4)")
 
 
+@pytest.mark.slow
 def test_more_requests_take_more_of_the_price_of_the_nodes():
     """Three nodes at 0.10 cost 219 a month; the mean of the shares of CPU and memory grows from 1/8 to 5/24."""
     finding = found(TWO, LARGER, "--node-shape", "count=3,cpu=4,memory=8Gi,price=0.10EUR")["cost"]
     assert (finding["before"], finding["after"], finding["severity"]) == ("27.38 EUR", "45.62 EUR", "warning")
 
 
+@pytest.mark.slow
 def test_one_more_node_costs_its_list_price_though_that_of_the_others_is_unknown():
     typed = (
         SUITE_NODES.split("\n---\n")[0]
@@ -162,6 +169,7 @@ def test_a_price_that_is_no_number_is_refused():
         diff(TWO, TWO, "--node-shape", "cpu=4,memory=8Gi,price=cheap")
 
 
+@pytest.mark.slow
 def test_a_note_on_a_file_of_both_sides_in_git_names_it_once():
     Path("web.yaml").write_text(TWO)
     suite(expect=[BOUND])
@@ -175,6 +183,7 @@ def test_a_note_on_a_file_of_both_sides_in_git_names_it_once():
     assert subjects == ["suite.yaml"]
 
 
+@pytest.mark.slow
 def test_bench_writes_what_fails_for_code_scanning():
     Path("web.yaml").write_text(ONE)
     file = suite(cases=[{"name": "all", "files": ["nodes.yaml", "web.yaml"]}], expect=[BOUND])
@@ -185,6 +194,7 @@ def test_bench_writes_what_fails_for_code_scanning():
     assert issue["description"].startswith(f"all: {BOUND} fails (default/web: 5m")
 
 
+@pytest.mark.slow
 def test_a_change_of_the_median_pod_breaks_no_bound_on_headroom():
     small = SUITE_WEB.replace("web", "small").replace('cpu: "1", memory: 1Gi', "cpu: 10m")
     old, new = (f"{LARGER}\n---{small.replace('replicas: 3', f'replicas: {count}')}" for count in (3, 1))
@@ -192,6 +202,7 @@ def test_a_change_of_the_median_pod_breaks_no_bound_on_headroom():
     assert row["verdict"] == "holds"
 
 
+@pytest.mark.slow
 def test_a_folder_may_get_its_first_manifest_and_lose_its_last():
     Path("apps").mkdir()
     Path("apps/.gitkeep").touch()

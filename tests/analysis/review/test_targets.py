@@ -51,6 +51,7 @@ def severities(result):
     return {finding.rule: finding.severity for finding in result.all_findings}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("options", "verdict"),
     [
@@ -75,6 +76,7 @@ def test_check_judges_a_single_replica(options, verdict):
     assert (result.verdict, result.fails) == (verdict, verdict.is_error)
 
 
+@pytest.mark.slow
 def test_check_needs_no_nodes():
     path = write_yaml(Path("app.yaml"), served())
     assert severities(gxsim.check(path)) == {"node-loss": "warning"}
@@ -86,6 +88,7 @@ def test_a_target_that_matches_nothing_is_located():
         gxsim.check(write("cluster", *served(), suite("unavailable(shop/wep) < 1m")))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rule", "severity"), [("*", "error"), ("data-loss", "accepted")])
 def test_lost_data_is_accepted_only_by_its_own_rule(rule, severity):
     path, accepted = write("cluster", *database()), [exception("shop/db", rule)]
@@ -95,6 +98,7 @@ def test_lost_data_is_accepted_only_by_its_own_rule(rule, severity):
     assert gxsim.bench(file, speed=False).passed == (severity == "accepted")
 
 
+@pytest.mark.slow
 def test_a_possible_client_of_an_accepted_outage_is_undecided():
     client = container() | {"env": [{"name": "WEB_URL", "value": "http://web.shop.svc"}]}
     path = write("cluster", *served(), *served("api", 3, containers=[client]))
@@ -130,6 +134,7 @@ def test_the_commands_exit_with_1_on_a_violation(limit, code):
         assert result.exit_code == code, command
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "count"),
     [
@@ -164,6 +169,7 @@ def test_the_old_suite_comes_from_git(words):
     assert CliRunner().invoke(app, command, catch_exceptions=False).exit_code == 1
 
 
+@pytest.mark.slow
 def test_a_new_target_that_excuses_the_change_is_reported():
     result = gxsim.diff(write("old", *served(toleration_s=30)), write("new", *served(), suite(TEN_MINUTES)))
     assert severities(result) == {"suite": "warning", "toleration": "warning", "node-loss": "info"}

@@ -50,6 +50,7 @@ def run(*words):
     return CliRunner().invoke(app, words, catch_exceptions=False)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -68,6 +69,7 @@ def test_a_changed_release_is_unknown(old, new, allowed):
     assert [(finding.object, finding.line) for finding in result.all_findings] == [("shop/queue", 1)] * (not allowed)
 
 
+@pytest.mark.slow
 def test_an_unchanged_release_is_only_a_caveat():
     result = review([release(), WEB], [release(), deployment("shop/web", 4)])
     assert (result.verdict, result.fails, len(result.unrendered)) == (Verdict.OK, False, 1)
@@ -75,6 +77,7 @@ def test_an_unchanged_release_is_only_a_caveat():
         assert "1 unchanged release" in run("diff", "old.yaml", new).stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [DIFF, ["check", "-f", "new.yaml"]], ids=["diff", "check"])
 def test_every_format_fails_with_exit_code_2(command):
     review([release()], [release("2.0.0")])
@@ -97,18 +100,21 @@ def test_every_format_fails_with_exit_code_2(command):
     assert (result.exit_code, result.stdout.split()[0]) == (0, "UNKNOWN")
 
 
+@pytest.mark.slow
 def test_an_error_elsewhere_keeps_exit_code_1():
     review([release(), WEB], [release("2.0.0"), deployment("shop/web", 1)])
     result = run(*DIFF)
     assert (result.exit_code, result.stdout.split()[0], "shop/queue" in result.stdout) == (1, "UNSAFE", True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("namespace", "code"), [("jobs", 2), ("shop", 0)])
 def test_a_release_belongs_to_the_namespace_of_its_pods(namespace, code):
     review([release(targetNamespace="jobs"), WEB], [release("2.0.0", targetNamespace="jobs"), WEB])
     assert [run(*words, "-n", namespace).exit_code for words in (DIFF, ["check", "-f", "new.yaml"])] == [code, code]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("image", "releases", "fails"),
     [("web:1", 1, False), ("web:1", 2, True), ("ghcr.io/fluxcd/helm-controller:v1.2.0", 1, True)],
@@ -125,6 +131,7 @@ def test_check_passes_only_if_it_saw_as_many_workloads_as_it_missed(kubectl, ima
     assert (result.fails, len(result.unrendered)) == (fails, releases)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("others", "releases", "fails"),
     [([WEB], 1, False), ([WEB], 2, True), (snapshot(node("a"), *running(WEB, "aaa")), 2, False)],
@@ -134,11 +141,13 @@ def test_plain_manifests_and_snapshots_count_as_seen(others, releases, fails):
     assert gxsim.check([write_yaml("others.yaml", others), write_yaml("apps.yaml", [*missing, CHARTS])]).fails == fails
 
 
+@pytest.mark.slow
 def test_a_long_reason_is_shortened_to_its_cause():
     review([release(), WEB], [release("2.0.0-" + "x" * 60), WEB])
     assert "not rendered (not in the chart cache)" in run(*DIFF).output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "releases", "is_reported"),
     [("ceph-block", [], True), ("ceph-block", [release()], False), ("local-pth", [release()], True)],
@@ -151,6 +160,7 @@ def test_a_release_may_create_a_storage_class_unless_its_name_is_a_likely_typo(n
     assert (f"no StorageClass {name}" in {finding.after for finding in result.all_findings}) == is_reported
 
 
+@pytest.mark.slow
 def test_a_release_may_create_the_service_of_a_route():
     route = resource(
         "HTTPRoute",
@@ -178,6 +188,7 @@ def review_application(old_template, new_template, new_source=None):
     return gxsim.diff("old/argo", "new/argo")
 
 
+@pytest.mark.slow
 def test_the_objects_of_a_release_that_no_longer_renders_are_not_called_removed(helm):
     template = dump_yaml([WEB, service("shop/web")])
     remote = {"repoURL": "https://charts.example.com", "chart": "web", "targetRevision": "2.0.0"}
@@ -192,6 +203,7 @@ def changes(result):
     return {(change.key[2], str(change.action)) for change in result.object_changes if change.key[1] == "shop"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", ["app", "clusters"], ids=["kustomization", "flux"])
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
@@ -217,6 +229,7 @@ def test_only_what_a_gap_may_hide_is_left_out_of_the_other_side(kubectl, folder,
     assert (changes(result), len(result.changed_unrendered) > 0) == (expected, True)
 
 
+@pytest.mark.slow
 def test_a_generated_config_map_stays_beside_a_gap(kubectl):
     container = {"name": "web", "image": "web", "envFrom": [{"configMapRef": {"name": "settings"}}]}
     for side, more in (("old", [REMOTE]), ("new", [])):
@@ -229,6 +242,7 @@ def test_a_generated_config_map_stays_beside_a_gap(kubectl):
     assert sorted(action for _, action in changes(result)) == ["add", "remove", "update"]
 
 
+@pytest.mark.slow
 def test_the_repair_of_a_broken_release_passes(helm):
     result = review_application("{{ broken", dump_yaml([WEB]))
     assert (result.fails, sum(result.moves.columns["pods"])) == (False, 3)

@@ -47,6 +47,7 @@ def signs(tmp_path):
     return find
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("restarts", "age_s", "last_s", "reason", "expected"),
     [
@@ -69,6 +70,7 @@ def test_memory_of_the_fullest_pod(signs, used, expected):
     assert signs(*web(), of_pod("web-5d9c-0", ("10m", "10Mi")), of_pod("web-5d9c-1", ("10m", used))) == expected
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("minimum", "maximum", "limited", "expected"),
     [
@@ -84,5 +86,6 @@ def test_hpa_at_maximum(signs, minimum, maximum, limited, expected):
     assert signs(*web(4), hpa("shop/web", minimum, maximum) | status) == expected
 
 
+@pytest.mark.slow
 def test_manifests_show_no_signs(signs):
     assert signs(manifests=[deployment("shop/web", 4, cpu="100m"), hpa("shop/web", 2, 4)]) == []

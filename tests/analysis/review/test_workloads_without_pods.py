@@ -41,6 +41,7 @@ def rules(answer):
     return {row["rule"]: row["severity"] for row in answer.findings.rows()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("named", "classes", "expected"),
     [
@@ -55,6 +56,7 @@ def test_a_class_exists_unless_a_snapshot_lists_the_classes(review, named, class
     assert rules(review(old, [*old, budget(0)])).keys() == expected
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
@@ -74,6 +76,7 @@ def test_pods_that_run_on_neither_side_are_judged_as_written(review, old, new, e
     assert not any(fact.startswith("Rollout") for fact in render(answer).facts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("new", [db(tag=2), db(cpu="1000m"), db().replace("{name: db}", "{name: db, labels: {a: b}}")])
 def test_a_harmless_edit_of_pending_pods_has_no_effect(review, new):
     labelled = SERVICE.replace("{name: db}", "{name: db, labels: {a: b}}")

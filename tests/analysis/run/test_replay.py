@@ -32,6 +32,7 @@ def write_scenario(folder, **spec):
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("objects", "extra_minutes"),
     [
@@ -51,6 +52,7 @@ def test_square_wave_gives_the_node_hours_of_arithmetic(tmp_path, objects, extra
     assert result.verdict is Verdict.OK
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("budget", "peak_hours"), [({"nodes": "0"}, 14), ({"nodes": "0", "schedule": "0 9 * * *", "duration": "9h"}, 8)]
 )
@@ -59,6 +61,7 @@ def test_node_budgets_keep_nodes(tmp_path, budget, peak_hours):
     assert result.totals["node_hours"] == pytest.approx(48 + 2 * peak_hours, abs=0.2)
 
 
+@pytest.mark.slow
 def test_pool_limit_is_named(tmp_path):
     result = replay(write_input(tmp_path, karpenter_cluster(limits={"cpu": "8"}), square_wave(low=2.4, high=9)))
     (limit,) = result.tables["limits"].rows()
@@ -67,6 +70,7 @@ def test_pool_limit_is_named(tmp_path):
     assert result.verdict is Verdict.DEGRADED
 
 
+@pytest.mark.slow
 def test_max_replicas_is_named_although_the_peak_is_over(tmp_path):
     result = replay(write_input(tmp_path, karpenter_cluster(max_replicas=3), square_wave(high=15)))
     assert result.totals["overload_minutes"] == 120
@@ -100,6 +104,7 @@ def test_karpenter_replaces_a_node_with_a_cheaper_one(tmp_path):
     assert result.totals["pending_minutes"] == 0
 
 
+@pytest.mark.slow
 def test_gap_holds_the_load_and_is_reported(tmp_path):
     usage = {time_s: cores for time_s, cores in square_wave().items() if not 10.5 < time_s / 3600 < 11.5}
     result = replay(write_input(tmp_path, node_group_cluster(), usage))
@@ -109,6 +114,7 @@ def test_gap_holds_the_load_and_is_reported(tmp_path):
     assert result.verdict is Verdict.UNKNOWN
 
 
+@pytest.mark.slow
 def test_series_that_starts_at_zero_can_overload(tmp_path):
     result = replay(write_input(tmp_path, karpenter_cluster(max_replicas=2), square_wave(low=0, high=9)))
     assert result.totals["overload_minutes"] == 120
@@ -127,6 +133,7 @@ def test_scenario_adds_faults_and_expectations(tmp_path):
     assert [verdict.holds for verdict in result.verdicts] == [False, True]
 
 
+@pytest.mark.slow
 def test_fault_hits_nodes_that_were_launched_during_the_replay(tmp_path):
     selector = {"nodeSelectors": {"karpenter.sh/nodepool": "general"}}
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": selector, "at": "11h", "duration": "3m"}
@@ -149,17 +156,20 @@ def stopped_nodes(folder, fault, model=None):
     return [event.targets for event in run.timeline.fault_events if event.begins]
 
 
+@pytest.mark.slow
 def test_failure_domain_covers_nodes_that_were_launched_during_the_replay(tmp_path):
     fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"failureDomains": ["hall"]}, "at": "11h"}
     (nodes,) = stopped_nodes(tmp_path, fault, {"failureDomains": [{"name": "hall", "nodeSelector": ZONE_A}]})
     assert nodes == ("n1", "n2", "general-new-1", "general-new-2")
 
 
+@pytest.mark.slow
 def test_random_zone_outage_covers_nodes_that_were_launched_during_the_replay(tmp_path):
     fault = {"kind": "ZoneChaos", "action": "zone-outage", "at": "10h10m", "mtbf": "30m"}
     assert {len(nodes) for nodes in stopped_nodes(tmp_path, fault)} == {2, 4}
 
 
+@pytest.mark.slow
 def test_each_node_fails_at_random_for_as_long_as_it_exists(tmp_path):
     fault = {"kind": "NodeChaos", "action": "kubelet-stop", "selector": {"nodeSelectors": ZONE_A}, "mtbf": "30m"}
     assert set(stopped_nodes(tmp_path, fault)) == {("n1",), ("n2",), ("general-new-1",), ("general-new-2",)}
@@ -192,6 +202,7 @@ def test_command_applies_changes_first(tmp_path):
     assert json.loads(result.stdout)["tables"]["summary"][0]["min_nodes"] == 4
 
 
+@pytest.mark.slow
 def test_run_of_a_replay_scenario_has_its_totals(tmp_path):
     scenario = write_scenario(tmp_path, replay=True, expect=["node_hours < 53"])
     result = gxsim.run([*write_input(tmp_path, node_group_cluster(), square_wave()), scenario], advise=False)

@@ -64,6 +64,7 @@ def test_a_lost_quorum_and_the_order_of_recovery_have_their_ranges(tmp_path: Pat
         assert any(row["low"] < row["high"] for row in ranges if row["measure"] == measure)
 
 
+@pytest.mark.slow
 def test_the_sections_of_a_run_say_that_they_are_of_the_first(tmp_path: Path) -> None:
     objects = [small_runs.node("a"), *small_runs.app("web", 1)]
     result = run(small_runs.write(tmp_path, objects, [small_runs.stop("1m", "2m", nodes=["a"])], "5m"), runs=2)
@@ -83,6 +84,7 @@ def test_pods_that_their_job_ends_at_its_deadline_are_not_lost(tmp_path: Path) -
     assert len(result.tables["pods"]) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("has_budget", "container", "advice"),
     [(True, {}, {"probe"}), (False, {"readinessProbe": PROBE}, {"PDB"}), (False, {}, {"PDB", "probe"})],

@@ -33,6 +33,7 @@ def test_a_rule_that_forces_a_placement_has_its_price_beside_it(nodes: list[str]
     assert "failover" in _enforcing_rule("Deployment", nodes)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("text", "holds", "is_known"),
     [("< 1h", False, False), ("== 0s", False, True), ("< 1m", False, True), (">= 5m", True, True)],
@@ -48,6 +49,7 @@ def test_a_service_that_never_serves_is_not_hidden_by_another(
 FULL = workload("Deployment", "web", pod_spec(cpu="3"), replicas=3)  # one on each node, and no capacity for a fourth
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("web", "faults", "pending", "stuck", "without_s"),
     [
@@ -69,6 +71,7 @@ def test_expectations_count_pods_that_are_desired_and_missing(
     assert measured(result, "without", "default/web") == pytest.approx(without_s, abs=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("measure", ["unavailable", "no_endpoint", "without"])
 def test_an_outage_that_outlasts_the_run_is_below_no_bound(tmp_path: Path, measure: str) -> None:
     result = run_of(tmp_path, *served("cart", "b"), faults=(fault("node-stop", "b"),))

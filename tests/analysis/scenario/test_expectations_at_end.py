@@ -34,6 +34,7 @@ def observed(files: list[Path], *measures: str, faults: tuple[Object, ...] = ())
     return [verdict.observed for verdict in result.verdicts]
 
 
+@pytest.mark.slow
 def test_pods_at_the_end_are_summed_over_workloads_and_counted_by_cause(tmp_path: Path) -> None:
     measures = "ready(shop/*)", "not_ready(shop/*)", "not_ready_for(no node fits)", "not_ready_for(volume)"
     assert observed(shop(tmp_path), *measures, faults=(stop("a", duration="2h"),)) == [2, 2, 2, 0]
@@ -50,6 +51,7 @@ def test_restarts_are_those_of_the_pod_with_the_most(tmp_path: Path) -> None:
     assert observed(shop(tmp_path), *measures, faults=(CRASH | {"at": "5m"},)) == [3, 0]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("more", "faults", "down", "why"),
     [

@@ -75,6 +75,7 @@ def fits(path: Path, counting: str, situation: str) -> Object:
     return next(row for row in rows if (row["counting"], row["situation"]) == (counting, situation))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("text", ["commit(kv) < 5ms", "commit(kv) != 1s", "full(*) == 0s", "requests(disk) < 1%"])
 def test_an_expectation_about_what_is_unknown_does_not_hold(tmp_path: Path, text: str) -> None:
     answer = render(simulate(scenario(cluster(tmp_path, *nodes(), *app("kv", replicas=3)), text, GROUP))).document()
@@ -106,6 +107,7 @@ def test_free_disk_of_an_unknown_size_is_unknown(tmp_path: Path) -> None:
     assert headroom(cluster(tmp_path, *nodes(), *app("web"))).nodes.columns["disk_bytes"] == [None] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("disk", "copies"), [("", None), ("2Gi", 5)])
 def test_copies_that_take_disk_are_counted_by_it_only_where_its_size_is_known(
     tmp_path: Path, disk: str, copies: int | None
@@ -114,6 +116,7 @@ def test_copies_that_take_disk_are_counted_by_it_only_where_its_size_is_known(
     assert fits(cluster(tmp_path, *nodes(disk), *web), "volumes", "now")["fits"] == copies
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("hook", "matched", "is_refused"),
     [

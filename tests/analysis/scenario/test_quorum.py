@@ -6,6 +6,7 @@ import gxsim
 from tests.support import builders
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("image", ["zookeeper:3.9", "quay.io/coreos/etcd:v3.5.0"])
 @pytest.mark.parametrize(("placement", "fatal"), [("aab", ["a"]), ("abc", [])])
 def test_quorum_and_lose_name_the_same_nodes(tmp_path, image, placement, fatal):

@@ -44,6 +44,7 @@ def test_without_routes_users_call_exposed_services_else_those_that_nothing_call
     assert steps(tmp_path, service("web", "db"), *others) == [["admin"], ["web", "db"]]
 
 
+@pytest.mark.slow
 def test_cycles_are_cut_and_shared_services_keep_one_order(tmp_path: Path) -> None:
     inner = service("cart", "db", "web"), service("stock", "db", "mail"), service("db"), service("mail", "cart")
     entries = service("web", "cart", "stock", type="NodePort"), service("api", "mail", "stock", type="NodePort")
@@ -174,6 +175,7 @@ def test_the_printed_model_is_the_one_that_is_played(tmp_path: Path) -> None:
     assert other.scenario.horizon_s == one.scenario.horizon_s
 
 
+@pytest.mark.slow
 def test_assumed_service_times_give_no_latency_but_with_v_and_a_warning(tmp_path: Path) -> None:
     command = ["paths", "-f", str(written(tmp_path, service("web"))), "--rate", "5"]
     brief, full = (CliRunner().invoke(app, command + more, env={"COLUMNS": "200"}).stdout for more in ([], ["-v"]))

@@ -31,16 +31,19 @@ def offered(path):
     return removed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "fields"), PROTECTED.values(), ids=PROTECTED)
 def test_a_node_with_a_sign_of_a_control_plane_stays(tmp_path, name, fields):
     assert name not in offered(write_cluster(tmp_path, name, fields))
 
 
+@pytest.mark.slow
 def test_a_cordoned_worker_can_go_once_the_control_plane_is_located(tmp_path):
     control_plane = b.node("head", control_plane=True, taints=[TAINT])
     assert offered(write_cluster(tmp_path, "old", {"unschedulable": True}, control_plane)) == {"old"}
 
 
+@pytest.mark.slow
 def test_a_managed_cluster_has_no_control_plane_node(tmp_path):
     path = write_cluster(tmp_path, "search-master", {"unschedulable": True}, version="v1.33.0-eks-1")
     assert offered(path) == {"search-master"}

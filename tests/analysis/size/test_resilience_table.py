@@ -50,6 +50,7 @@ def test_a_level_that_nothing_reaches_says_why(web):
     assert "zone" in answer.resilience.columns["why_not"][3]
 
 
+@pytest.mark.slow
 def test_a_level_counts_the_pods_that_its_plan_does_not_save():
     objects = [*(builders.node(name, cpu="4", memory="8Gi") for name in "abc"), builders.pod("shop/bare", "a", cpu="1")]
     objects.append(builders.deployment("shop/web", 2, containers=[builders.container(cpu="1")]))
@@ -77,6 +78,7 @@ def test_the_table_and_its_picture_come_only_when_asked_for(web, tmp_path):
     assert "2,190: 3 nodes cpu=4" in (tmp_path / "prices.svg").read_text()
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("workloads", "options", "limit"),
     [

@@ -49,6 +49,7 @@ def test_memory_stays_above_the_peak(tmp_path):
     assert list(result.requests.columns["has_history"]) == [True]
 
 
+@pytest.mark.slow
 def test_memory_of_an_oom_killed_workload_stays(tmp_path):
     objects = with_memory()
     exit_state = {"terminated": {"reason": "OOMKilled", "finishedAt": "2026-01-01T00:00:00Z"}}

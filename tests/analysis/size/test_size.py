@@ -131,6 +131,7 @@ def test_where_the_scheduler_needs_more_than_a_packing_both_are_said(tmp_path):
     assert sorted(answer.table("packing").node.value_counts()) == [1, 4]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("options", "nodes"),
     [
@@ -338,6 +339,7 @@ def test_shapes_come_from_a_file_too(tmp_path):
     assert (added(answer), answer.cost_of("scheduler")) == ({("S", ""): 2}, 1.0)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "words", "code", "said"),
     [
@@ -386,6 +388,7 @@ def with_one_disk(folder, replicas, cpu):
     return write_apps(folder, claim, db)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("present", ["", f"--node-shape {FOUR},count=2", f"--node-shape {FOUR},count=6"])
 def test_pods_that_cannot_attach_their_disk_come_first_and_fail_the_plan(tmp_path, asked, present):
     code, text = asked(with_one_disk(tmp_path, 1, 3), f"--shape {FOUR} --scale db=4 {present} -q")
@@ -396,6 +399,7 @@ def test_pods_that_share_a_disk_on_one_node_pass(tmp_path):
     assert gxsim.size(with_one_disk(tmp_path, 3, 1), FOUR).passed
 
 
+@pytest.mark.slow
 def test_a_lowered_quota_keeps_only_the_nodes_of_its_pods_where_no_removal_is_played(tmp_path, monkeypatch):
     monkeypatch.setattr(node_removal_search, "DRAIN_WORK", 0)
     running = gxsim.cluster(write_apps(tmp_path, constrained_deployment("a", 3, 1)), node_shapes=f"{FOUR},count=4")
@@ -405,6 +409,7 @@ def test_a_lowered_quota_keeps_only_the_nodes_of_its_pods_where_no_removal_is_pl
         assert (len(answer.rows_of("remove")), "exceeded quota" in answer.refusal) == (removed, pods == "2")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("words", "is_named"),
     [
@@ -444,6 +449,7 @@ def test_the_place_of_a_daemon_set_in_the_manifests_does_not_matter(tmp_path):
     assert last.state.pod_names == first.state.pod_names
 
 
+@pytest.mark.slow
 def test_a_spread_that_counts_a_lost_zone_is_named_with_what_to_change(tmp_path):
     file = write_apps(tmp_path, constrained_deployment("web", 3, 1, "spread"))
     answer = gxsim.size(file, f"{FOUR},max=1", survive="zone")
@@ -458,6 +464,7 @@ def test_whatif_in_python_names_the_workloads_that_do_not_grow(tmp_path):
     assert "growth on StatefulSet default/db" in [note.subject for note in answer.notes]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("order", [*itertools.permutations(range(3))])
 def test_a_pod_may_stand_before_the_pod_that_it_has_to_be_near(tmp_path, order):
     chain = [
@@ -501,6 +508,7 @@ def with_disk_in_zone_b(folder, zone_label, selected):
 FORMER_ZONE, FORMER_REGION = (f"failure-domain.beta.kubernetes.io/{name}" for name in ("zone", "region"))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("zone_label", "selected"),
     [
@@ -522,12 +530,14 @@ def test_new_nodes_reach_the_disks_of_their_zone(tmp_path, zone_label, selected,
     assert (answer.passed, added(answer)) == (True, {(shape, "b"): 1})
 
 
+@pytest.mark.slow
 def test_a_zone_by_its_former_label_is_lost_as_any_other(tmp_path):
     files = (with_disk_in_zone_b(tmp_path, label, [label]) for label in (ZONE, FORMER_ZONE))
     current, former = (added(gxsim.size(file, FOUR, survive="zone", scale="web=6")) for file in files)
     assert (current, sum(current.values())) == (former, 2)
 
 
+@pytest.mark.slow
 def test_pods_spread_over_new_nodes_by_the_former_zone_label(tmp_path):
     file = with_disk_in_zone_b(tmp_path, FORMER_ZONE, [FORMER_REGION])
     apart = json.dumps(constrained_deployment("apart", 2, 1, "zones apart")).replace(ZONE, FORMER_ZONE)
@@ -536,6 +546,7 @@ def test_pods_spread_over_new_nodes_by_the_former_zone_label(tmp_path):
     assert added(answer) == {("cpu=4", "a"): 1, ("cpu=4", "b"): 1}
 
 
+@pytest.mark.slow
 def test_pods_of_a_growth_wait_for_new_nodes_and_preempt_none(tmp_path, asked):
     web, logs = constrained_deployment("web", 9, 1), constrained_deployment("logs", 1, "200m") | {"kind": "DaemonSet"}
     del logs["spec"]["replicas"]
@@ -546,12 +557,14 @@ def test_pods_of_a_growth_wait_for_new_nodes_and_preempt_none(tmp_path, asked):
     assert (code, text.startswith("FULL Add 1 node ")) == (0, True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [(), f"{FOUR},count=2"])
 def test_size_says_how_many_replicas_a_growth_makes(tmp_path, nodes):
     file = write_apps(tmp_path, *(constrained_deployment(f"w{number}", 1, 1) for number in range(7)))
     assert gxsim.size(file, FOUR, node_shapes=nodes, growth="1%").grown == (7, 8)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("unavailable", "removed"), [(0, 0), (1, 2)])
 def test_a_pdb_that_allows_no_eviction_keeps_its_nodes(tmp_path, unavailable, removed):
     web = constrained_deployment("web", 4, 1)
@@ -579,6 +592,7 @@ def with_disks(name, replicas):
 TWO_IN_EACH_ZONE = [f"{FOUR},count=2,zone={zone},name={zone}" for zone in "abc"]
 
 
+@pytest.mark.slow
 def test_disks_that_the_start_makes_keep_their_zones_in_the_best_packing(tmp_path):
     answer = gxsim.size(write_apps(tmp_path, with_disks("db", 3)), node_shapes=TWO_IN_EACH_ZONE)
     assert (answer.is_enough, len(answer.mixes), answer.is_proven) == (True, 0, True)

@@ -48,6 +48,7 @@ def doubts(result):
     return [check.doubt for check in result.verification.doubtful]
 
 
+@pytest.mark.slow
 def test_a_node_stays_if_a_failure_would_overload_the_others(tmp_path):
     nodes = NODES[:3]
     case = load_cluster(tmp_path, *web(1500, on=nodes, request="500m", limit=None), nodes=nodes)
@@ -111,6 +112,7 @@ def test_a_zone_target_keeps_a_second_zone(tmp_path):
     assert (removed(result), result.last_zone, result.verdict) == (["b2", "a2"], "", Verdict.OK)
 
 
+@pytest.mark.slow
 def test_a_zone_target_is_unknown_without_zones():
     objects = [*snapshot(*(node(name, cpu="4") for name in NODES[:3])), *web(100, on=NODES[:2])]
     result = gxsim.size(objects, suite=suite("unavailable(shop/web, zone) < 10m"))

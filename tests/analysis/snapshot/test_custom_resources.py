@@ -130,6 +130,7 @@ QUEUE = [
 ]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "match",
     [

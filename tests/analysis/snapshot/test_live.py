@@ -71,6 +71,7 @@ def test_a_live_cluster_gives_the_answer_of_its_snapshot_and_leaves_no_file(serv
     assert set(table(live, "placement")["node"]) == set(NODES)
 
 
+@pytest.mark.slow
 def test_files_and_changes_apply_on_top_and_the_cluster_is_listed_once(serve):
     server = serve(EMPTY_CLUSTER)
     Path("web.json").write_text(json.dumps(WEB))

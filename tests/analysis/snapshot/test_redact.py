@@ -106,6 +106,7 @@ def test_revisions_that_differ_only_in_a_credential_stay_distinct() -> None:
     assert (redact(objects).objects, redact(objects).count) == (objects, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "with_last_applied"), [("Deployment", True), ("StatefulSet", False)])
 @pytest.mark.parametrize(
     ("change", "rolls_out"), [({}, False), ({"secret": "rotated"}, True), ({"database": "cache"}, True)]
@@ -122,6 +123,7 @@ def test_diff_sees_real_changes_and_no_drift(
     assert (review.drift.different, bool(review.replaced)) == ((), rolls_out)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("database", "rolls_out"), [("db", False), ("cache", True)])
 def test_whatif_rolls_out_only_real_changes(tmp_path: Path, database: str, rolls_out: bool) -> None:
     manifest = b.write_yaml(tmp_path / "web.yaml", [web(database=database), storage_class()])

@@ -96,6 +96,7 @@ def test_saved_accounts_tell_tokens_and_missing_accounts(serve: Serve, tmp_path:
     assert cluster.whole_lists == {("ServiceAccount", account["metadata"]["namespace"])}
 
 
+@pytest.mark.slow
 def test_the_command_writes_a_file_and_says_what_to_ask(serve: Serve) -> None:
     serve()
     ours, terminal = pty.openpty()
@@ -199,6 +200,7 @@ def test_one_namespace_comes_with_what_is_in_none(serve: Serve, refusals: dict[s
     assert origin.namespace == "fabric"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("few_kinds")
 @pytest.mark.parametrize(
     ("context", "namespace", "problem"),

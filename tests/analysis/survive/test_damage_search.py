@@ -78,6 +78,7 @@ def test_reusing_runs_does_not_change_the_score(tmp_path, seed):
     assert list(result.score.services.rows()) == list(compute_score(result.start).services.rows())
 
 
+@pytest.mark.slow
 def test_failure_that_is_neither_proven_nor_simulated_is_not_safe(tmp_path, monkeypatch):
     objects = [*workload("web", "ab", cpu="3"), *workload("db", "cd", cpu="3")]
     path = write_snapshot(tmp_path, objects, "abcd")
@@ -87,6 +88,7 @@ def test_failure_that_is_neither_proven_nor_simulated_is_not_safe(tmp_path, monk
     assert (result.verdict, result.inconclusive_nodes, result.is_safe) == (Verdict.UNKNOWN, 4, False)
 
 
+@pytest.mark.slow
 def test_preemption_is_simulated_beyond_the_budget_while_the_verdict_is_open(tmp_path, monkeypatch):
     high = {"priority": 9, "priorityClassName": "high"}
     large_nodes = [builders.node(name, cpu="8", ready=True) for name in "ab"]
@@ -100,6 +102,7 @@ def test_preemption_is_simulated_beyond_the_budget_while_the_verdict_is_open(tmp
     }
 
 
+@pytest.mark.slow
 def test_printed_rows_are_simulated_first_and_permanent_outages_lead(tmp_path, monkeypatch):
     store = [*builders.running(builders.stateful_set("store"), on="c"), builders.service("default/store")]
     path = write_snapshot(tmp_path, [*workload("one", "a"), *workload("two", "a"), *store], "abc")
@@ -113,6 +116,7 @@ def test_printed_rows_are_simulated_first_and_permanent_outages_lead(tmp_path, m
     assert (forced.asked, forced.score.is_too_large) == ({ONE_NODE: 3, TWO_NODES: 3}, False)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("on", "runs_before", "verdict"), [("a", 0, Verdict.AT_RISK), ("abc", 3, Verdict.OK)])
 def test_verdict_is_reported_once_as_soon_as_it_is_certain(tmp_path, monkeypatch, on, runs_before, verdict):
     monkeypatch.setattr(f"{SURVIVE}.NOTICEABLE_WORK", 1)

@@ -68,6 +68,7 @@ def test_a_small_cluster_has_the_score_that_is_worked_out_by_hand(tmp_path: Path
     assert format_score(score.percent) == "77.7%"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("target", "failure"), [("a", "node a"), ("deploy/core", "all pods of default/core")])
 def test_lose_names_the_same_services(tmp_path: Path, target: str, failure: str) -> None:
     path = written(tmp_path, SHOP, nodes="ab")
@@ -243,6 +244,7 @@ def test_bench_and_diff_judge_a_minimum(tmp_path: Path) -> None:
     assert (result.exit_code, json.loads(result.stdout)["tables"]["expected"]["columns"]["verdict"]) == (1, verdicts)
 
 
+@pytest.mark.slow
 def test_a_replica_can_be_tried_beside_a_deployment_that_names_its_node(tmp_path: Path) -> None:
     pinned = pinned_app("pinned")[0]
     pinned["spec"]["template"]["spec"]["nodeName"] = "b"

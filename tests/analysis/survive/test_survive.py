@@ -122,6 +122,7 @@ def test_ctrl_c_is_left_to_the_parent_of_spawned_workers(monkeypatch) -> None:
     assert found.matrix.columns == survive(asked, sizes=(1,), jobs=1).matrix.columns
 
 
+@pytest.mark.slow
 def test_nodes_that_come_back_leave_nothing_lacking() -> None:
     pod = template("web", 1000, 64, pod_anti_affinity=apart("web"))
     asked = case(Cluster(nodes=(node("a"), node("b")), workloads=(deployment("web", 2, pod),)))
@@ -153,6 +154,7 @@ def test_a_budget_that_lets_nobody_go_blocks_a_drain() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_nodes_without_obstacles_are_drained_first() -> None:
     pod = template("web", 1000, 64, pod_anti_affinity=apart("web"))
     cluster = Cluster(nodes=(node("a"), node("b"), node("c", 500)), workloads=(deployment("web", 2, pod),))
@@ -251,6 +253,7 @@ def test_progress_is_told_after_each_loss_whoever_plays_it() -> None:
     assert told == [(1, 2), (2, 2)] * 2
 
 
+@pytest.mark.slow
 def test_what_is_missing_after_a_loss_has_its_cause() -> None:
     pod = template("web", 3000, 64)
     asked = case(Cluster(nodes=(node("a"), node("b")), workloads=(deployment("web", 2, pod),)))
@@ -315,6 +318,7 @@ def test_a_drain_is_given_as_commands() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_an_argument_may_be_written_as_on_the_command_line() -> None:
     hour = survive(case(two_on_each()), sizes=(1,), duration_s="10m", horizon_s="1h", score=False)
     assert list(hour.matrix.rows()) == list(

@@ -49,12 +49,14 @@ def test_unsafe_nodes_are_ranked_by_the_services_they_take_down(tmp_path: Path) 
     assert result.resilient_percent == 0
 
 
+@pytest.mark.slow
 def test_an_outage_that_ends_gives_exit_code_1(tmp_path: Path) -> None:
     result = survive(written(tmp_path, pinned_app("mailer")), "-o", "rows")
     worst = rows(result, "survival")[0]
     assert (result.exit_code, worst["services_lost"], worst["failing_services"]) == (1, 0, ["default/mailer"])
 
 
+@pytest.mark.slow
 def test_pairs_are_named_with_what_they_add_and_do_not_change_the_exit_code(tmp_path: Path) -> None:
     result = survive("-o", "rows", written(tmp_path, pinned_app("web", replicas=2)))
     assert (result.exit_code, [row["lost"] for row in rows(result, "survival") if row["unsafe"]]) == (0, ["a, b"])
@@ -77,6 +79,7 @@ def test_the_only_node_is_unsafe(tmp_path: Path) -> None:
     assert (result.exit_code, json.loads(result.stdout)["verdict"]) == (1, "at-risk")
 
 
+@pytest.mark.slow
 def test_the_answer_for_single_nodes_comes_before_pairs_are_played(tmp_path: Path) -> None:
     seen: list[Any] = []
     gxsim.survive(
@@ -143,6 +146,7 @@ def test_the_age_of_a_snapshot_counts_from_when_it_was_taken() -> None:
     assert answer.clusters.columns["age_s"] == [3600]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "kind"), [((), "zone"), (("--region", ZONE), "region"), (("--region", "rack"), "region")]
 )
@@ -153,6 +157,7 @@ def test_zones_are_lost_by_default_and_do_not_change_the_exit_code(tmp_path: Pat
     assert [row["lost"] for row in rows(result, "survival") if row["loss"] == kind] == ["x (2)", "y (1)"]
 
 
+@pytest.mark.slow
 def test_a_zone_with_all_replicas_is_unsafe(tmp_path: Path) -> None:
     nodes = [node(name, **{ZONE: zone}) for name, zone in zip("abc", "xxy", strict=True)]
     path = written(tmp_path, [*nodes, *pinned_app("db", on="a")], nodes="")
@@ -173,6 +178,7 @@ def test_workloads_without_a_service_stop_as_in_lose(tmp_path: Path) -> None:
     assert not answer.is_safe
 
 
+@pytest.mark.slow
 def test_losses_that_are_not_played_are_counted(tmp_path: Path) -> None:
     result = gxsim.survive(written(tmp_path, pinned_app("web", replicas=3)), most=2, score=False)
     assert (result.asked, result.possible) == ({"1 node": 2, "2 nodes": 2}, {"1 node": 3, "2 nodes": 3})
@@ -308,6 +314,7 @@ def test_clusters_rank_by_all_that_fails_after_the_worst_loss(tmp_path: Path) ->
     assert columns["cluster"] == [bad, tiny, leftover]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("change", "code"), [("--scale=deploy/web=1", 1), ("--add-node=like=a", 0)])
 def test_change_flags_apply_before_the_failures(tmp_path: Path, change: str, code: int) -> None:
     result = survive(written(tmp_path, pinned_app("web", replicas=2)), change, "-o", "rows")

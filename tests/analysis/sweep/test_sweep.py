@@ -128,6 +128,7 @@ def test_runs_double_only_where_the_precision_is_missed():
     assert answer.influences()[0]["effect"] == pytest.approx(one["mean"] - two["mean"])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("runs", [10, 11, 80])
 def test_about_95_of_100_differences_of_points_with_unequal_runs_hold_the_truth(runs):
     common, own = np.random.default_rng(1).normal(size=(2, 400, runs))
@@ -135,6 +136,7 @@ def test_about_95_of_100_differences_of_points_with_unequal_runs_hold_the_truth(
     assert 370 <= sum(low <= 1 <= high for _, low, high in (paired_difference(*pair) for pair in pairs)) <= 394
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("measure", "rank"), [(CART, None), ("downtime(*)", 2)])
 def test_a_point_whose_pods_never_start_is_not_the_best(measure, rank):
     answer = gxsim.sweep(study({"field": f"{REQUESTS}.cpu", "values": [64, "500m"]}, measures=[measure]))
@@ -142,6 +144,7 @@ def test_a_point_whose_pods_never_start_is_not_the_best(measure, rank):
     assert {"point": 1, "note": "pods of shop/cart are Pending at the start"} in answer.point_notes.rows()
 
 
+@pytest.mark.slow
 def test_an_outage_that_the_horizon_cuts_short_is_marked():
     answer = gxsim.sweep(study({"field": "scenario:horizon", "values": ["3m", "15m"]}))
     assert ["still down" in row["remark"] for row in answer.of_measure()] == [False, True, False]
@@ -175,6 +178,7 @@ def test_the_p99_of_a_short_fault_counts():
     assert calm_s < 0.3 < delayed_s
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("count", [2, 3, 7, 25])
 def test_morris_sees_the_effect_of_any_one_listed_value(count):
     names = [f"node-{number}" for number in range(count)]
@@ -184,6 +188,7 @@ def test_morris_sees_the_effect_of_any_one_listed_value(count):
         assert node.effect > grace.effect == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("design", ["grid", "morris", "sobol"])
 def test_an_axis_that_leaves_no_finite_value_is_not_without_effect(design):
     design = build_plan([study(REPLICAS, GRACE, design=design)]).design
@@ -207,6 +212,7 @@ def test_equal_values_reach_no_precision_while_chance_places_the_pods():
     assert [row["runs"] for row in answer.of_measure()] == [10, 11]
 
 
+@pytest.mark.slow
 def test_a_failing_point_stops_nothing_and_its_command_fails_alike():
     answer = gxsim.sweep(study({**REPLICAS, "values": [-1, 2]}), seed=4)
     (failed,) = answer.failed_runs.rows()
@@ -287,6 +293,7 @@ def test_the_manual_shows_the_example_study():
     assert len(build_plan([DOCS / "example-study" / "study.yaml"]).design.points) == 12
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("axis", "values"),
     [
@@ -308,6 +315,7 @@ def test_a_range_is_written_as_its_field_reads_it(axis, values):
     assert build_plan([study(axis)]).dimensions[0].values == values
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("axis", "spec", "message"),
     [
@@ -328,6 +336,7 @@ def test_a_wrong_study_is_refused_at_its_line(axis, spec, message):
         gxsim.sweep(study(GRACE, axis, **spec))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", [{"design": "sobol", "samples": 1024}, {"design": "grid"}])
 def test_shares_of_the_variance_are_those_of_a_sum(spec):
     """Of 3 a + b with equal ranges, a explains 9 tenths."""
@@ -358,6 +367,7 @@ def test_pairs_show_a_difference_that_is_smaller_than_chance():
     assert (total["low"], total["high"], total["variance_ratio"]) == pytest.approx((1, 1, 0), abs=0.01)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_process")
 def test_a_service_that_is_taken_away_is_no_gain():
     file = scenario("fewer.yaml", manifests=["renamed.yaml"])
@@ -377,6 +387,7 @@ def edited(old, new):
     return scenario("new.yaml", manifests=["edited.yaml"])
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_process")
 @pytest.mark.parametrize("edit", [("selector: {app: cart}", "selector: {app: crat}"), ("cpu: 500m", "cpu: 500")])
 def test_what_never_works_is_in_no_figure_better(edit):
@@ -391,12 +402,14 @@ def test_an_object_that_is_refused_on_one_side_ends_the_comparison():
         gxsim.paired("scenario.yaml", edited("selector: {app: cart}", "selector: {app: -}"), runs=2)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_process")
 def test_a_shorter_horizon_is_no_gain():
     answer = gxsim.paired("scenario.yaml", scenario("short.yaml", horizon="3m"), runs=2)
     assert set(answer.differences.columns["verdict"]) == {"same"}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_process")
 def test_pairs_say_when_a_change_moves_other_pods_under_the_fault():
     answer = gxsim.paired(
@@ -409,6 +422,7 @@ def test_pairs_say_when_a_change_moves_other_pods_under_the_fault():
     assert answer.other_places == ("a pod of shop/postgres runs on a node that fails",)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_process")
 def test_pairs_say_when_the_pods_of_a_stateful_set_swap_nodes(tmp_path_factory):
     loss, files = LOSS | {"selector": {"nodes": ["n0"]}}, []
@@ -424,6 +438,7 @@ def test_pairs_say_when_the_pods_of_a_stateful_set_swap_nodes(tmp_path_factory):
     assert "a pod of default/db with ordinal 1 runs on a node that fails" in gxsim.paired(*files, runs=2).other_places
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("one_process")
 def test_pairs_refuse_an_expectation_that_names_nothing():
     file = scenario(expect=["unavailable(shop/crat) < 1m"])
@@ -457,6 +472,7 @@ def test_the_yearly_downtime_of_a_point_is_that_of_availability_and_needs_no_sce
         assert means(answer, index)[1:] == pytest.approx([60 * minutes[subject], 365 * 86_400])
 
 
+@pytest.mark.slow
 def test_a_study_of_single_runs_over_failure_rates_names_the_measure_that_they_decide():
     answer = render(gxsim.sweep(study(MTBF, set={"model:failureRates": [RATE]})))
     assert "yearly_downtime(product)" in answer.caveats[0]
@@ -503,6 +519,7 @@ def test_a_mistyped_subject_that_the_product_is_to_do_without_is_listed():
     assert [note.category for note in notes if "Service shop/cart" in note.reason] == ["without effect"]
 
 
+@pytest.mark.slow
 def test_a_pair_of_runs_names_both_sides_that_are_down_at_the_end():
     file = scenario(horizon="3m")
     assert gxsim.paired(file, file, runs=2).differences.columns["remark"][0].startswith("old and new: ")

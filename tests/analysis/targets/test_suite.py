@@ -33,6 +33,7 @@ def test_a_suite_is_found_inside_a_kustomization(tmp_path, kubectl):
     assert [target.limit_s for target in resolve_suite(gxsim.load(tmp_path)).targets] == [120]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("target", "problem"),
     [

@@ -16,6 +16,7 @@ from tests.support.random_clusters import random_cluster
 SEEDS = [*range(5), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(5, 24))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_drain_and_whatif_find_the_same_outages(tmp_path, seed):
     cluster = random_cluster(seed)
@@ -46,6 +47,7 @@ def test_drain_and_whatif_find_the_same_outages(tmp_path, seed):
     assert max(removal.verdict, Verdict.AT_RISK) == max(expected, Verdict.AT_RISK)
 
 
+@pytest.mark.slow
 def test_nodes_that_size_removes_pass_drain_and_whatif(tmp_path):
     removals = 0
     for seed in range(8):
@@ -80,6 +82,7 @@ def edit_randomly(manifest, rng):
     return edited
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_diff_and_whatif_have_the_same_findings(tmp_path, seed):
     cluster, rng = random_cluster(seed), random.Random(seed)

@@ -92,6 +92,7 @@ def test_more_replicas_come_beside_those_that_are_there(file: Path) -> None:
     assert column(answer, "Pods") == [3, 5]
 
 
+@pytest.mark.slow
 def test_fewer_replicas_all_leave_the_node_that_had_most(file: Path) -> None:
     """Neighbours are counted once for all pods to delete (getPodsToDelete in pkg/controller/replicaset)."""
     nodes = []
@@ -101,6 +102,7 @@ def test_fewer_replicas_all_leave_the_node_that_had_most(file: Path) -> None:
     assert nodes == [["a", "a", "b", "b", "b"], ["a", "a"]]
 
 
+@pytest.mark.slow
 def test_changes_are_made_one_after_the_other(file: Path) -> None:
     answer = whatif([file], scale=["deploy/web=7"], add_node=["like=a"], remove_node=["b"])
     assert column(answer, "Nodes") == [2, 2, 3, 2]
@@ -108,6 +110,7 @@ def test_changes_are_made_one_after_the_other(file: Path) -> None:
     assert "b" not in lies(answer.after).values()
 
 
+@pytest.mark.slow
 def test_a_pod_whose_volume_lies_on_the_removed_node_is_pending(file: Path) -> None:
     home = lies(place([file]))["default/db-0"]
     answer = whatif([file], remove_node=[home])
@@ -144,11 +147,13 @@ def test_a_file_on_top_replaces_what_has_the_same_name(file: Path, tmp_path: Pat
     assert "default/job" in lies(answer.after)
 
 
+@pytest.mark.slow
 def test_what_is_no_object_is_left_aside(file: Path) -> None:
     file.write_text(f"{MANIFESTS}---\n{{metadata: 100}}\n---\nsome text\n")
     assert len(whatif(file, scale="web=3").after.pods()) == len(whatif(file, scale="web=2").after.pods()) + 1
 
 
+@pytest.mark.slow
 def test_variables_and_strictness_hold_for_applied_files_too(file: Path, tmp_path: Path) -> None:
     pod = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: main, image: '${IMAGE}'}]}}"
     (tmp_path / "more.yaml").write_text(pod)
@@ -209,6 +214,7 @@ def test_an_unknown_change_is_an_error_that_names_the_nearest_one(file: Path, na
         whatif([file], **{name: ["a"]})
 
 
+@pytest.mark.slow
 def test_one_change_may_be_given_without_a_list(file: Path) -> None:
     answer = whatif(file, "cpu=8,memory=8Gi", set="deploy/web:spec.replicas=3", remove_node="b")
     assert answer.names == ("before", "set deploy/web:spec.replicas=3", "remove node b")

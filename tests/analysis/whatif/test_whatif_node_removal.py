@@ -50,6 +50,7 @@ def removable(files):
     return [row["shape"] for row in gxsim.size(files).rows_of(REMOVED)]
 
 
+@pytest.mark.slow
 def test_a_displaced_pod_preempts_one_of_lower_priority(write):
     urgent = served("urgent", "a", "3", priorityClassName="high", priority=100)
     files = write(*NODES[:2], builders.priority_class("high", 100), *urgent, *served("batch", "b", "3"))
@@ -62,6 +63,7 @@ def test_a_displaced_pod_preempts_one_of_lower_priority(write):
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "changes",
     [{"remove_node": "a"}, {"remove_node": ["a", "c"]}, {"scale": "shop/db=0", "add_node": "like=c"}],
@@ -108,6 +110,7 @@ def test_removing_control_plane_nodes(write, ready, changes, verdict):
     assert (NoteCode.CONTROL_PLANE_CONTINUES in codes) == (verdict is not Verdict.PERMANENT_OUTAGE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("image", "hosts", "loses_data"), [("postgres:16", "a", True), ("postgres:16", "ab", False), ("web:1", "a", False)]
 )
@@ -131,6 +134,7 @@ def test_data_in_a_host_path(write, image, verdict):
     assert removable(files) == ["b"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("hosts", "loses_data"), [("a", True), ("abc", False)])
 def test_a_ceph_monitor_loses_data_only_without_peers(write, hosts, loses_data):
     volumes = [{"name": "data", "hostPath": {"path": "/var/lib/rook/mon"}}]
@@ -143,6 +147,7 @@ def test_a_ceph_monitor_loses_data_only_without_peers(write, hosts, loses_data):
     assert result.difference.drain_obstacles.columns["cause"].count("hostPath") == 1
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("used", "count"), [("3500m", 0), ("500m", 1)])
 def test_size_respects_measured_cpu(write, tmp_path, used, count):
     rows = "".join(f"shop web-5d9c-{index} {used} 10Mi\n" for index in range(3))
@@ -156,6 +161,7 @@ def test_size_keeps_a_node_whose_drain_is_blocked(write):
     assert removable(files) == ["b"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("used", "count"), [("5000Mi", 0), ("1000Mi", 1)])
 def test_size_and_whatif_respect_measured_memory(write, tmp_path, used, count):
     rows = "".join(f"shop web-5d9c-{index} 10m {used}\n" for index in range(3))
@@ -165,6 +171,7 @@ def test_size_and_whatif_respect_measured_memory(write, tmp_path, used, count):
     assert any(gxsim.whatif(files).emptying.columns["can"]) == bool(count)
 
 
+@pytest.mark.slow
 def test_findings_and_drain_plans_are_computed_only_when_read(write, monkeypatch):
     files = write(*NODES, *served("web", "ab"))
     monkeypatch.delattr(whatif_module, "diff_revisions")
@@ -173,6 +180,7 @@ def test_findings_and_drain_plans_are_computed_only_when_read(write, monkeypatch
     assert len(gxsim.cluster(files).remove("a").case.cluster.nodes) == 2
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("command", "verdict", "exit_code"),
     [

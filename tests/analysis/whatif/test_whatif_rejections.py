@@ -15,6 +15,7 @@ def with_volume(volume: dict) -> dict:
     return web
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("mode", ["Immediate", "WaitForFirstConsumer"])
 @pytest.mark.parametrize(
     ("provisioner", "spec", "node_name"),
@@ -91,6 +92,7 @@ def test_the_kubelet_rejects_a_pod_that_names_its_node_and_does_not_fit(tmp_path
     assert any(f"rejects new pods ({reason})" in note.reason for note in placed.beginning.notes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("provisioner", "mode", "spec", "why"),
     [
@@ -107,6 +109,7 @@ def test_a_claim_whose_class_does_not_suit_its_pod_gets_no_volume(tmp_path: Path
     assert why in answer.tables["unready_rollouts"].columns["why"][0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("field", "value", "why"),
     [

@@ -120,6 +120,7 @@ def test_manifests_against_a_snapshot_leave_running_pods_where_they_are(snapshot
     assert [(row["workload"], row["old"], row["pods"]) for row in rows] == [("shop/web", "", 1)]
 
 
+@pytest.mark.slow
 def test_a_side_without_nodes_takes_those_of_the_other(tmp_path: Path) -> None:
     nodes = "---".join(NODE.format(name=name, cpu=8) for name in ("n1", "n2"))
     for name, text in (("old.yaml", WEB.format(replicas=2)), ("new.yaml", nodes + "---" + WEB.format(replicas=2))):
@@ -142,6 +143,7 @@ def test_a_drain_leaves_static_pods_and_needs_no_force_for_pods_with_a_controlle
     assert "--force" not in commands[0]["command"]
 
 
+@pytest.mark.slow
 def test_the_drain_of_a_node_that_does_not_answer_names_the_pods_it_waits_for(snapshot: Path) -> None:
     text = snapshot.read_text()
     snapshot.write_text(text.replace('status: "True"', 'status: "Unknown"', 1))
@@ -209,6 +211,7 @@ spec: {ttlSecondsAfterFinished: 0, template: {spec: {restartPolicy: Never, conta
 # ---- one start for all ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_all_commands_agree_where_a_pod_is(tmp_path: Path) -> None:
     nodes = "---".join(NODE.format(name=f"n{number}", cpu=8) for number in range(5))  # all equally good: ties decide
     path = tmp_path / "cluster.yaml"
@@ -224,6 +227,7 @@ def test_all_commands_agree_where_a_pod_is(tmp_path: Path) -> None:
         assert explain(place([path]), pod).runs_on == node
 
 
+@pytest.mark.slow
 def test_the_nodes_of_a_difference_may_be_given_by_their_shape(tmp_path: Path) -> None:
     for side, replicas in (("old", 1), ("new", 3)):
         (tmp_path / f"{side}.yaml").write_text(WEB.format(replicas=replicas))

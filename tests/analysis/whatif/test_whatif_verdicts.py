@@ -15,6 +15,7 @@ BOTH = pytest.mark.parametrize(
 )
 
 
+@pytest.mark.slow
 def test_pods_that_stay_pending_do_not_fail_the_change(tmp_path: Path) -> None:
     file = saved(tmp_path, "a.json", node("a"), requesting("1"), requesting("5", "big", replicas=2))
     found = gxsim.whatif(file, scale="web=2").difference
@@ -23,12 +24,14 @@ def test_pods_that_stay_pending_do_not_fail_the_change(tmp_path: Path) -> None:
     assert not len(gxsim.whatif(file, add_node="cpu=16,memory=8Gi").difference.still_waiting)
 
 
+@pytest.mark.slow
 def test_new_pods_that_run_out_of_memory_say_so(tmp_path: Path) -> None:
     file = saved(tmp_path, "a.json", *cluster(), *METRICS)
     [row] = gxsim.whatif(file, scale="web=5").difference.unready_rollouts.rows()
     assert row["why"].startswith("OOMKilled")
 
 
+@pytest.mark.slow
 @BOTH
 def test_a_limit_range_that_refuses_replacements_is_warned_of(tmp_path: Path, objects: list[dict]) -> None:
     file, limits = saved(tmp_path, "a.json", *objects), saved(tmp_path, "limits.json", limit_range(min="2"))
@@ -40,6 +43,7 @@ def test_a_limit_range_that_refuses_replacements_is_warned_of(tmp_path: Path, ob
     assert [(row["refused"], row["can"]) for row in answer.emptying.rows()] == [(1, False)] * 2
 
 
+@pytest.mark.slow_variations
 @BOTH
 @pytest.mark.parametrize(("most", "refused"), [("2", 0), ("500m", 1)])
 def test_replacements_get_the_defaults_of_a_limit_range(
@@ -87,6 +91,7 @@ def test_a_refused_update_names_its_field(tmp_path: Path, old: dict, new: dict, 
     assert list(found.refused_updates.columns["why"]) == [why]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("exists", [claim("20Gi"), live(claim("20Gi")) | {"status": {"phase": "Bound"}}])
 @pytest.mark.parametrize(
     ("size", "reasons"),

@@ -97,6 +97,7 @@ def test_labels_that_cannot_be_read_enforce_most() -> None:
     )
 
 
+@pytest.mark.slow
 def test_an_anonymised_pod_fails_the_same_checks() -> None:
     pods = [case["pod"] for case in RECORDING["cases"]]
     for standard in (
@@ -208,6 +209,7 @@ def test_lose_is_an_outage_if_all_pods_are_rejected(tmp_path: Path) -> None:
     assert answer.is_outage
 
 
+@pytest.mark.slow
 def test_a_label_among_the_manifests_beside_a_snapshot_keeps_lost_pods_away(tmp_path: Path) -> None:
     cluster = saved(tmp_path, snapshot(namespace(), spec(PRIVILEGED)))
     old, new = (saved(tmp_path, [namespace(level)], f"{level}.yaml") for level in ("privileged", "baseline"))
@@ -218,6 +220,7 @@ def test_a_label_among_the_manifests_beside_a_snapshot_keeps_lost_pods_away(tmp_
 # ---- diff -----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
@@ -242,6 +245,7 @@ def test_diff_names_the_field_or_the_label(tmp_path: Path, old: tuple, new: tupl
     assert found == [(severity, line_with(after, text)) for severity, text in expected]
 
 
+@pytest.mark.slow
 def test_diff_names_the_level_and_not_only_the_node_failure_that_shows_it(tmp_path: Path) -> None:
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"}}
     others = [node("a"), node("b"), web(spec()), service | {"spec": {"selector": LABELS, "ports": [{"port": 80}]}}]

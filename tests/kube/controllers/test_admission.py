@@ -49,6 +49,7 @@ def test_a_limit_range_refuses_the_pods_of_a_workload(tmp_path: Path, spec: str)
     assert (refused["missing"], MESSAGES[spec] in refused["why"]) == (2, True)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("spec", "manifest"), [(ABOVE_MAXIMUM, POD), (ABOVE_MAXIMUM, DEPLOYMENT), (ABOVE_DEFAULT, DEPLOYMENT)]
 )

@@ -22,6 +22,7 @@ def declared(driver: str, **spec: Any) -> Object:
     return {"apiVersion": "storage.k8s.io/v1", "kind": "CSIDriver", "metadata": {"name": driver}, "spec": spec}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("source", "none_s"),
     [

@@ -35,12 +35,14 @@ def played(folder: Path, faults: list[Object], kind: str = "Deployment") -> Resu
     return run(folder, NODES + app("web", 3, kind=kind), faults, podTimings=SLOW)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_crash_loop_follows_replacements_until_it_ends(tmp_path: Path, kind: str) -> None:
     result = played(tmp_path, [loop(duration="40m"), KILL], kind)
     assert (ready(result, 45), ready(result, 60)) == (0, 3)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "more",
     [
@@ -53,6 +55,7 @@ def test_a_crash_loop_of_single_pods_ends_with_them(tmp_path: Path, more: Object
     assert ready(played(tmp_path, [loop(**more), KILL]), 45) == 3
 
 
+@pytest.mark.slow
 def test_a_crash_loop_ends_with_its_template(tmp_path: Path) -> None:
     assert ready(played(tmp_path, [loop(), operation("apply", "20m", file="next.yaml")]), 45) == 3
 
@@ -63,11 +66,13 @@ def test_a_crash_loop_reaches_a_workload_without_pods(tmp_path: Path) -> None:
     assert ready(played(tmp_path, faults), 45) == 0
 
 
+@pytest.mark.slow
 def test_crash_loops_that_overlap_end_with_the_last(tmp_path: Path) -> None:
     result = played(tmp_path, [loop(duration="10m"), loop(at="15m", duration="40m")])
     assert (ready(result, 45), ready(result, 65)) == (0, 3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("new_pods", ["crash", "never-ready"])
 @pytest.mark.parametrize(("kind", "old"), [("Deployment", 3), ("StatefulSet", 2), ("DaemonSet", 2)])
 def test_the_rollout_of_a_bad_release_stalls_beside_healthy_old_pods(
@@ -78,10 +83,12 @@ def test_the_rollout_of_a_bad_release_stalls_beside_healthy_old_pods(
     assert bool(result.state.pod_restarts.any()) == (new_pods == "crash")
 
 
+@pytest.mark.slow
 def test_replacements_of_the_old_revision_stay_healthy(tmp_path: Path) -> None:
     assert ready(played(tmp_path, [operation("rolling-update", "10m", newPods="crash"), KILL]), 45) == 3
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("remedy", "helps"),
     [
@@ -121,6 +128,7 @@ def test_node_name_binds_replacements_to_the_node_that_evicts_them(tmp_path: Pat
     assert (ready(result, 16), ready(result, 59)) == (int(fault["action"] == "node-drain"), 1)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
 def test_a_pod_that_tolerates_taints_for_no_time_comes_back_with_its_node(tmp_path, kind):
     tolerations = [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 0}]
@@ -129,12 +137,14 @@ def test_a_pod_that_tolerates_taints_for_no_time_comes_back_with_its_node(tmp_pa
     assert (ready(result, 10), ready(result, 12)) == (0, 1)
 
 
+@pytest.mark.slow
 def test_a_pod_that_a_taint_evicts_from_the_start_is_replaced_once_a_second(tmp_path):
     tainted = node("n1") | {"spec": {"taints": [{"key": "own", "effect": "NoExecute"}]}}
     result = run(tmp_path, [tainted, *app("web", 1, nodeName="n1")], [], "1m")
     assert len(result.state.pod_names) == pytest.approx(60, abs=2)
 
 
+@pytest.mark.slow
 def test_evictions_without_end_are_bounded(tmp_path, monkeypatch):
     monkeypatch.setattr("gxsim.simulation.engine.rejections.PODS_PER_CHECK", 20)
     monkeypatch.setattr("gxsim.simulation.engine.rejections.MAX_PODS", 50)
@@ -154,6 +164,7 @@ def test_pods_that_node_name_brings_back_after_each_preemption_are_refused(tmp_p
         run(tmp_path, [node("n1"), node("n2"), high, *app("web", 1, nodeName="n1"), *db], [stop], "15m")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["Deployment", "DaemonSet"])
 def test_the_downtime_of_a_pod_lasts_until_the_undo(tmp_path: Path, kind: str) -> None:
     objects = app("web", 3, kind=kind)

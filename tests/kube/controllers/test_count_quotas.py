@@ -42,6 +42,7 @@ def test_a_deployment_has_no_pods_without_its_replica_set(tmp_path: Path, most: 
     assert (len(list(placed.pods().rows())), placed.waiting) == (pods, 2 - pods)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("strategy", ["RollingUpdate", "Recreate"])
 @pytest.mark.parametrize(("most", "stuck"), [(1, [True]), (2, [])])
 def test_a_rollout_needs_a_second_replica_set(tmp_path: Path, strategy: str, most: int, stuck: list[bool]) -> None:

@@ -63,6 +63,7 @@ def created_while_they_end(phase: int, *, until_s: float, runs_until_s: float) -
     return [float(s) for s in state.pod_created_s[state.pod_created_s > 0]]
 
 
+@pytest.mark.slow
 def test_a_failed_daemon_pod_is_deleted_after_a_pause_that_doubles() -> None:
     created = created_while_they_end(PHASE_FAILED, until_s=70.0, runs_until_s=200.0)
     assert created == pytest.approx([0.1, 1.1, 3.1, 7.1, 15.1, 31.1, 63.1, 127.1])

@@ -43,6 +43,7 @@ def staying(folder: Path, *pods: dict, kind: str = "Deployment") -> str:
     return str(on)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("changes", "stays"),
     [
@@ -70,6 +71,7 @@ def test_the_last_replica_is_the_one_that_kubernetes_keeps(tmp_path: Path, chang
     assert staying(tmp_path, *(running(i, "abc"[i], change) for i, change in enumerate(changes))) == stays
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "stays"), [("Deployment", "a"), ("ReplicaSet", "b")])
 def test_neighbours_count_only_for_the_replica_sets_of_a_controller(tmp_path: Path, kind: str, stays: str) -> None:
     """getReplicaSetsWithSameController in pkg/controller/replicaset/replica_set.go finds none without one."""

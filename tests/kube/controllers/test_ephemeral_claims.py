@@ -102,6 +102,7 @@ def test_a_replacement_is_not_tied_to_the_zone_of_the_old_volume(tmp_path, kind)
     assert [row["successor_node"] for row in answer.pods.rows()] == ["n2"]
 
 
+@pytest.mark.slow
 def test_no_volume_pins_the_replacement_of_a_lost_pod(tmp_path):
     answer = gxsim.lose(_file(tmp_path, *_cluster(), _workload(2)), "n1")
     assert [row["successor_node"] for row in answer.pods.rows()] == ["n2"]

@@ -113,6 +113,7 @@ def test_the_walkthrough_ends_at_seven_replicas_and_goes_back_to_one(tmp_path: P
     assert 585 <= rows[-1]["time_s"] <= 600
 
 
+@pytest.mark.slow
 def test_eighty_replicas_go_by_a_tenth_a_minute_and_below_forty_by_four(tmp_path: Path) -> None:
     policies = [
         {"type": "Pods", "value": 4, "periodSeconds": 60},
@@ -314,6 +315,7 @@ def test_beside_an_unknown_metric_the_replicas_of_the_start_stay(tmp_path: Path)
     assert sizes(case(tmp_path, scaler(RATE, MEMORY), replicas=3, users={"rate": 20, "bursts": BURST})) == [6, 3]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("manifest", "options", "why"),
     [
@@ -357,6 +359,7 @@ def test_pods_that_an_autoscaler_takes_away_are_not_lost(tmp_path: Path, kind: s
     assert (len(tables["pods"]), tables["services"].columns["degraded_s"]) == (0, [0.0])
 
 
+@pytest.mark.slow
 def test_lose_says_what_autoscalers_do_after_the_loss(tmp_path: Path) -> None:
     answer = gxsim.lose(case(tmp_path, scaler(RATE), request="1", users={"rate": 20, "bursts": BURST}), "b")
     assert answer.scalings.columns["replicas"] == [4, 6, 2]

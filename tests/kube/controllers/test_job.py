@@ -85,6 +85,7 @@ def test_only_a_disruption_is_ignored_by_the_rule_for_it(tmp_path: Path, loss: O
     assert ("BackoffLimitExceeded" in ends(result)) == fails
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("rule", "end"),
     [
@@ -98,6 +99,7 @@ def test_the_exit_code_chooses_the_rule_of_the_pod_failure_policy(tmp_path: Path
     assert ends(played(tmp_path, job(backoffLimit=1, **rule), run="5s", exitCodes=[42])) == end
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("loss", "timing", "code"),
     [
@@ -128,6 +130,7 @@ def test_a_reboot_fails_a_pod_that_never_restarts(tmp_path: Path) -> None:
     assert (result.state.pod_phase[0], created_s(result)) == (PHASE_FAILED, [0, 122])
 
 
+@pytest.mark.slow
 def test_restarts_on_failure_count_against_the_backoff_limit(tmp_path: Path) -> None:
     assert ends(played(tmp_path, on_failure(backoffLimit=3), run="5s", exitCodes=[1, 1, 0]))[-1] == "Completed"
     result = played(tmp_path, on_failure(backoffLimit=2), run="5s", exitCodes=[1, 1, 0])

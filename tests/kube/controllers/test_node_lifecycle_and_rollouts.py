@@ -126,6 +126,7 @@ def test_an_undo_goes_back_to_the_revision_that_an_earlier_undo_took_up(tmp_path
     assert state.pod_owner[state.pod_active].tolist() == [state.pod_owner[0]]
 
 
+@pytest.mark.slow
 def test_the_steps_of_a_rollout_wait_for_the_writes_of_a_slow_etcd(tmp_path: Path) -> None:
     web = voters(kind="Deployment")
     restart = operation("rollout-restart", f"Deployment/{web['metadata']['name']}", "200s")
@@ -171,6 +172,7 @@ def test_a_daemon_set_deletes_the_pending_pod_of_a_deleted_node(tmp_path: Path) 
     assert result.state.pod_exists.tolist() == [False]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("lost", "going"), [(("db-2",), ["db-2"]), (("db-1",), ["db-1", "db-2"]), (("db-1", "db-2"), [])]
 )

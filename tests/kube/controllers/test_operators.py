@@ -20,6 +20,7 @@ def service_row(answer, name):
 # ---- a role moves ----
 
 
+@pytest.mark.slow
 def test_a_replica_is_promoted_once_the_primary_is_not_ready(tmp_path):
     answer = gxsim.lose(load(tmp_path, *ops.cnpg()), "a", advise=False)
     row = service_row(answer, "pg/main-rw")
@@ -39,6 +40,7 @@ def test_a_failed_replica_and_a_single_instance_do_not_fail_over(tmp_path):
     assert downtimes_s(load(tmp_path, *ops.cnpg("a")), "a") == {"pg/main-rw": math.inf}
 
 
+@pytest.mark.slow
 def test_the_failover_delay_comes_from_the_custom_resource(tmp_path):
     resource = b.resource("Cluster", "pg/main", "postgresql.cnpg.io/v1", spec={"instances": 3, "failoverDelay": 120})
     default, delayed = (downtimes_s(load(tmp_path, *ops.cnpg(), *extra), "a") for extra in ([], [resource]))
@@ -108,6 +110,7 @@ def test_a_single_instance_blocks_the_drain_unless_its_operator_deletes_it(tmp_p
     assert blockers(drain(load(tmp_path, *ops.patroni("a")), "a")) == []
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("extra", "copies", "blocked"),
     [
@@ -135,6 +138,7 @@ def test_an_attached_volume_keeps_the_pdb(tmp_path):
     assert "lh/instance-manager-a" in blockers(drain(case, "a"))
 
 
+@pytest.mark.slow
 def test_one_failure_domain_is_drained_at_a_time(tmp_path):
     case = load(tmp_path, *ops.osds("aabbcc"))
     assert blockers(drain(case, "a")) == []
@@ -144,6 +148,7 @@ def test_one_failure_domain_is_drained_at_a_time(tmp_path):
 # ---- a volume depends on pods ----
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("pool", "targets", "is_down"),
     [
@@ -161,6 +166,7 @@ def test_a_pool_needs_its_minimum_of_copies(tmp_path, pool, targets, is_down):
     assert list(downtimes_s(case, targets, duration_s="10m")) == ["shop/web"] * is_down
 
 
+@pytest.mark.slow
 def test_copies_on_unknown_nodes_put_a_volume_at_risk(tmp_path):
     client = [*ops.app("shop/web", "d", "files"), *ops.csi_volume("shop/files", ops.LONGHORN, numberOfReplicas="2")]
     unknown = gxsim.lose(load(tmp_path, *ops.longhorn(), *client), ["a", "b"], advise=False)
@@ -170,6 +176,7 @@ def test_copies_on_unknown_nodes_put_a_volume_at_risk(tmp_path):
     assert downtimes_s(located, ["a", "c"]) == {}
 
 
+@pytest.mark.slow
 def test_clients_wait_for_a_new_share_manager_and_its_grace_period(tmp_path):
     volume = ops.csi_volume("shop/files", ops.LONGHORN, ["ReadWriteMany"])
     objects = [*ops.longhorn(), ops.share_manager("pv-files", "a"), *ops.app("shop/web", "bc", "files"), *volume]
@@ -182,6 +189,7 @@ def test_clients_wait_for_a_new_share_manager_and_its_grace_period(tmp_path):
 # ---- an operator replaces pods ----
 
 
+@pytest.mark.slow
 def test_a_deletion_policy_frees_the_volume_of_a_failed_node(tmp_path):
     objects = [*ops.longhorn(), *ops.app("shop/web", "a", "files"), *ops.csi_volume("shop/files", ops.LONGHORN)]
     policy = ops.longhorn_setting("node-down-pod-deletion-policy", "delete-deployment-pod")

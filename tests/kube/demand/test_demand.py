@@ -146,6 +146,7 @@ def test_an_hpa_cannot_be_derived_without_usage(tmp_path: Path) -> None:
     assert steady_state(load_cluster(tmp_path, *web(None), cpu_hpa(30)), 2)[1:] == (6, 6, ("cpu",), None)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("used", "changes", "replicas"),
     [

@@ -31,6 +31,7 @@ def demand_of_other(folder, other, load, *, has_service, front=traffic):
     return demand.cpu_milli[row]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("other", "has_service", "expected"),
     [

@@ -229,6 +229,7 @@ def test_the_nospace_alarm_of_etcd_stops_the_control_plane_and_no_program() -> N
 # ---- what the model says lies there ---------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_disk_starts_at_the_level_of_the_model_and_fills_at_its_rates() -> None:
     day = int(86_400 * GB)
     model = Model(

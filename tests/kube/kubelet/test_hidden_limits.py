@@ -39,6 +39,7 @@ def test_default_addresses_agree_with_the_pod_limits_of_eks():
         assert count == (int(machine.max_pods) - 2 if is_limited else None), name
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("nodes", "objects", "expected"),
     [
@@ -68,6 +69,7 @@ def test_addresses_of_other_families_agree_with_the_pod_limits_of_eks(name, max_
     assert VpcCni(PodTemplate(namespace=""), {}).count_addresses(node) == max_pods - 2
 
 
+@pytest.mark.slow
 def test_addresses_cap_headroom(tmp_path):
     path = b.write_list(tmp_path / "cluster.json", b.snapshot(*aws_nodes(), *cni(), *app("shop/web", ["n1"] * 5)))
     assert fits_now(path, workload="shop/web").count == 3 * 27 - 5
@@ -83,6 +85,7 @@ def with_images(tmp_path, disk, **options):
     return b.write_list(tmp_path / "cluster.json", b.snapshot(*nodes, *objects))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("disk", "fits"), [("18Gi", False), ("25Gi", True), ("10Gi", True), (None, True)])
 def test_a_pod_starts_only_if_its_image_fits(tmp_path, disk, fits):
     """A node that lists more than its disk holds, such as 12 GiB on 10, keeps its images elsewhere."""
@@ -92,6 +95,7 @@ def test_a_pod_starts_only_if_its_image_fits(tmp_path, disk, fits):
     assert ("NO_DISK_FOR_IMAGES" in outage_reasons(result, "ml/model")) != fits
 
 
+@pytest.mark.slow
 def test_image_disk_caps_headroom(tmp_path):
     assert [fits_now(with_images(tmp_path, disk), workload="ml/model").count for disk in ("18Gi", "25Gi")] == [9, 18]
     apart = {"pod_spec": {"affinity": b.anti_affinity("model")}}

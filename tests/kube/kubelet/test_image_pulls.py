@@ -53,6 +53,7 @@ def test_a_pod_stays_away_where_no_other_node_has_its_image(
     assert [row["why"] for row in answer.missing_pods.rows()] == [Like(f"image web:1 is not on b...{reason}")]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "severity", "words"),
     [
@@ -98,6 +99,7 @@ def test_a_second_replica_brings_no_image_to_its_node(tmp_path: Path, model: Obj
     assert lose(files(tmp_path, objects, **model), "a", changes="replica=web", advise=False).is_outage
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("holders", "lacking"), [("a", ["b and c"]), ("abc", [])])
 @pytest.mark.parametrize("ask", [partial(headroom, workload="web"), size, partial(explain, name="web")])
 def test_who_counts_places_names_those_without_the_image(tmp_path: Path, ask, holders: str, lacking: list) -> None:

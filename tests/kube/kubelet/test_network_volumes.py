@@ -24,6 +24,7 @@ def full_s(path: Path) -> list[float]:
     return times_s[writable == 0].tolist()
 
 
+@pytest.mark.slow
 def test_the_slot_of_a_lost_standby_fills_a_network_volume(tmp_path: Path) -> None:
     path = on_network(scenario(tmp_path, replicated(), stop("b")))
     assert full_s(path) == pytest.approx([(1 + FULL_DAYS) * DAY_S], abs=60)
@@ -34,6 +35,7 @@ def test_the_return_of_the_standby_frees_a_network_volume(tmp_path: Path) -> Non
     assert full_s(on_network(scenario(tmp_path, replicated(), *faults))) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("image", "down_days"), [("postgres:17", 0.1), ("mysql", 0.0)])
 def test_the_program_decides_what_follows_from_a_full_volume(tmp_path: Path, image: str, down_days: float) -> None:
     rows = {"name": "rows", "level": ["31Gi", "31Gi"], "perDay": ["10Gi", "10Gi"], **PG}
@@ -46,6 +48,7 @@ def test_the_forecast_says_when_a_lost_standby_fills_a_network_volume(tmp_path: 
     assert first(answer, "lost_standbys")["p50_claim_full_days"] == 11
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("node", "store", "subjects"),
     [
@@ -71,6 +74,7 @@ def test_the_chart_of_such_a_disk_says_unknown(tmp_path: Path) -> None:
     assert "with unknown disk growth" in drawn.legends[0].get_title().get_text()
 
 
+@pytest.mark.slow
 def test_a_full_volume_is_the_first_cause_of_what_ends_on_it(tmp_path: Path) -> None:
     rows = {"name": "rows", "level": ["31Gi", "31Gi"], "perDay": ["10Gi", "10Gi"], **PG}
     result = gxsim.run(on_network(scenario(tmp_path, {"growth": [rows]})))

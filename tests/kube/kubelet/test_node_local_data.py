@@ -26,6 +26,7 @@ def directories(answer: LossAnswer) -> list[str]:
     return answer.empty_dirs.columns["path"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("medium", "duration_s", "lost"),
     [("", HOUR_S, True), ("Memory", HOUR_S, True), ("", REBOOT_S, False), ("Memory", REBOOT_S, True)],
@@ -39,6 +40,7 @@ def test_a_reboot_empties_memory_and_a_new_pod_starts_without_either(
     assert answer.empty_dirs.columns["workload"] == (["shop/db"] if lost else [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "path", "replicas", "named"),
     [
@@ -68,6 +70,7 @@ def store(folder: Path, image: str, *, volumes: str = "", mounts: str = "", args
     return file
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("image", "args", "lost"),
     [
@@ -99,6 +102,7 @@ CLAIM = "{name: pgdata, persistentVolumeClaim: {claimName: pg-1}}"
 SCRATCH = "{name: scratch-data, emptyDir: {}}"  # cloudnative-pg pkg/specs/volumes.go
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("volumes", "mounts", "expected"),
     [

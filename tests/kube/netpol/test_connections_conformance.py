@@ -108,6 +108,7 @@ def houses(lines: list[str]) -> Iterator[Object]:
             yield obj("v1", "Pod", metadata, spec=spec, status={"podIP": f"10.244.{number}.{index + 1}"})
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("case", CASES)
 def test_the_connections_of_a_conformance_test_are_as_it_expects(case: str) -> None:
     for step in CASES[case].split("then\n"):

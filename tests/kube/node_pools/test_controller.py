@@ -68,6 +68,7 @@ def test_daemon_set_pods_go_first_on_a_new_node(simulate):
     assert [state.pod_names[pod][:3] for pod in state.pending_pods()] == ["api", "api"]
 
 
+@pytest.mark.slow
 def test_a_hung_node_counts_towards_the_limit(simulate):
     objects = [
         karpenter_node("a"),
@@ -87,6 +88,7 @@ def test_newer_karpenter_terminates_a_stopped_instance(simulate, version, shorte
     assert shortest_s < downtime_s(simulate(objects, fault("node-stop", "a"))) < longest_s
 
 
+@pytest.mark.slow
 def test_no_node_is_added_until_the_autoscaler_is_back(simulate):
     objects = [karpenter_node("a"), node_pool(), *karpenter(), *app("api", "a")]
     result = simulate(objects, fault("node-stop", "system", at="50s", duration="200s"), fault("node-drain", "a"))
@@ -94,6 +96,7 @@ def test_no_node_is_added_until_the_autoscaler_is_back(simulate):
     assert 250 < requested_s < 280
 
 
+@pytest.mark.slow
 def test_no_node_starts_in_a_lost_zone(simulate):
     objects = [karpenter_node("a"), karpenter_node("b", zone="b"), node_pool(), *app("web", "b")]
     outage = fault("zone-outage", "a", kind="ZoneChaos")
@@ -103,6 +106,7 @@ def test_no_node_starts_in_a_lost_zone(simulate):
     assert new_nodes(simulate([*objects, *pinned], fault("node-stop", "a")), "zone") == [("a",)]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("failure", "requested_s"),
     [
@@ -127,6 +131,7 @@ def test_gke_repairs_a_node_that_is_not_ready_for_ten_minutes(simulate):
     assert (replaced, 730 < requested_s < 760) == ("a", True)
 
 
+@pytest.mark.slow
 def test_aks_repairs_a_node_only_in_its_own_zone(simulate):
     nodes = [cloud_node(name, {"agentpool": "user"}, provider="azure", zone=name) for name in "ab"]
     objects = [*nodes, *app("api", "a"), *app("web", "b")]
@@ -134,6 +139,7 @@ def test_aks_repairs_a_node_only_in_its_own_zone(simulate):
     assert new_nodes(simulate(objects, fault("zone-outage", "a", kind="ZoneChaos"))) == []
 
 
+@pytest.mark.slow
 def test_after_ten_new_nodes_the_others_join_in_groups(simulate):
     names = [f"n{number}" for number in range(14)]
     drains = [fault("node-drain", name, at=f"{100 + 15 * number}s") for number, name in enumerate(names)]
@@ -142,6 +148,7 @@ def test_after_ten_new_nodes_the_others_join_in_groups(simulate):
     assert result.state.pending_pods() == []
 
 
+@pytest.mark.slow
 def test_cluster_autoscaler_halts_when_too_many_nodes_are_not_ready(simulate):
     names = [f"n{number}" for number in range(8)]
     nodes = [cloud_node(name, GKE, provider="gce", zone="ab"[number % 2]) for number, name in enumerate(names)]
@@ -155,6 +162,7 @@ def test_a_group_grows_at_the_next_scan(simulate):
     assert new_nodes(simulate(objects, fault("node-drain", "a", at="103s")), "requested_s", "wait_s") == [(110, 120)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("queue", "from_s", "requested_by_s"), [("events", 220, 102), ("", 220, 400)])
 def test_a_spot_instance_ends_after_its_notice_whatever_the_pdb_says(simulate, queue, from_s, requested_by_s):
     objects = [karpenter_node("a", labels=SPOT), node_pool(), *karpenter(INTERRUPTION_QUEUE=queue), *app("api", "a")]
@@ -172,6 +180,7 @@ def test_a_spot_interruption_needs_no_pool(simulate):
     assert "new_nodes" not in result.tables
 
 
+@pytest.mark.slow
 def test_nodes_join_while_other_faults_are_active(simulate):
     nodes = [karpenter_node(name, disk="50Gi") for name in "abc"]
     faults = [
@@ -184,6 +193,7 @@ def test_nodes_join_while_other_faults_are_active(simulate):
     assert result.state.pending_pods() == []
 
 
+@pytest.mark.slow
 def test_a_pod_that_a_full_pool_refused_gets_a_node_once_the_failed_node_is_removed(simulate):
     nodes = [karpenter_node(name) for name in "abcde"]
     apps = [obj for name in "abcde" for obj in app(f"app-{name}", name)]

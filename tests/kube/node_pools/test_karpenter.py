@@ -1,5 +1,7 @@
 """Karpenter's open zones, and the prices that it compares."""
 
+import pytest
+
 import gxsim
 from gxsim.kube.node_pools.disruption import pods_to_move
 from gxsim.kube.node_pools.scale_up import plan_scale_up
@@ -19,6 +21,7 @@ def test_a_later_pod_chooses_the_zone_of_a_planned_node(tmp_path):
     assert [(node.offering.zone, len(node.pods)) for node in plan.nodes] == [("b", 2)]
 
 
+@pytest.mark.slow
 def test_a_price_in_another_currency_is_not_compared(tmp_path):
     pool, actions = node_pool("general", ON_DEMAND, types=("m5.large", "m5.xlarge")), []
     for currency in ("USD", "EUR"):
@@ -34,6 +37,7 @@ def test_evicted_pods_of_an_unsimulated_owner_still_need_a_node(tmp_path):
     assert gxsim.whatif(write_list(tmp_path / "in.json", objects)).cost.columns["nodes"][-1] == 2
 
 
+@pytest.mark.slow
 def test_whatif_says_that_spot_nodes_are_priced_on_demand(tmp_path):
     objects = [karpenter_node("n1", labels=SPOT), node_pool(), *app("web", ["n1"])]
     result = gxsim.whatif(write_list(tmp_path / "in.json", objects))

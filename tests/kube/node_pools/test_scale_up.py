@@ -39,6 +39,7 @@ def test_a_node_gets_the_custom_label_that_its_pod_asks_for(plan):
     assert node.node.labels["team"] == "search"
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "pod", "cause"),
     [

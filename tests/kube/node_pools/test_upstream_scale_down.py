@@ -207,6 +207,7 @@ DELETIONS = {  # objects beside two pods on node a, minutes since they started, 
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", DELETIONS)
 def test_delete(tmp_path, name):
     """Consolidation, Delete"""
@@ -258,6 +259,7 @@ REPLACEMENTS = {  # capacity type of the node, other objects, fields of the pool
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", REPLACEMENTS)
 def test_replace(tmp_path, name):
     """Consolidation, Replace"""

@@ -88,6 +88,7 @@ ESTIMATES = {  # node CPU, memory and limit; workloads; expected nodes and pods
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", ESTIMATES)
 def test_binpacking_estimate(tmp_path, name):
     """TestBinpackingEstimate"""
@@ -290,6 +291,7 @@ PACKINGS = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", PACKINGS)
 def test_binpacking(tmp_path, name):
     """Binpacking"""

@@ -43,6 +43,7 @@ def snapshot(tmp_path, *objects):
     return builders.write_list(tmp_path / "cluster.json", builders.snapshot(*others, *running, *claims))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("requests", "match", "expected"),
     [
@@ -106,11 +107,13 @@ def test_a_pod_that_waits_for_its_volume_holds_its_device(tmp_path):
     assert framework.decide(second).fit_error.constraints == {Constraint.DEVICES}
 
 
+@pytest.mark.slow
 def test_a_claim_of_a_pod_outside_the_input_holds_its_device(tmp_path):
     foreign = devices.allocated_claim(builders.pod("other/train", "b"), "gpu-0")
     assert gxsim.headroom(snapshot(tmp_path, foreign), workload="ml/infer").by_requests.now.count == 0
 
 
+@pytest.mark.slow
 def test_headroom_reads_the_claims_of_new_manifests_and_copied_namespaces(tmp_path):
     path = snapshot(tmp_path, builders.node("c"), resource_slice("c", 6))
     workload = builders.deployment("ml/train", 1, pod_spec=claiming("pair"))

@@ -402,6 +402,7 @@ def test_a_pod_that_waits_for_volumes_keeps_its_room_against_anyone() -> None:
     assert framework.decide(rival).scheduled
 
 
+@pytest.mark.slow
 @FEW
 @given(SEEDS)
 def test_pods_that_wait_for_volumes_exclude_the_same_nodes_as_bound_pods(seed: int) -> None:

@@ -45,6 +45,7 @@ def snapshot(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.slow
 def test_such_a_pod_waits_for_its_node(snapshot: Path) -> None:
     (row,) = gxsim.lose(snapshot, "node-1", duration_s=3600.0).lost
     assert row["none_s"] == pytest.approx(3600.0, abs=10.0)

@@ -104,6 +104,7 @@ def test_the_first_refusal_is_that_of_the_first_twin_that_refuses(seed: int) -> 
 SHAPES = st.lists(st.tuples(st.integers(0, 100), st.integers(0, 10)), min_size=1, max_size=4, unique_by=lambda p: p[0])
 
 
+@pytest.mark.slow
 @given(st.integers(0, 2**45), st.integers(1, 2**45), SHAPES.map(sorted))
 def test_requested_to_capacity_ratio_is_the_broken_line(requested: int, capacity: int, shape: list) -> None:
     score = fit.requested_to_capacity_ratio(np.array([[requested]]), np.array([[float(capacity)]]), ONE, shape)

@@ -38,6 +38,7 @@ def three_nodes(*objects, scheduler=None):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_an_imitation_of_most_allocated_places_pods_as_the_built_in_strategy(seed):
     rng = np.random.default_rng(seed)
@@ -55,6 +56,7 @@ def test_an_imitation_of_most_allocated_places_pods_as_the_built_in_strategy(see
     assert imitated == built_in != default
 
 
+@pytest.mark.slow
 def test_a_filter_sees_each_pod_of_a_batch_and_outlasts_a_change():
     cluster = three_nodes(app("web", 40, "200m", "1Mi"), scheduler=HALF)
     assert cluster.nodes.pods.tolist() == [10, 10, 10]
@@ -62,6 +64,7 @@ def test_a_filter_sees_each_pod_of_a_batch_and_outlasts_a_change():
     assert "keep_half_free" in cluster.pods.to_csv()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("scheduler", "fits"), [(None, [9, 5]), (HALF, [3, 1])])
 def test_headroom_counts_only_what_the_filter_admits(scheduler, fits):
     table = three_nodes(app("web", 3), scheduler=scheduler).headroom("shop/web").table("headroom")
@@ -77,6 +80,7 @@ def test_replacement_pods_obey_the_filter(scheduler, verdict):
     assert ("permanent-outage" in cluster.survive().impacts.query("failure == 'a'").verdict.tolist()) == bool(scheduler)
 
 
+@pytest.mark.slow
 def test_a_failed_node_does_not_make_a_score_divide_by_zero():
     def relative_fullness(pod, nodes):
         shares = (nodes.requested["cpu"] + pod.requests["cpu"]) / nodes.allocatable["cpu"]
@@ -130,6 +134,7 @@ def test_a_bare_function_is_answered_with_the_class_to_use():
         three_nodes(app("web", 1), scheduler=most_allocated)
 
 
+@pytest.mark.slow
 def test_a_score_may_exceed_100_on_a_node_that_is_too_full():
     cluster = three_nodes(app("web", 1, "4", "16Gi"), scheduler=gxsim.Policy(score=most_allocated))
     assert cluster.headroom("shop/web").table("headroom").fits[0] == 2

@@ -41,6 +41,7 @@ def drained(case: Case, node: str) -> DrainPlan:
     return drain(case, [node], timeout_s=120.0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "key", "value", "expected"),
     [
@@ -86,6 +87,7 @@ def test_a_share_is_no_reason_to_come_back_on_the_same_node(tmp_path: Path) -> N
     assert volume_blocker(gxsim.place(path).state, 0) is None
 
 
+@pytest.mark.slow
 def test_a_node_that_is_gone_for_good_leaves_the_network_disks_of_its_zone(tmp_path: Path) -> None:
     gone = Fault(kind="NodeChaos", action="node-terminate", selector=FaultSelector(nodes=("a",)), at_s=60.0)
     causes = []

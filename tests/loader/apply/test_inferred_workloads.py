@@ -73,6 +73,7 @@ def test_another_image_has_all_pods_placed_anew(snapshot: Path) -> None:
     assert reason == "a manifest changes its pod template: 3 new pods"
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "field",
     [
@@ -211,6 +212,7 @@ def test_a_new_name_or_a_stated_namespace_needs_no_note(snapshot: Path, metadata
     assert not [note for note in gxsim.place([snapshot, file]).case.notes if "without a namespace" in note.subject]
 
 
+@pytest.mark.slow
 def test_claims_tell_of_the_provisioner_where_volumes_and_classes_lack(tmp_path: Path) -> None:
     provisioner = {"volume.kubernetes.io/storage-provisioner": "ebs.csi.aws.com"}
     claim = {
@@ -293,6 +295,7 @@ def test_what_webhooks_write_into_pods_starts_no_rollout(snapshot: Path, changes
     assert notes == ([Like(f"its pods' {added} are ...")] if added and not known else [])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("replicas", "pods"), [(None, 3), (1, 1), (5, 5)])
 def test_what_if_begins_where_the_manifests_lead(snapshot: Path, replicas: int | None, pods: int) -> None:
     file = snapshot.with_name("web.json")
@@ -302,6 +305,7 @@ def test_what_if_begins_where_the_manifests_lead(snapshot: Path, replicas: int |
     assert len(answer.difference.moves) == 0
 
 
+@pytest.mark.slow
 def test_new_pods_have_other_names_than_those_that_a_rollout_made(snapshot: Path) -> None:
     file = snapshot.with_name("web.json")
     file.write_text(json.dumps(web_deployment("registry.example/web:2", replicas=3)))

@@ -158,6 +158,7 @@ def test_gxsims_own_kinds_are_no_manifests(tmp_path: Path) -> None:
     assert refusal(path) == Like("/a.yaml:2: kind: ...Model...")
 
 
+@pytest.mark.slow
 def test_the_documented_cluster_has_every_documented_workload() -> None:
     cluster = load_cluster(PRODUCTION)
     pods: dict[str, int] = {}
@@ -181,6 +182,7 @@ DUMPS = {  # of other clusters, and why they are refused beside the nodes of thi
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.skipif(not THIRD_PARTY.is_dir(), reason="the third-party manifests are not beside this checkout")
 @pytest.mark.parametrize("name", sorted(p.name for p in THIRD_PARTY.glob("*/")) if THIRD_PARTY.is_dir() else [])
 def test_other_peoples_manifests_place_on_four_nodes_or_say_why_not(name: str) -> None:

@@ -82,6 +82,7 @@ def test_the_volume_of_a_claim_tells_where_its_pod_can_run(tmp_path: Path) -> No
     assert notes(placed) == []
 
 
+@pytest.mark.slow
 def test_a_loss_says_that_the_place_of_the_volume_is_assumed(tmp_path: Path) -> None:
     path = written(tmp_path, wiki())
     (node,) = nodes(place(path))
@@ -91,6 +92,7 @@ def test_a_loss_says_that_the_place_of_the_volume_is_assumed(tmp_path: Path) -> 
     assert answer.unknown_volumes == 1
 
 
+@pytest.mark.slow
 def test_a_claim_of_a_manifest_had_no_volume_that_the_snapshot_could_lack(tmp_path: Path) -> None:
     storage_class = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "x"}}
     storage_class |= {"provisioner": "x", "volumeBindingMode": "Immediate"}

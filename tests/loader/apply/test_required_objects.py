@@ -38,6 +38,7 @@ def said_first(answer):
     return [note.subject for note in answer.beginning.notes if note.first]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "why"),
     [
@@ -49,6 +50,7 @@ def test_what_an_export_of_its_kind_lacks_stops_the_rollout(tmp_path, change, wh
     assert stuck(after(tmp_path, [web(), *EXPORT], change)) == [why]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "repair"),
     [(web(ACCOUNT), named("ServiceAccount", "buyer")), (web(container=SETTINGS), named("ConfigMap", "settings"))],
@@ -57,11 +59,13 @@ def test_a_later_change_that_adds_it_lets_the_rollout_end(tmp_path, change, repa
     assert stuck(after(tmp_path, [web(), *EXPORT], change, repair)) == []
 
 
+@pytest.mark.slow
 def test_another_config_map_leaves_the_rollout_stuck(tmp_path):
     answer = after(tmp_path, [web(), *EXPORT], web(container=SETTINGS), named("ConfigMap", "other"))
     assert stuck(answer) == ['configmap "settings" not found']
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "present", "subject"),
     [

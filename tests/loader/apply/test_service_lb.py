@@ -72,6 +72,7 @@ def as_snapshot(name: str, port: int) -> str:
     return "".join(f"{yaml.safe_dump(obj)}---\n" for obj in objects)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("running", ["", as_snapshot("traefik", 443) + as_snapshot("web", 8443)], ids=["new", "live"])
 @pytest.mark.parametrize(
     ("change", "pods", "pending"),

@@ -85,6 +85,7 @@ def waiting_pod(why: str) -> list[Object]:
     ]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("why", "more", "waiting"),
     [(CPU, [], 0), (UNBOUND, [], 1), (CPU, [SLOW], 1)],

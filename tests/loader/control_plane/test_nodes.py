@@ -81,6 +81,7 @@ def assumed(answer: LossAnswer) -> str:
 KUBESPRAY = {"a": [CONTROL_PLANE], "b": [CONTROL_PLANE], "c": [], "d": []}  # with etcd on the hosts a, b and c
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("names", "down"), [("a", False), ("a b", True), ("b c", True), ("c d", False)])
 def test_etcd_runs_where_the_api_servers_look_for_it(tmp_path: Path, names: str, down: bool) -> None:
     flag = "--etcd-servers=https://10.0.0.1:2379,https://b:2379,https://10.0.0.3:2379"
@@ -89,6 +90,7 @@ def test_etcd_runs_where_the_api_servers_look_for_it(tmp_path: Path, names: str,
     assert not assumed(answer)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("names", "down"), [("a", False), ("a b", True), ("c d", False)])
 def test_with_etcd_outside_one_api_server_is_enough(tmp_path: Path, names: str, down: bool) -> None:
     flag = "--etcd-servers=https://10.9.0.1:2379,https://10.9.0.2:2379,https://10.9.0.3:2379"
@@ -98,6 +100,7 @@ def test_with_etcd_outside_one_api_server_is_enough(tmp_path: Path, names: str, 
     assert assumed(answer) == ("" if names == "c d" else outside)
 
 
+@pytest.mark.slow
 def test_members_of_etcd_outside_count_for_its_majority(tmp_path: Path) -> None:
     flag = "--etcd-servers=https://10.0.0.1:2379,https://10.0.0.3:2379,https://10.9.0.3:2379"
     servers = [pod(API_SERVER, "a", flag), pod(API_SERVER, "b", flag)]
@@ -113,6 +116,7 @@ def test_names_of_no_node_are_taken_for_the_control_plane_if_there_are_as_many(t
     assert "x-etcd0.example.com and x-etcd1.example.com" in assumed(answer)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", ["kube-apiserver", "kube-controller-manager", "kube-scheduler"])
 @pytest.mark.parametrize("roles", [[], ["node.kubernetes.io/controller"]])
 def test_static_pods_make_a_node_a_server_whatever_its_labels_say(
@@ -122,6 +126,7 @@ def test_static_pods_make_a_node_a_server_whatever_its_labels_say(
     assert not is_down(lost(tmp_path, {"a": roles, "b": []}, [pod(program, "a")], "b"))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "other",
     [
@@ -146,6 +151,7 @@ def test_etcd_without_an_api_server_is_no_control_plane(tmp_path: Path, role: st
         assert is_down(lost(tmp_path, nodes, [], names, "v1.33.1+k3s1")) == down, names
 
 
+@pytest.mark.slow
 def test_servers_of_rke2_reach_the_etcd_of_others_by_their_own_address(tmp_path: Path) -> None:
     nodes = {"s1": [CONTROL_PLANE], "s2": [CONTROL_PLANE], "e": [ETCD], "w": []}
     pods = [pod(API_SERVER, "s1", STACKED), pod(API_SERVER, "s2", STACKED), pod("etcd", "e")]
@@ -153,6 +159,7 @@ def test_servers_of_rke2_reach_the_etcd_of_others_by_their_own_address(tmp_path:
         assert is_down(lost(tmp_path, nodes, pods, names, "v1.33.1+rke2r1")) == down, names
 
 
+@pytest.mark.slow
 def test_k3s_servers_with_a_database_outside_end_with_the_last_of_them(tmp_path: Path) -> None:
     nodes = {"s1": [CONTROL_PLANE], "s2": [CONTROL_PLANE], "w": []}
     one, both = (lost(tmp_path, nodes, [], names, "v1.33.1+k3s1") for names in ("s1", "s1 s2"))
@@ -160,6 +167,7 @@ def test_k3s_servers_with_a_database_outside_end_with_the_last_of_them(tmp_path:
     assert "external datastore" in assumed(one)
 
 
+@pytest.mark.slow
 def test_api_servers_show_their_addresses(tmp_path: Path) -> None:
     """Those of k0s are no nodes unless they run workers, too."""
     nodes = {"a": [CONTROL_PLANE], "b": []}
@@ -171,6 +179,7 @@ def test_api_servers_show_their_addresses(tmp_path: Path) -> None:
     assert any("10.9.0.1" in note.reason for note in answer.beginning.notes)
 
 
+@pytest.mark.slow
 def test_labels_that_other_things_speak_against_are_listed(tmp_path: Path) -> None:
     nodes = {"a": [CONTROL_PLANE], "b": []}
     balanced = lost(tmp_path, nodes, [listening("203.0.113.7")], "a")
@@ -190,6 +199,7 @@ def test_where_nothing_shows_etcd_the_answer_says_so(tmp_path: Path) -> None:
     assert not assumed(lost(tmp_path, nodes, stacked, "a"))
 
 
+@pytest.mark.slow
 def test_which_servers_of_microk8s_vote_is_unknown_unless_there_are_three(tmp_path: Path) -> None:
     for servers, known in {1: True, 2: False, 3: True, 5: False}.items():
         answer = lost(tmp_path, {f"m{number}": [MICROK8S] for number in range(servers)} | {"w": []}, [], "m0")

@@ -313,6 +313,7 @@ OUTCOMES: dict[str, tuple[Callable[[Site], Any], dict[str, Any]]] = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("name", "version"), [(name, version) for name in OUTCOMES for version in OUTCOMES[name][1]])
 def test_a_rule_follows_the_release_of_the_nodes(tmp_path: Path, name: str, version: str) -> None:
     look, outcomes = OUTCOMES[name]
@@ -336,6 +337,7 @@ def test_a_row_that_changes_no_answer_sets_and_lists_nothing() -> None:
 # ---- beside the table -----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("version", ["v1.33.5", "v1.35.1", "v1.37.2", "v1.37.2+k3s1", EKS, GKE, AKS])
 def test_answers_list_no_rule_that_their_input_does_not_concern(tmp_path: Path, version: str) -> None:
     objects = [workload("Deployment", "web"), stateful_set(1), cron_job("*/5 * * * *")]
@@ -344,6 +346,7 @@ def test_answers_list_no_rule_that_their_input_does_not_concern(tmp_path: Path, 
     assert not [note for note in started.notes if note.about in relevant and note.category != UNKNOWN]
 
 
+@pytest.mark.slow
 def test_cron_jobs_without_a_time_zone_start_by_that_of_the_model(tmp_path: Path) -> None:
     site = Site(tmp_path, K3S, model={"controlPlane": {"timeZone": "Europe/Berlin"}})
     for spec, hour in (({}, 1), ({"timeZone": "Etc/UTC"}, 2)):
@@ -364,6 +367,7 @@ def test_thresholds_are_listed_for_runs_in_which_a_disk_fills(tmp_path: Path) ->
     assert listed(Site(tmp_path, KUBEADM).case(faults=[fill]), "kubelet.evictionHard") == [ASSUMED]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("most", "policy", "ready"), [("50%", "Parallel", 3), ("10%", "Parallel", 4), (3, "OrderedReady", 2)]
 )
@@ -395,6 +399,7 @@ def test_a_manifest_that_only_adds_dropped_resources_rolls_nothing_out(tmp_path:
     assert [note.category for note in case.notes if note.subject == "Deployment default/web"] == [NO_EFFECT]
 
 
+@pytest.mark.slow
 def test_manifests_of_a_question_lose_their_pod_level_resources_too(tmp_path: Path) -> None:
     (tmp_path / "new.json").write_text(json.dumps(TOO_LARGE))
     fits = [
@@ -436,6 +441,7 @@ def test_an_anonymised_snapshot_has_the_same_rules(tmp_path: Path, version: str)
     assert (after.model, after.cluster.nodes[0].is_spot) == (before.model, True)
 
 
+@pytest.mark.slow
 def test_changes_of_a_what_if_lose_their_pod_level_resources_too(tmp_path: Path) -> None:
     (tmp_path / "new.json").write_text(json.dumps(TOO_LARGE))
     pending = []

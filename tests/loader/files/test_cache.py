@@ -29,6 +29,7 @@ def said(case):
     return workloads, case.cluster.nodes, case.notes, case.digests, [one.source for one in case.objects]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -71,6 +72,7 @@ def beside_snapshot(folder, *texts):
     return [[snapshot, folder / f"{number}.yaml"] for number in range(len(texts))]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new"),
     [(ONE, WEB), (WEB, WEB), (UNKNOWN, UNKNOWN), (ONE.replace("  replicas: 1\n", ""),) * 2],

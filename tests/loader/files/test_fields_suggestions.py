@@ -97,6 +97,7 @@ def scenario(folder: Path, fault: str, horizon: str = "3h") -> Path:
 STOP = "{kind: NodeChaos, action: node-stop, selector: {nodes: [n1]}, "
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("times", "said"), [("trace: [[600000, 600000]]", "never"), ("schedule: 1m, duration: 1h", "never")]
 )

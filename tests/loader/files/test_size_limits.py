@@ -247,6 +247,7 @@ def test_a_century_of_horizon_is_refused_by_its_line(tmp_path: Path) -> None:
         resolve_case(tmp_path / "scenario.yaml")
 
 
+@pytest.mark.slow
 def test_a_station_that_changes_every_microsecond_is_refused() -> None:
     case = gxsim.load("gx/users-feel")
     change = StationChange(at_s=0, every_s=1e-6, source="chosen")
@@ -261,6 +262,7 @@ def test_the_pods_of_a_cron_job_count(tmp_path: Path) -> None:
         gxsim.load(tmp_path / "cluster.yaml")
 
 
+@pytest.mark.slow
 def test_the_pods_of_daemon_sets_count(tmp_path: Path) -> None:
     daemon_set = DEPLOYMENT.replace("Deployment", "DaemonSet").replace("  replicas: 2147483647\n", "")
     (tmp_path / "cluster.yaml").write_text("---".join(daemon_set.replace("web", f"w{i}") for i in range(201)))

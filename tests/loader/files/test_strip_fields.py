@@ -75,6 +75,7 @@ def test_schemas_and_packed_charts_are_not_held(tmp_path):
     assert ["data" in obj for obj in held] == [False, False, True]
 
 
+@pytest.mark.slow
 def test_a_snapshot_of_an_export_has_its_pods_whole():
     items = json.loads(gzip.decompress(SNAPSHOTS[0].read_bytes()))["items"]
     objects, _ = read_exported_objects([SNAPSHOTS[0]], anonymise=False)

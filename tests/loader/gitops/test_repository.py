@@ -175,6 +175,7 @@ def test_a_diff_renders_an_unchanged_release_once_and_ignores_random_values(helm
     assert ("replicas", "apps/b.yaml", 15) in [(row["rule"], row["file"], row["line"]) for row in rows]
 
 
+@pytest.mark.slow
 def test_the_output_of_git_is_not_decoded_with_the_locale(monkeypatch):
     write_files({"b\u00fccher/apps/web.yaml": deployment(replicas=3)})
     monkeypatch.chdir("b\u00fccher")
@@ -185,6 +186,7 @@ def test_the_output_of_git_is_not_decoded_with_the_locale(monkeypatch):
     assert "replicas" in gxsim.diff("apps", base="main").findings.columns["rule"]
 
 
+@pytest.mark.slow
 def test_redirected_markdown_is_utf_8_in_any_locale():
     write_files({"old.yaml": deployment(replicas=3), "new.yaml": deployment(replicas=1)})
     result = CliRunner(charset="cp1252").invoke(app, ["diff", "old.yaml", "new.yaml", "-o", "markdown"])

@@ -33,6 +33,7 @@ OUTSIDE = {"../outside/web.yaml": deployment()} | chart("../outside/lib")
 DEPENDENCY = "dependencies: [{name: lib, repository: 'file://../../../outside/lib'}]\n"
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "files",
     [
@@ -154,6 +155,7 @@ def test_deep_nesting_is_an_error():
         load(files, "d0")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("output", ["json", "markdown", "wide"])
 def test_a_password_in_a_url_reaches_no_report(output):
     url = "https://robot:hunter2@charts.example.com"

@@ -75,6 +75,7 @@ def test_a_stateful_set_gets_its_volumes_on_such_nodes(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.slow
 def test_new_volumes_count_against_what_a_node_can_attach(tmp_path: Path) -> None:
     """Two of five; a twin of the node attaches two more, as it has a CSINode like it."""
     path = tmp_path / "mq.yaml"
@@ -122,6 +123,7 @@ def limited(folder: Path, replicas: int = 9) -> Path:
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("more", "waiting"), [("", 2), (",volumes=3", 1), (",volumes=0", 4)])
 def test_a_shaped_node_attaches_the_least_of_the_others_or_what_it_says(
     tmp_path: Path, more: str, waiting: int
@@ -132,6 +134,7 @@ def test_a_shaped_node_attaches_the_least_of_the_others_or_what_it_says(
     assert gxsim.whatif(path, shape, scale="sts/mq=10").after.waiting == waiting + 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("more", "assumed"), [("", ["CSINode node-0"]), (",volumes=3", [])])
 def test_an_attach_limit_from_other_nodes_is_listed(tmp_path: Path, more: str, assumed: list[str]) -> None:
     notes = gxsim.whatif(limited(tmp_path), add_node=f"cpu=4,memory=16Gi{more}").beginning.notes
@@ -159,6 +162,7 @@ def test_limits_of_other_nodes_stay_unknown_beside_a_shape_that_says_its_own(tmp
     assert any("CSINode" in note.missing for note in notes)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("volumes", "more"), [(2, 1), (4, 0)])
 def test_the_smallest_node_to_buy_has_an_attach_limit(tmp_path: Path, volumes: int, more: int) -> None:
     claim = "{accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
@@ -179,6 +183,7 @@ def test_a_twin_has_a_pod_network_of_the_same_size(tmp_path: Path, network: str)
     assert (answer.before.waiting, answer.after.waiting) == (7, 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shapes", [["like=vm-1,count=2"], ["count=2, like=vm-1"], ["like=vm-1", "like=vm-1"]])
 def test_a_shape_copies_a_node_of_the_input_with_its_attach_limit(tmp_path: Path, shapes: list[str]) -> None:
     path = tmp_path / "mq.yaml"

@@ -81,6 +81,7 @@ def test_at_peak_autoscalers_share_the_room_in_turn(tmp_path: Path) -> None:
     }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("strategy", "surge"), [({}, 2), ({"rollingUpdate": {"maxSurge": 3}}, 3), ({"type": "Recreate"}, 0)]
 )
@@ -106,6 +107,7 @@ def test_whatif_leaves_the_replicas_to_the_autoscaler_unless_they_are_asked_for(
     assert pods(scale="web=2", add_node="like=a") == 4
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("replicas", "said"),
     [

@@ -154,6 +154,7 @@ def test_a_snapshot_keeps_of_annotations_what_is_read(tmp_path: Path) -> None:
     assert items[-1]["metadata"]["annotations"] == {f"{PREFIX}limit-rps": "2", f"{PREFIX}auth-snippet": ""}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("image", [NGINX, "traefik:v3", "acme.example/kong:3", "haproxytech/kubernetes-ingress:3"])
 def test_an_anonymised_snapshot_has_the_same_paths_and_no_host(tmp_path: Path, image: str) -> None:
     (route,) = annotated("web", limit_rps="2", proxy_next_upstream="error", acme="acme", proxy_read_timeout="acme")

@@ -68,6 +68,7 @@ def snapshot(tmp_path: Path, *services: dict, ports: list[dict], injected: list[
     return file
 
 
+@pytest.mark.slow
 def test_a_manifest_that_renames_the_port_takes_the_service_down(tmp_path: Path) -> None:
     live = snapshot(tmp_path, web("http"), ports=[HTTP])
     manifest = web_deployment(replicas=2)

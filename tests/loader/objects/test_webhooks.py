@@ -38,6 +38,7 @@ def refused(answer: LossAnswer) -> dict[str, float | None]:
     return {row["workload"]: row["created_s"] for row in answer.refused_by_webhooks.rows()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["Validating", "Mutating"])
 def test_a_webhook_that_matches_its_own_pods_locks_itself_out(tmp_path: Path, kind: str) -> None:
     answer = gxsim.lose(written(tmp_path, configuration(kind)), "node-1")
@@ -59,6 +60,7 @@ def test_a_second_pod_of_the_webhook_keeps_it_answering(tmp_path: Path) -> None:
     assert not refused(gxsim.lose(written(tmp_path, configuration(), shop), "node-1"))
 
 
+@pytest.mark.slow
 def test_a_run_has_the_message_of_the_api_server_and_the_cause(tmp_path: Path) -> None:
     result = gxsim.simulate(build_failure_case(gxsim.lose(written(tmp_path, configuration()), "node-1")))
     causes = {(row["workload"], row["cause"], row["why"]) for row in result.tables["unrecovered"].rows()}
@@ -78,6 +80,7 @@ def test_a_drain_warns_of_a_webhook_that_may_lock_itself_out(tmp_path: Path) -> 
     assert obstacle["why"] == Like("...including its own...")
 
 
+@pytest.mark.slow
 def test_pods_that_a_snapshot_shows_refused_are_created_once_the_webhook_answers(tmp_path: Path) -> None:
     objects = list(yaml.safe_load_all(created(NODES + deployment("gate", [0]) + deployment("cart", [1]))))
     failure = {"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": MESSAGE}
@@ -97,6 +100,7 @@ def test_the_graph_says_that_a_webhook_needs_its_service(tmp_path: Path) -> None
     assert need.target == service_vertex("shop/gate")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("given", "refuses"),
     [
@@ -122,6 +126,7 @@ def test_rules_selectors_and_policy_decide_which_pods_need_a_webhook(given: dict
     assert any(webhook.matches("shop", {"app": "cart"}, read.namespaces) for webhook in read.webhooks) == refuses
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("fields", "reason"),
     [

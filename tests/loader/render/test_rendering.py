@@ -41,18 +41,21 @@ def test_a_change_under_is_upgrade_is_seen_although_the_upgrade_needs_a_password
     assert diff_charts(tmp_path, ".Release.IsUpgrade", preamble).fails
 
 
+@pytest.mark.slow
 @needs_helm
 def test_a_new_chart_is_an_install(tmp_path):
     nodes = write_list(tmp_path / "nodes.json", [node("a"), node("b")])
     assert gxsim.diff(nodes, [nodes, write_chart(tmp_path / "new", ".Release.IsInstall", 50)]).fails
 
 
+@pytest.mark.slow
 @needs_helm
 def test_an_upgrade_that_needs_lookup_falls_back_to_an_install(tmp_path):
     [chart] = render_all([write_chart(tmp_path, "true", 1, NEEDS_LOOKUP)], is_installed=lambda _: True)
     assert (len(chart.objects), chart.is_upgrade, [note.first for note in chart.notes]) == (1, False, [True])
 
 
+@pytest.mark.slow
 @needs_helm
 def test_a_changed_chart_whose_upgrade_needs_lookup_is_not_judged(tmp_path):
     review = diff_charts(tmp_path, ".Release.IsUpgrade", NEEDS_LOOKUP)
@@ -106,6 +109,7 @@ def test_the_apis_recorded_in_a_snapshot_are_not_assumptions():
     assert capabilities.availability("cert-manager.io/v1") == (False, False)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("is_live", [False, True])
 @pytest.mark.parametrize(
     ("annotations", "is_kept"),

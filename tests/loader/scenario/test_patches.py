@@ -245,12 +245,14 @@ def test_a_copy_of_the_bundled_scenarios_builds_on_itself() -> None:
     assert len(load_case("day.yaml").cluster.nodes) == 2
 
 
+@pytest.mark.slow
 def test_the_findings_of_diff_point_at_the_patch() -> None:
     result = CliRunner().invoke(app, ["diff", "base/scenario.yaml", scenario(DB + LARGE), "--sarif", "out.sarif"])
     place = json.loads(Path("out.sarif").read_text())["runs"][0]["results"][0]["locations"][0]["physicalLocation"]
     assert (result.exit_code, place["artifactLocation"]["uri"], place["region"]["startLine"]) == (1, "patch.yaml", 10)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("git"), reason="needs git")
 def test_diff_with_git_reads_the_earlier_patch() -> None:
     scenario(of_pod(""))

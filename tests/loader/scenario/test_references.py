@@ -136,6 +136,7 @@ def usage(workload: str, namespace: str = "default") -> dict[str, str]:
     return {"namespace": namespace, "workload": workload, "cpu": "1", "memory": "1Gi", "source": "chosen"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("model", "listed"),
     [

@@ -22,6 +22,7 @@ def export(folder: Path, missing: str, *, separate: bool) -> list[Path]:
     return [b.write_list(folder / f"{index}.json", items) for index, items in enumerate(files)]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("missing", "separate"), [("x", True), ("xy", False)])
 def test_deleted_nodes_do_not_hide_node_failures(tmp_path: Path, missing: str, separate: bool) -> None:
     paths = export(tmp_path, missing, separate=separate)

@@ -230,6 +230,7 @@ def test_pools_in_files_of_their_own_are_one_cluster(tmp_path: Path) -> None:
     assert unrelated(read(written(tmp_path, **pools))) == ["second.json"]
 
 
+@pytest.mark.slow
 def test_a_user_may_try_more_memory(tmp_path: Path) -> None:
     """An edited export, the same without what a server writes, and a Node without status are manifests."""
     edited = node("a", EU, cpu="16")
@@ -492,6 +493,7 @@ def test_a_deployment_and_a_service_of_a_twin_cluster_are_refused_by_what_they_o
                     check_same_cluster(documents(paths), [])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("strip", [stripped, without_uid])
 @pytest.mark.parametrize(
     ("part", "change", "difference"),

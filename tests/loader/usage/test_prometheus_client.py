@@ -61,6 +61,7 @@ def server():
         mock.shutdown()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "error"),
     [

@@ -136,6 +136,7 @@ def test_a_period_that_one_query_cannot_have_is_read_in_windows(prometheus, snap
     assert percentile(gxsim.cluster(snapshot, prometheus=prometheus, since="41d").case) == (500, 1.5)
 
 
+@pytest.mark.slow
 def test_graph_shows_the_calls_of_each_system(prometheus, tmp_path):
     names = ["cart", "db", "mail", "queue", "search"]
     snapshot = written(tmp_path, [*cluster(), *(builders.service(f"shop/{name}") for name in names)])
@@ -151,6 +152,7 @@ def test_a_short_memory_peak_is_read_per_container(prometheus, tmp_path):
     assert case.cluster.measured.table["shop/web"].pod.cpu.pods.max() == 2
 
 
+@pytest.mark.slow
 def test_pvcs_and_node_disks_are_forecast_without_a_model(prometheus, tmp_path):
     case = gxsim.cluster(written(tmp_path, [*cluster(), *database("a")]), prometheus=prometheus).case
     reached = gxsim.forecast(case, paths=100, horizon_days=60).trends.reached
@@ -159,6 +161,7 @@ def test_pvcs_and_node_disks_are_forecast_without_a_model(prometheus, tmp_path):
     assert [f.object for f in gxsim.check(case).all_findings if f.rule == "disk-full"] == ["shop/data-db-0", "a"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("since", "gaps"), [("7d", [GapReason.SHORT_USAGE]), ("5h", [])])
 def test_five_hours_are_no_week(prometheus, snapshot, since, gaps):
     result = gxsim.headroom(gxsim.cluster(snapshot, prometheus=prometheus, since=since).case)
@@ -246,6 +249,7 @@ def test_a_server_that_does_not_answer_is_given_up(monkeypatch):
         query_usage(address)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("form", "since", "problem"),
     [

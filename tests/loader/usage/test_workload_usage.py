@@ -54,11 +54,13 @@ def test_each_form_of_a_table_says_the_same(snapshot: Path, text: str, encoding:
     assert [(one.cpu_milli, one.memory_bytes) for one in pods.values()] == [(200, 5 * GI), (100, 3 * GI)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [NODES, NODES.partition("\n")[2]])
 def test_a_node_that_is_unknown_counts_by_its_pods(snapshot: Path, nodes: str) -> None:
     assert free(snapshot, beside(snapshot, TOP), beside(snapshot, nodes, "nodes")) == [(3300, 2), (3900, 5)]
 
 
+@pytest.mark.slow
 def test_a_file_holds_before_the_metrics_of_the_snapshot(tmp_path: Path) -> None:
     snapshot = written(tmp_path, [*cluster(), *METRICS[:2]])
     assert free(snapshot, beside(snapshot, "shop web-5d9c-1 1000m 1024Mi")) == [(3800, 3), (3000, 7)]
@@ -123,6 +125,7 @@ def test_what_is_assumed_and_what_matches_nothing_is_said(snapshot: Path) -> Non
     assert not case.cluster.measured.workloads
 
 
+@pytest.mark.slow
 def test_requests_at_the_percentile_give_what_a_cluster_with_such_requests_gives(snapshot: Path) -> None:
     files = history(snapshot, [0.1] * 90 + [0.5] * 9 + [3], [GI] * 90 + [1.5 * GI] * 10)
     reply = gxsim.headroom(files, workload="web", usage=True)
@@ -131,6 +134,7 @@ def test_requests_at_the_percentile_give_what_a_cluster_with_such_requests_gives
     assert fits(reply, "p95") == {"now": 8, "n-1": 3} == {key: fits(edited, "requests")[key] for key in ("now", "n-1")}
 
 
+@pytest.mark.slow
 def test_pods_that_no_node_holds_at_the_percentile_are_pending(snapshot: Path) -> None:
     reply = gxsim.cluster(history(snapshot, [0.1] * 20, [5 * GI] * 20)).scale("shop/web", 3).headroom(usage=True)
     assert {row["situation"]: row["pending"] for row in reply.answer.fits.rows() if row["counting"] == "p95"} == {
@@ -139,6 +143,7 @@ def test_pods_that_no_node_holds_at_the_percentile_are_pending(snapshot: Path) -
     }
 
 
+@pytest.mark.slow
 def test_pods_that_are_pending_by_requests_take_their_usage_first(snapshot: Path) -> None:
     full = gxsim.cluster(history(snapshot, [0.25] * 20, [GI] * 20)).scale("shop/web", 10).headroom("web", usage=True)
     assert fits(full.answer, "requests")["now"] == 0
@@ -150,6 +155,7 @@ def test_usage_of_nodes_alone_is_said_to_stay_with_them(snapshot: Path) -> None:
     assert [note.first for note in notes if "host overhead" in note.reason] == [True]
 
 
+@pytest.mark.slow
 def test_usage_survives_changes(snapshot: Path) -> None:
     changed = gxsim.cluster(history(snapshot, [0.25] * 20, [GI] * 20)).scale("shop/web", 3).remove("b")
     assert changed.workloads["usage_cpu_milli"].tolist() == [750]
@@ -176,6 +182,7 @@ def test_a_pod_with_a_container_without_measurement_is_unknown(tmp_path: Path, r
     assert any(note.reason == Like("...no samples...shop/web-5d9c-0") for note in case.notes)
 
 
+@pytest.mark.slow
 def test_headroom_has_both_answers_and_a_single_sample_has_no_percentile(snapshot: Path) -> None:
     reply = gxsim.cluster(snapshot, beside(snapshot, TOP)).headroom("web", usage=True)
     assert fits(reply.answer, "requests") == {"now": 6, "peak": 5, "n-1": 2}

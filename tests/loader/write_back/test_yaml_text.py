@@ -51,6 +51,7 @@ def random_mapping(rng, depth):
     return {key: value() for key in rng.sample("abcd", rng.randrange(1, 4))}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("dump", [yaml.safe_dump, json.dumps, lambda value: yaml.safe_dump(value, indent=4)])
 def test_any_change_is_written_in_any_style(dump):
     rng = random.Random(1)

@@ -32,6 +32,7 @@ def for_a_while(action, **more):
     return fail("store", action=action, duration="10m", **more)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("faults", "up", "pg_up"),
     [

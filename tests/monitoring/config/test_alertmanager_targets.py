@@ -49,6 +49,7 @@ def alerts_of(folder, **changes):
     return list(gxsim.alerts(written(folder, config, **changes), matrix=False).alerts.rows())
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     "entries",
     [
@@ -63,6 +64,7 @@ def test_a_service_that_leads_to_the_pods_notifies(tmp_path, entries):
     assert row["notifications"] > 0
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("changes", "notifications", "words"),
     [
@@ -161,6 +163,7 @@ def noted(setup, category):
     return "\n".join(f"{note.subject}: {note.reason}" for note in setup.notes if note.category == category)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("receiver", "more", "receivers", "category", "words"),
     [
@@ -203,6 +206,7 @@ DROP = [{"action": "drop", "sourceLabels": ["namespace"], "regex": "monitoring"}
 DROP_PODS = [{"action": "drop", "sourceLabels": ["__meta_kubernetes_namespace"], "regex": "monitoring"}]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("entry", "prometheus", "alertmanager", "words"),
     [

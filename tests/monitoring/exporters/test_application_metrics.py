@@ -214,6 +214,7 @@ def with_flags(folder, *flags, faults=()):
     return run, endpoint_of(run, "objects", process="kube-state-metrics", image="kube-state-metrics:v2.16.0")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("flag", "kept", "left_out"),
     [

@@ -89,6 +89,7 @@ def test_every_signal_is_well_formed_and_no_counter_falls_between_its_resets(pla
                 assert not name.endswith("_total") or (slopes >= 0).all(), name
 
 
+@pytest.mark.slow
 def test_a_sum_of_many_signals_is_that_of_all():
     assert sum_signals(constant(number) for number in range(2000)).values.tolist() == [1999000.0]
 
@@ -118,6 +119,7 @@ def test_a_container_that_its_node_starves_is_not_throttled(played):
     assert rates(run, CADVISOR, "container_cpu_cfs_throttled_periods_total", [15], container="web") == [0]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("usage", [[USAGE], [USAGE | {"memoryPerDay": "5Gi"}], []])
 def test_the_working_set_is_at_the_limit_when_the_kernel_kills(played, usage):
     run = played(fault("StressChaos", "memory-stress", OF_WEB, size="1Gi", time="10m"), usage=usage)
@@ -139,6 +141,7 @@ def test_memory_of_a_node_comes_back_when_the_kernel_ends_the_stress(played):
     assert values(run, HOST, "node_memory_MemAvailable_bytes", [5, 14, 30]) == [free, free - 4 * GI, free]
 
 
+@pytest.mark.slow
 def test_a_disk_fills_at_the_rate_of_the_fault_and_the_kubelet_counts_its_eviction(played):
     run = played(fault("IOChaos", "disk-fill", ON_WORKER, percent="100%", rate="256Mi", inodes="50%"))
     assert values(run, HOST, "node_filesystem_avail_bytes", [5, 11, 19, 25]) == [80 * GI, 65 * GI, 0, 80 * GI]

@@ -52,6 +52,7 @@ def store_of(**values: str) -> SeriesStore:
     return store
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not SCRIPTS.is_dir(), reason="needs the test scripts of Prometheus")
 @pytest.mark.parametrize("name", CLASSIC)
 def test_each_classic_evaluation_of_prometheus_agrees_unless_it_selects_native_histograms(name):
@@ -61,6 +62,7 @@ def test_each_classic_evaluation_of_prometheus_agrees_unless_it_selects_native_h
     assert Counter((result.reads_histograms, result.verdict) for result in results) == expected
 
 
+@pytest.mark.slow_variations
 @pytest.mark.skipif(not SCRIPTS.is_dir(), reason="needs the test scripts of Prometheus")
 @pytest.mark.parametrize("name", NEWER.split())
 def test_each_newer_evaluation_of_prometheus_agrees_or_is_refused_by_name(name):

@@ -114,6 +114,7 @@ def test_recorded_series_and_alerts_are_written_too(scenario: Path, tmp_path: Pa
     }
 
 
+@pytest.mark.slow
 def test_what_a_metric_rests_on_is_its_help(result: Result, tmp_path: Path) -> None:
     export = gxsim.write_openmetrics(result, tmp_path / "cpu.om", match="node_cpu_seconds_total")
     assert export.path.read_text().startswith("# HELP node_cpu_seconds_total ")

@@ -53,10 +53,12 @@ def test_a_finding_keeps_its_fingerprint_when_its_line_moves():
     assert first == second
 
 
+@pytest.mark.slow
 def test_junit_fails_only_what_fails_the_change():
     assert written(ONE, "--fail-on", "never")[3].get("failures") == "0"
 
 
+@pytest.mark.slow
 def test_an_accepted_finding_is_suppressed_skipped_and_left_out():
     exception = {"object": "shop/web", "rule": "replicas", "reason": "One licence", "lastDay": "2999-01-01"}
     head = {"apiVersion": "gxsim/v1alpha1", "kind": "BenchSuite", "metadata": {"name": "shop"}}

@@ -11,6 +11,7 @@ from gxsim.report.ci.finding_files import with_repository_paths
 from tests.support.builders import deployment, node, pdb, write_list
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("command", ["check -f {}/new.json", "diff {}/old.json {}/new.json"])
 @pytest.mark.parametrize(("cwd", "folder"), [("repo/deploy", "."), (".", "repo/deploy"), ("repo", "absolute")])
 def test_paths_start_at_the_repository_root(tmp_path, monkeypatch, command, cwd, folder):

@@ -11,6 +11,7 @@ from tests.support.cases.remediation import pinned_app, written
 from tests.support.suites import suite
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("name", "replicas"), [("advise-fixes", 1), ("advise-nothing", 2)])
 def test_transcript(request, tmp_path, name, replicas):
     path = written(tmp_path, pinned_app("web", replicas=replicas), nodes="ab")
@@ -24,6 +25,7 @@ def test_transcript_of_fewer_nodes(request, tmp_path):
     assert_transcript(request, "advise-cost", screen(result))
 
 
+@pytest.mark.slow
 def test_failures_that_were_not_simulated_leave_the_verdict_unknown(tmp_path):
     answer = render(gxsim.advise(written(tmp_path, pinned_app("web", replicas=3)), most=1, tries=1))
     assert answer.verdict is Verdict.UNKNOWN

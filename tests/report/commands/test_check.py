@@ -37,6 +37,7 @@ def test_findings(check, request):
     assert_transcript(request, "check_findings_verbose", screen(checked, verbose=True))
 
 
+@pytest.mark.slow
 def test_objects_with_the_same_problem_share_a_row(check):
     objects = [
         obj for name in ("api", "web") for obj in (deployment(f"shop/{name}", 2), pdb(f"shop/{name}", minAvailable=2))
@@ -45,6 +46,7 @@ def test_objects_with_the_same_problem_share_a_row(check):
     assert (row["Level"], row["Rule"], row["Finding"].partition(":")[0]) == ("ERROR", "drain", "shop/api, shop/web")
 
 
+@pytest.mark.slow
 def test_a_noisy_rule_hides_no_other(check):
     noise = [deployment(f"shop/app{n}", 1, pod_spec={"nodeSelector": {builders.HOSTNAME: f"n{n}"}}) for n in range(20)]
     agent = deployment("ops/agent", 1, pod_spec={"hostNetwork": True})
@@ -74,6 +76,7 @@ def test_fits_the_screen(name):
     assert grid_rows(render(checked).table)[0]["Rule"] == checked.all_findings[0].rule
 
 
+@pytest.mark.slow
 def test_a_node_failure_is_named_beside_a_latent_error(check):
     guarded = [
         obj

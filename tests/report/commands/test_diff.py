@@ -35,24 +35,28 @@ def diff(tmp_path, monkeypatch):
     return compare
 
 
+@pytest.mark.slow
 def test_unsafe_change(diff, request):
     review = diff(FREE, ONE_REPLICA.replace("web:1", "web:2") + SECRET % "a")
     assert_transcript(request, "diff_unsafe", screen(review))
     assert_transcript(request, "diff_comment", re.sub(r"\d{4}-\d\d-\d\d", "DATE", diff_comment(review)) + "\n")
 
 
+@pytest.mark.slow
 def test_the_suite_in_the_comment_accepts_the_change(diff):
     suite = diff_comment(diff(FREE, ONE_REPLICA)).partition("```yaml\n")[2].partition("```")[0]
     Path("suite.yaml").write_text(suite)
     assert not gxsim.diff(["nodes.yaml", "old.yaml"], ["nodes.yaml", "new.yaml"], suite="suite.yaml").fails
 
 
+@pytest.mark.slow
 def test_a_finding_leads_before_an_unchecked_edit(diff):
     unknown = "---\n{apiVersion: example.com/v1, kind: Store, metadata: {name: a}}\n"
     answer = diff_answer(diff(FREE.replace("replicas: 2", "replicas: 3"), FREE + unknown))
     assert (answer.verdict, "3 → 2" in answer.headline) == (Verdict.UNKNOWN, True)
 
 
+@pytest.mark.slow
 def test_repeated_findings_are_merged(tmp_path):
     old, new = ([builders.deployment(f"app{number}", 2, cpu=cpu) for number in range(12)] for cpu in ("1", "2"))
     review = diff_objects(tmp_path, old, new)
@@ -64,12 +68,14 @@ def test_new_image(diff, request):
     assert_transcript(request, "diff_new_image", screen(diff(WEB, WEB.replace("web:1", "web:2"))))
 
 
+@pytest.mark.slow
 def test_each_object_has_its_action(diff):
     review = diff(WEB, WEB.replace(BUDGET, "").replace("web:1", "web:2") + SECRET % "a")
     actions = {change.key[0]: change.action for change in review.object_changes}
     assert actions == {"Deployment": Action.UPDATE, "PodDisruptionBudget": Action.REMOVE, "Secret": Action.ADD}
 
 
+@pytest.mark.slow
 def test_credentials_are_never_shown(diff):
     template = (
         WEB.replace(PROBE, "        args: [--key=VALUE]\n        env: [{name: A, value: VALUE}]\n") + SECRET % "VALUE"
@@ -79,6 +85,7 @@ def test_credentials_are_never_shown(diff):
     assert "hunter" not in screen(review, verbose=True) + comment.format_comment(diff_answer(review, is_complete=True))
 
 
+@pytest.mark.slow
 def test_errors_in_other_namespaces_are_a_caveat(diff):
     other = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: blog}}\n"
     answer = diff_answer(diff(FREE + other, ONE_REPLICA + other), "blog")
@@ -86,6 +93,7 @@ def test_errors_in_other_namespaces_are_a_caveat(diff):
     assert "shop" in answer.caveats[0]
 
 
+@pytest.mark.slow
 def test_a_long_comment_loses_its_details_before_its_findings(diff, monkeypatch):
     answer = diff_answer(diff(FREE, ONE_REPLICA), is_complete=True)
     summary = comment.format_comment(answer).partition("\n\n<details>")[0]
@@ -117,6 +125,7 @@ def diff_objects(folder, old, new):
     return gxsim.diff(builders.write_yaml(folder / "old.yaml", old), builders.write_yaml(folder / "new.yaml", new))
 
 
+@pytest.mark.slow
 def test_a_stalled_rollout_names_the_field_to_correct(tmp_path):
     nodes, selector = [builders.node(name) for name in "ab"], {"nodeSelector": {"pool": "none"}}
     review = diff_objects(
@@ -125,6 +134,7 @@ def test_a_stalled_rollout_names_the_field_to_correct(tmp_path):
     assert "nodeSelector" in next(row["fix"] for row in review.findings.rows() if row["rule"] == "not-ready")
 
 
+@pytest.mark.slow
 def test_daemons_on_added_nodes_are_not_growth(tmp_path):
     agent = constrained_deployment("agent", 1, 1) | {"kind": "DaemonSet"}
     del agent["spec"]["replicas"]
@@ -132,6 +142,7 @@ def test_daemons_on_added_nodes_are_not_growth(tmp_path):
     assert "capacity" not in diff_objects(tmp_path, old, [*old, builders.node("c")]).findings.columns["rule"]
 
 
+@pytest.mark.slow
 def test_a_lower_cost_is_stated(tmp_path):
     nodes = [builders.node(name, labels={"node.kubernetes.io/instance-type": "m6i.xlarge"}) for name in "abc"]
     web = builders.deployment("web", 1)

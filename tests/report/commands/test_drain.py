@@ -32,6 +32,7 @@ def test_safe_drain(request, tmp_path):
     assert_transcript(request, "drain-safe", screen(plan))
 
 
+@pytest.mark.slow
 def test_blocked_drain_with_an_outage(request, tmp_path):
     objects = [*workload("web", 2), builders.pdb("web", minAvailable=2), *workload("db", 1, local=True)]
     path = written(tmp_path, *workers(3), *objects)
@@ -40,6 +41,7 @@ def test_blocked_drain_with_an_outage(request, tmp_path):
     assert_transcript(request, "drain-blocked", screen(plan))
 
 
+@pytest.mark.slow
 def test_upgrade(request, tmp_path):
     path = written(tmp_path, *(node(f"s{number}", server=True) for number in "123"), *workload("web", 1))
     assert_transcript(request, "drain-all", screen(gxsim.upgrade(path)))
@@ -51,6 +53,7 @@ def test_the_verdict_follows_the_namespace(tmp_path):
     assert verdicts == [Verdict.OUTAGE, Verdict.OUTAGE, Verdict.OK]
 
 
+@pytest.mark.slow
 def test_a_selector_chooses_the_nodes(tmp_path):
     pool = [builders.node(name, labels={"pool": "web"}) for name in "ab"]
     path = written(tmp_path, *pool, *workers(1), *workload("web", 1))
@@ -60,6 +63,7 @@ def test_a_selector_chooses_the_nodes(tmp_path):
         gxsim.drain(path, selector="pool=db")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("change", "stays_down"),
     [([], False), (["--remove-node", "n2"], True), (["--remove-node", "n2", "--add-node", FOUR], False)],
@@ -70,6 +74,7 @@ def test_change_flags_apply_before_the_drain(tmp_path, change, stays_down):
     assert outage["lasts"] == stays_down
 
 
+@pytest.mark.slow
 def test_drain_headroom_and_whatif_see_the_same_changed_cluster(tmp_path):
     path = written(tmp_path, *workers(2), *workload("web", 1))
     extra = builders.write_yaml(tmp_path / "extra.yaml", [builders.deployment("api", 1)])
@@ -87,22 +92,26 @@ def test_default_output_fits_one_screen(name):
     assert_fits_screen(screen(gxsim.drain(case, busiest_node(case), advise=False)))
 
 
+@pytest.mark.slow
 def test_the_cause_is_that_of_the_longest_outage():
     plan = gxsim.upgrade(TESTS.parent / "docs/example/shop.yaml", advise=False)
     assert {row["service"]: row["needs"] for row in plan.services.rows()}["shop/web"] == "shop/Service/postgres"
 
 
+@pytest.mark.slow
 def test_the_only_control_plane_node_is_pointed_out(tmp_path):
     path = written(tmp_path, node("s1", server=True), *workers(2), *workload("web", 2))
     assert [gxsim.drain(path, name).only_control_plane_node for name in ("s1", "n1")] == ["s1", ""]
 
 
+@pytest.mark.slow
 def test_json_has_the_verdict_of_the_status_word(tmp_path):
     plan = gxsim.drain(written(tmp_path, *workers(2), *workload("web", 1)), "n1")
     for answer in (render(plan, namespace=name, with_fixes=False) for name in ("", "shop")):
         assert answer.document()["verdict"] == str(answer.verdict)
 
 
+@pytest.mark.slow
 def test_the_fix_of_an_outage_precedes_unblocking_the_drain(tmp_path):
     objects = [*workload("web", 3), builders.pdb("web", minAvailable=3), *workload("db", 1, local=True)]
     path = written(tmp_path, *workers(3), *objects)
@@ -112,6 +121,7 @@ def test_the_fix_of_an_outage_precedes_unblocking_the_drain(tmp_path):
     assert "PDB web" in unblock.text
 
 
+@pytest.mark.slow
 def test_longhorn_releases_its_pdb_in_a_real_snapshot():
     dump = SHARED / "truth/dumps/oneke-rke2/dump.tar.gz"
     if not dump.exists():

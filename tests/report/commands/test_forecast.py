@@ -79,11 +79,13 @@ def test_without_a_disk_size_the_verdict_is_unknown(tmp_path: Path) -> None:
     assert (answer.verdict, "ephemeral-storage" in answer.fixes[-1].text) == (Verdict.UNKNOWN, True)
 
 
+@pytest.mark.slow
 def test_replica_growth(request, tmp_path: Path) -> None:
     case = gxsim.load(write_apps(tmp_path, constrained_deployment("web", 4, 1)), f"{FOUR},count=3")
     assert_transcript(request, "forecast-growth", screen(gxsim.forecast(case, growth="10%/month")))
 
 
+@pytest.mark.slow
 def test_the_suggested_growth_is_a_whole_percentage():
     forecast = gxsim.forecast(TESTS.parent / "docs/example/shop.yaml", growth="10%/month")
     assert render(forecast).next_command[:3] == ("size", "--growth", "186%")

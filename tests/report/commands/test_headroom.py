@@ -21,6 +21,7 @@ def cluster(folder, replicas, *objects, nodes=3):
     return gxsim.load(write_apps(folder, constrained_deployment("web", replicas, 1), *objects), f"{FOUR},count={nodes}")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("replicas", "nodes", "verdict", "status"),
     [
@@ -54,6 +55,7 @@ def test_full_cluster(request, tmp_path):
     assert_transcript(request, "headroom-full", screen(gxsim.headroom(cluster(tmp_path, 11))))
 
 
+@pytest.mark.slow
 def test_replicas_of_a_workload(request, tmp_path):
     assert_transcript(request, "headroom-workload", screen(gxsim.headroom(cluster(tmp_path, 2), workload="web")))
 
@@ -69,6 +71,7 @@ def test_pending_pods_do_not_count_as_lacking_requests(tmp_path):
     assert gxsim.headroom(cluster(tmp_path, 2, stuck)).pods_without_requests == 0
 
 
+@pytest.mark.slow
 def test_advice_on_requests_names_the_resource(tmp_path):
     usage = tmp_path / "usage.csv"
     usage.write_text("namespace,workload,cpu,memory\nshop,cart,50m,1500Mi\n")

@@ -30,11 +30,13 @@ def table(answer):
     return [tuple(row.values()) for row in grid_rows(answer.table)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "target"), [("lose-outage", "node-1"), ("lose-no-outage", "node-2")])
 def test_transcript(request, write, name, target):
     assert_transcript(request, name, screen(gxsim.lose(write(SHOP), target)))
 
 
+@pytest.mark.slow
 def test_verbose_transcript(request, write):
     result = gxsim.lose(write(NODES + store([1])), "node-1", duration_s="1h")
     text, _, _ = screen(result, verbose=True).partition("\nInput and assumptions")
@@ -63,6 +65,7 @@ def test_inferred_dependants_are_at_risk(tmp_path):
     assert table(render(gxsim.lose(files, "b", advise=False)))[-1] == ("web", "at risk", "may depend on db")
 
 
+@pytest.mark.slow
 def test_many_outages_with_one_cause_share_a_row_below_the_permanent_one(write):
     singles = "".join(deployment(f"app-{number}", [1]) for number in range(20))
     answer = render(gxsim.lose(write(NODES + singles + store([1], volumes="local")), "node-1", advise=False))
@@ -91,6 +94,7 @@ def test_a_workload_that_cannot_restart_points_to_check(tmp_path):
     assert any("gxsim check" in fact for fact in answer.facts)
 
 
+@pytest.mark.slow
 def test_a_failed_node_with_a_service_down_is_an_outage(write):
     pod = store([1]).replace('type: Ready, status: "True"', 'type: Ready, status: "False"')
     answer = render(gxsim.lose(write(node(0, "a") + node(1, "a", ready="Unknown") + pod), "node-1"))
@@ -113,6 +117,7 @@ def test_a_snapshot_without_nodes_shows_what_goes_down_at_once(tmp_path):
     assert (answer.verdict, [row[:2] for row in table(answer)]) == (Verdict.OUTAGE, [("shop/cart", "down")])
 
 
+@pytest.mark.slow
 def test_the_next_command_repeats_the_selector_and_the_changes(write, monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     write(NODES + deployment("cart", [1, 2]))
@@ -124,6 +129,7 @@ def test_the_next_command_repeats_the_selector_and_the_changes(write, monkeypatc
     assert list(tmp_path.glob("fixes/patches/*.yaml"))
 
 
+@pytest.mark.slow
 def test_an_outage_without_a_fix_says_so(write):
     answer = render(gxsim.lose(write(node(0, "a") + deployment("web", [0])), "zone/a"))
     assert [fix.is_decision for fix in answer.fixes] == [True]
@@ -145,6 +151,7 @@ def test_the_next_command_keeps_an_assumed_fix_and_the_caveat_explains_it(write)
     assert "Assumed: StatefulSet shop/db (--with" in output
 
 
+@pytest.mark.slow
 def test_the_page_has_the_verdict_of_the_terminal(write, tmp_path):
     result = gxsim.lose(write(NODES + store([1], volumes="local")), "node-1", advise=False)
     gxsim.write(result, tmp_path / "out")
@@ -153,6 +160,7 @@ def test_the_page_has_the_verdict_of_the_terminal(write, tmp_path):
     assert "so far" not in page
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", [["--scale", "cart=2"], ["--add-node", "like=worker-1"]])
 def test_a_change_keeps_the_fix_and_the_caveat_on_placement(change):
     arguments = ["lose", "worker-2", "-f", str(ROOT / "docs" / "example"), *change, "-v"]
@@ -161,6 +169,7 @@ def test_a_change_keeps_the_fix_and_the_caveat_on_placement(change):
     assert "Pod placement is simulated" in output
 
 
+@pytest.mark.slow
 def test_a_useless_forced_deletion_names_its_obstacle(write):
     full = re.sub(r'pods: "?\d+"?', 'pods: "0"', node(0, "a"))
     result = gxsim.lose(write(full + node(1, "a") + store([1])), "node-1")

@@ -1,5 +1,6 @@
 """The report of place."""
 
+import pytest
 from typer.testing import CliRunner
 
 import gxsim
@@ -36,6 +37,7 @@ def test_the_verdict_follows_the_namespace(tmp_path):
     assert [render(placed, namespace=name).verdict for name in ("default", "shop")] == [Verdict.DEGRADED, Verdict.OK]
 
 
+@pytest.mark.slow
 def test_the_next_command_accepts_the_change_flags(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     builders.write_yaml(tmp_path / "a.yaml", [builders.node("a"), constrained_deployment("web", 1, 1)])

@@ -12,6 +12,7 @@ from tests.support.paths import SHARED
 KUBEOPS = SHARED / "truth/dumps/kubeops/dump.json"
 
 
+@pytest.mark.slow
 def test_groups_that_survive_any_node_failure_are_ok(request):
     answer = render(gxsim.quorum("gx/node-loss"))
     assert answer.verdict is Verdict.OK

@@ -65,6 +65,7 @@ def test_expectations_name_the_services_that_they_cannot_measure(tmp_path):
     assert "default/ghost" in render(with_expectations(result, "unavailable(default/*) < 1h")).caveats[0]
 
 
+@pytest.mark.slow
 def test_many_services_with_long_names_share_a_row_and_are_all_in_the_details(tmp_path):
     names = [f"settlement-reconciliation-worker-{number}" for number in range(9)]
     answer = render(run_of(tmp_path, *(item for name in names for item in served(name, "b", "payments-production"))))
@@ -94,6 +95,7 @@ def test_the_document_on_standard_output_is_the_one_in_the_folder(tmp_path):
     assert printed == json.loads((tmp_path / "out" / "result.json").read_text())
 
 
+@pytest.mark.slow
 def test_scenarios_lists_every_name():
     lines = CliRunner().invoke(app, ["scenarios"], env={"COLUMNS": "100"}).stdout.splitlines()
     assert {line.split()[0] for line in lines if line.startswith("gx/")} == set(scenario_names())

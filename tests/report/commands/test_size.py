@@ -18,6 +18,7 @@ def cluster(folder, replicas, *objects, nodes=3):
     return gxsim.load(write_apps(folder, constrained_deployment("web", replicas, 1), *objects), f"{FOUR},count={nodes}")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("replicas", "options", "status", "next_command"),
     [
@@ -40,6 +41,7 @@ def test_colocated_replicas_are_in_the_details(tmp_path):
     assert [row["Workload or pod"] for row in grid_rows(risks)] == ["default/web"]
 
 
+@pytest.mark.slow
 def test_new_cluster(request, tmp_path):
     shapes = ["cpu=8,memory=32Gi,price=0.38USD", "cpu=16,memory=64Gi,price=0.64USD"]
     result = gxsim.size(write_apps(tmp_path, constrained_deployment("web", 20, 2)), shapes)

@@ -24,11 +24,13 @@ def node_rows(answer):
     return grid_rows(next(grid for grid in answer.details() if grid.title == "Failure of a node"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "objects"), [("survive-at-risk", FRAGILE), ("survive-safe", REDUNDANT)])
 def test_transcript(request, tmp_path, name, objects):
     assert_transcript(request, name, screen(gxsim.survive(written(tmp_path, objects))))
 
 
+@pytest.mark.slow
 def test_transcript_of_several_clusters(request, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     written(tmp_path, FRAGILE, "prod")
@@ -59,6 +61,7 @@ def test_the_rank_column_follows_the_order_of_the_report(name):
     assert shown == list(range(1, len(shown) + 1))
 
 
+@pytest.mark.slow
 def test_an_unsafe_zone_is_shown_if_no_node_is(tmp_path):
     nodes = [node(name, **{ZONE: zone}) for name, zone in zip("abc", "xxy", strict=True)]
     web = pinned_app("web", replicas=2)
@@ -69,6 +72,7 @@ def test_an_unsafe_zone_is_shown_if_no_node_is(tmp_path):
     assert answer.next_command == ["lose", "zone/x"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("broken", "status"), [(pinned_app("db", cpu="9"), "OUTAGE"), (pinned_app("db")[1:], "WARNING")]
 )
@@ -79,6 +83,7 @@ def test_a_service_that_is_down_now_is_an_outage_unless_it_selects_no_pods(tmp_p
     assert (answer.next_command == ["check"]) == (status == "OUTAGE")
 
 
+@pytest.mark.slow
 def test_screened_failures_have_unknown_counts_and_a_caveat(tmp_path):
     objects = [*pinned_app("db", on="a"), *pinned_app("cache", on="b")]
     answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, most=1, score=False))
@@ -87,6 +92,7 @@ def test_screened_failures_have_unknown_counts_and_a_caveat(tmp_path):
     assert "1 of 3" in answer.caveats[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--no-score"]])
 def test_out_writes_the_map_beside_the_patches(tmp_path, options):
     out = tmp_path / "out"
@@ -96,6 +102,7 @@ def test_out_writes_the_map_beside_the_patches(tmp_path, options):
     assert ((out / "report.html").exists(), any(out.glob("patches/*.yaml"))) == (True, True)
 
 
+@pytest.mark.slow
 def test_a_quorum_outranks_more_services_and_leads_the_table(tmp_path):
     etcd = store([0, 1, 1], volumes="local", image="quay.io/coreos/etcd:v3.5.9")
     pinned = "".join(store([2], volumes="local").replace("db", f"cache{number}") for number in range(3))
@@ -105,6 +112,7 @@ def test_a_quorum_outranks_more_services_and_leads_the_table(tmp_path):
     assert (answer.next_command, "quorum" in grid_rows(answer.table)[0]["Cause"]) == (["lose", "node-1"], True)
 
 
+@pytest.mark.slow
 def test_a_workload_without_a_service_counts_as_an_outage(tmp_path):
     objects = [pinned_app("worker", on="a")[0], *pinned_app("db", on="b"), pinned_app("cron", on="b")[0]]
     answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, score=False))
@@ -112,6 +120,7 @@ def test_a_workload_without_a_service_counts_as_an_outage(tmp_path):
     assert counts == [("b", "2 (1 Service)", "2"), ("a", "1", "1")]
 
 
+@pytest.mark.slow
 def test_pairs_are_counted_as_additional_and_a_leftover_service_is_no_application(tmp_path):
     path = written(tmp_path, [*pinned_app("db", on="a"), *pinned_app("web", replicas=2), *pinned_app("leftover")[1:]])
     facts = " ".join(render(gxsim.survive(path, score=False)).facts)
@@ -119,6 +128,7 @@ def test_pairs_are_counted_as_additional_and_a_leftover_service_is_no_applicatio
     assert "1 other has no outage" in facts
 
 
+@pytest.mark.slow
 def test_the_first_fix_is_that_of_lose_for_the_worst_node(tmp_path):
     path = write_text(tmp_path / "cluster.yaml", NODES + store([1], volumes="local") + deployment("cart", [2]))
     fixes = [fix.text for fix in render(gxsim.survive(path, sizes=1)).fixes]

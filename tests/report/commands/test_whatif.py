@@ -20,6 +20,7 @@ def cluster(folder, replicas, *objects, nodes=3):
     return gxsim.load(write_apps(folder, constrained_deployment("web", replicas, 1), *objects), f"{FOUR},count={nodes}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "verdict", "status"),
     [
@@ -45,6 +46,7 @@ def test_safe_change(request, tmp_path):
     assert_transcript(request, "whatif-safe", screen(gxsim.whatif(cluster(tmp_path, 2), scale="web=3")))
 
 
+@pytest.mark.slow
 def test_unsafe_change(request, tmp_path):
     assert_transcript(request, "whatif-unsafe", screen(gxsim.whatif(cluster(tmp_path, 2), scale="web=13")))
 
@@ -57,6 +59,7 @@ def test_default_output_fits_one_screen(name):
     assert_fits_screen(screen(gxsim.whatif(case, **change)))
 
 
+@pytest.mark.slow
 def test_removing_needed_capacity_asks_for_a_node(tmp_path):
     answer = render(gxsim.whatif(cluster(tmp_path, 11), remove_node="node-0"))
     assert "--add-node" in answer.fixes[0].text

@@ -127,6 +127,7 @@ def test_the_schema_knows_the_actions_and_parameters_of_faults(fault, is_valid):
     assert validator("Scenario").is_valid(document) == is_valid
 
 
+@pytest.mark.slow
 def test_the_files_run_from_any_folder_and_name_what_the_cluster_has(folder, monkeypatch):
     starter = gxsim.init("shop.yaml", "a/b")
     assert starter.node == "worker-2"
@@ -147,6 +148,7 @@ def _empty_model(folder):
     return folder / "empty.yaml"
 
 
+@pytest.mark.slow
 def test_each_example_is_valid_alone_and_all_run_together(folder):
     starter = gxsim.init("shop.yaml")
     example = re.compile(r"^( +)# ", re.MULTILINE)

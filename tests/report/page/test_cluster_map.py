@@ -47,6 +47,7 @@ def survival(tmp_path_factory):
     return survive(tmp_path_factory.mktemp("map"), *nodes, *app("db", 1, nodeSelector={HOST: "a2"}), *cart, zones=True)
 
 
+@pytest.mark.slow
 def test_nodes_are_grouped_by_zone_and_ranked_by_damage(survival):
     assert {zone.title: [(item.name, item.level) for item in zone.nodes] for zone in map_zones(survival)} == {
         "Zone a": [("a2", Level.PERMANENT), ("a1", Level.SAFE)],

@@ -130,6 +130,7 @@ def test_the_lines_of_a_large_cluster_are_those_that_all_series_give(
             assert {name for name, values in series_of(whole[title]).items() if any(values)} <= series_of(graph).keys()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("small_focus")
 def test_the_page_of_a_large_cluster_says_which_panels_have_a_part_of_it(
     five: Result, monkeypatch: pytest.MonkeyPatch

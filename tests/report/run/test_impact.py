@@ -24,6 +24,7 @@ def tile_values(result):
     return {tile.title: (tile.value, tile.tone) for tile in tiles(RunSummary(result))}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("faults", "verdict"),
     [((STOP,), Verdict.OUTAGE), ((STOP_FOR_GOOD,), Verdict.PERMANENT_OUTAGE), ((), Verdict.OK)],
@@ -115,6 +116,7 @@ def test_restarts_are_counted(tmp_path):
     assert "3 restarts" in [wording(result, effect).effect for effect in effects(result, "shop/web")]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("peak", "final"), [(10, 3), (130, 2)])
 def test_scaling_down_is_harmless(tmp_path, peak, final):
     restart = operation("rollout-restart", "default/web", "10m")
@@ -153,6 +155,7 @@ def test_a_node_that_is_down_from_the_start_is_not_detected_again(tmp_path):
     assert tile_values(result)["Detected after"] == ("–", "")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("min_available", "verdict"), [(1, Verdict.OK), (3, Verdict.BLOCKED)])
 def test_a_drain_finishes_or_is_blocked(tmp_path, min_available, verdict):
     result = run_of(tmp_path, *WEB, pdb("web", minAvailable=min_available), faults=(fault("node-drain", "b"),))
@@ -187,6 +190,7 @@ def test_replicas_without_the_data_are_reported_although_all_pods_are_ready(tmp_
     assert (effects(result)[0].verdict, effects(result)[0].effect) == (Verdict.DEGRADED, Effect.DATA_SPLIT)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("limit", "is_at_risk"), [("1d", True), ("30d", False)])
 def test_a_probe_that_will_soon_fail_on_stale_data_is_a_risk(tmp_path, limit, is_at_risk):
     result = gxsim.run(
@@ -195,6 +199,7 @@ def test_a_probe_that_will_soon_fail_on_stale_data_is_a_risk(tmp_path, limit, is
     assert any(effect.verdict is Verdict.AT_RISK for effect in effects(result)) == is_at_risk
 
 
+@pytest.mark.slow
 def test_of_two_limits_of_one_probe_only_the_shorter_counts(tmp_path):
     result = gxsim.run(scenario(channel(tmp_path, FRESH | {"olderThan": "9d"}, FRESH), CUT), advise=False)
     assert result.tables["lags"].columns["limit_s"] == [1800]

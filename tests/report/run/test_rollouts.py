@@ -26,6 +26,7 @@ def undo(at: str) -> Object:
     return {"kind": "Operation", "action": "rollout-undo", "selector": WEB, "at": at}
 
 
+@pytest.mark.slow
 def test_a_pod_of_a_stateful_set_has_to_be_deleted_after_an_undo(tmp_path: Path) -> None:
     objects, faults = NODES + app("web", 3, kind="StatefulSet"), [BAD, undo("5m")]
     (row,) = run(tmp_path, objects, faults, "10m").tables["unrecovered"].rows()
@@ -34,12 +35,14 @@ def test_a_pod_of_a_stateful_set_has_to_be_deleted_after_an_undo(tmp_path: Path)
     assert not len(run(tmp_path, objects, [*faults, delete], "10m").tables["unrecovered"])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_rollout_whose_pods_crash_is_stuck(tmp_path, kind):
     effect = rollout(run(tmp_path, NODES + app("web", 3, kind=kind), [BAD], "20m"))
     assert (effect.verdict, describe_effect(effect).effect) == (Verdict.DEGRADED, "rollout stuck")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("kind", "undo_at", "lasts"),
     [("Deployment", "5m", "~4m"), ("Deployment", "15m", "~14m"), ("DaemonSet", "5m", "~4m")],
@@ -60,12 +63,14 @@ def test_a_rollout_that_ends_after_its_deadline_is_a_warning(tmp_path):
     assert rollout(run(tmp_path, NODES + app("web", 1), [GOOD], "20m", podTimings=slow)).verdict is Verdict.WARNING
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_pods_that_fail_after_a_rollout_do_not_make_it_stuck(tmp_path, kind):
     crash = {"kind": "PodChaos", "action": "crash-loop", "selector": WEB, "at": "5m"}
     assert rollout(run(tmp_path, NODES + app("web", 3, kind=kind), [GOOD, crash], "20m")).verdict is Verdict.OK
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_rollout_lasts_until_its_last_pod_is_ready(tmp_path, kind):
     result = run(tmp_path, NODES + app("web", 3, kind=kind), [GOOD], "20m")

@@ -59,6 +59,7 @@ def answered(folder: Path, near: str, far: str, *needs: dict, **model: object) -
     return result.verdicts[0].observed / 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("near", "far", "share"),
     [
@@ -86,6 +87,7 @@ def test_a_pod_has_a_consensus_group_on_the_side_of_its_majority(tmp_path: Path,
 # ---- names of the cluster -------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("host", ["kv-0.kv", "kv-0.kv.shop", "kv-0.kv.shop.svc.cluster.local", "alias"])
 def test_the_name_of_a_pod_resolves_behind_a_cluster_ip(tmp_path: Path, host: str) -> None:
     alias = obj("Service", "alias", spec={"type": "ExternalName", "externalName": "kv-0.kv.shop.svc.cluster.local"})
@@ -94,6 +96,7 @@ def test_the_name_of_a_pod_resolves_behind_a_cluster_ip(tmp_path: Path, host: st
     assert {states(gxsim.lose(files, name)).get("shop/web") for name in "xy"} == {"may fail", None}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("host", ["old.shop.svc.cluster.local", "old.shop.svc", "db.svc", "db.shop.cluster.local"])
 def test_a_name_of_the_cluster_is_never_external(tmp_path: Path, host: str) -> None:
     files = shop(tmp_path, env=[{"name": "OLD_HOST", "value": host}])
@@ -129,6 +132,7 @@ def test_a_host_that_only_an_init_container_calls_is_needed_to_start(tmp_path: P
     assert edges(file_of(tmp_path, workload)) == [("shop", "Service/db", kind) for kind in kinds]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["manifests", "given back", "anonymised"])
 @pytest.mark.parametrize(("command", "waits"), [("nslookup db", False), ("nc -z db 80", True)])
 def test_a_wait_for_the_name_of_a_cluster_ip_ends_without_an_endpoint(tmp_path: Path, command, waits, form) -> None:
@@ -157,6 +161,7 @@ def test_the_servers_of_an_upstream_are_called_and_its_name_is_not(tmp_path: Pat
 # ---- needs without effect, and counts -------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["ready", "alive"])
 def test_a_need_without_effect_leaves_the_needs_unknown(tmp_path: Path, kind: str) -> None:
     files = shop(tmp_path, need("web", "db", kind))
@@ -192,17 +197,20 @@ def ordered(folder: Path, replicas: int = 3, **model: object) -> list[Path]:
     return [cluster, own(folder, "Model", "needs.json", needs=needs, consensusGroups=[group], **model)]
 
 
+@pytest.mark.slow
 def test_what_outlasts_a_loss_has_the_reason_that_holds_then(tmp_path: Path) -> None:
     (kv,) = gxsim.lose(ordered(tmp_path), list("xyz"), duration_s="20m").lost
     assert "30m after repair" in str(kv["why"])
     assert HELD.search(str(kv["why"]))
 
 
+@pytest.mark.slow
 def test_what_returns_with_its_node_has_no_such_reason(tmp_path: Path) -> None:
     (db,) = gxsim.lose(shop(tmp_path, need("web", "db")), "b", duration_s="20m").lost
     assert "after repair" not in str(db["why"])
 
 
+@pytest.mark.slow
 def test_explain_tells_a_cause_that_is_over_in_the_past_tense(tmp_path: Path) -> None:
     files = scenario(ordered(tmp_path), stop(*"xyz", duration="20m"))
     during, after = (gxsim.explain(files, "svc/web", at=at) for at in ("20m", "50m"))
@@ -216,6 +224,7 @@ def test_explain_tells_a_cause_that_is_over_in_the_past_tense(tmp_path: Path) ->
 # ---- the time of a commit -------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("replicas", "has_network"), [(3, False), (1, True), (3, True)])
 def test_the_assumed_write_to_disk_alone_is_no_time_to_commit(tmp_path: Path, replicas: int, has_network: bool) -> None:
     regions = [{"name": name, "latitude": 50, "longitude": 8, **SOURCE} for name in ("a", "b", "store")]

@@ -111,6 +111,7 @@ def test_survive_holds_one_future_at_a_time(realistic: Case, copies: list[weakre
     assert set(held) <= {2, 3}  # with the settled start and the baseline
 
 
+@pytest.mark.slow
 def test_a_region_of_one_node_is_not_played_again(tmp_path: Path, copies: list[weakref.ref[ClusterState]]) -> None:
     case = resolve_case(write(tmp_path, [node("a", region="x"), node("b", region="y"), *app("web")], [], "1h"))
     assert survive(case, sizes=1, jobs=1).matrix.columns["lost"] == ["a", "b", "x (1)", "y (1)"]

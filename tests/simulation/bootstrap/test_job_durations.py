@@ -90,6 +90,7 @@ def notes(found: LossAnswer) -> list[tuple[str, str, Any]]:
     return [(one.category, one.subject, one.value) for one in listed if one.subject != "controlPlane.timeZone"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("at", "fails"), [("02:10", True), ("02:31", True), ("02:40", False)])
 def test_the_next_job_of_a_cron_job_runs_as_long_as_the_longest_before(tmp_path: Path, at: str, fails: bool) -> None:
     found = answer(tmp_path, at, cron_job(), finished(8, 20), finished(9, 32))

@@ -28,6 +28,7 @@ def pod(name: str, kind: str, on: str, cpu: str = "100m") -> Object:
     return builders.pod(f"shop/{name}", on, cpu=cpu, labels=labels, owner=reference, metadata={"uid": name})
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("kind", "goes_to"), [("ReplicaSet", "c"), ("StatefulSet", "c"), ("StrimziPodSet", "b")], ids=lambda value: value
 )

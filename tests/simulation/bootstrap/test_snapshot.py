@@ -51,6 +51,7 @@ def of_jobs(state: ClusterState) -> np.ndarray:
     return np.array([owner != NO_OWNER and state.owners[owner].kind == "Job" for owner in state.pod_owner], bool)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", ["healthy", "node_lost_75s", "node_lost_400s"])
 def test_every_pod_starts_where_and_how_it_was(name: str) -> None:
     state = started(name)

@@ -97,6 +97,7 @@ def test_the_model_decides_where_it_says_how_long_a_start_takes(tmp_path: Path) 
     assert none_s(given) - none_s(answer(tmp_path, replica(0, 1.0))) == pytest.approx(20.0, abs=10.0)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("pods", "expected"),
     [

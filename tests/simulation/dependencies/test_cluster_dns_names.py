@@ -47,6 +47,7 @@ def test_a_claim_that_a_quota_refuses_is_named_with_the_quota(tmp_path: Path) ->
     assert [row["first_s"] for row in result.tables["events"].rows() if row["object"] == "shop/files"] == [60]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("hosts", "is_needed", "fails"),
     [

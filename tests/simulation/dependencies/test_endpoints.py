@@ -146,6 +146,7 @@ def test_a_service_is_known_to_have_no_endpoints_where_others_are_in_the_input()
 # ---- what it means --------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_only_endpoint_is_away_until_its_pod_is_back(tmp_path: Path) -> None:
     answer = lose(tmp_path, "node-0", endpoints({"ip": "10.1.0.0", "targetRef": pod("db-0")}))
     assert none_s(answer) == {"shop/db": pytest.approx(3600, abs=60)}
@@ -154,6 +155,7 @@ def test_the_only_endpoint_is_away_until_its_pod_is_back(tmp_path: Path) -> None
     assert not none_s(lose(tmp_path, "node-1", endpoints({"ip": "10.1.0.0", "targetRef": pod("db-0")})))
 
 
+@pytest.mark.slow
 def test_a_written_endpoint_answers_when_its_program_has_started_up(tmp_path: Path) -> None:
     """The database was ready 200 s after its start; nothing withdraws its endpoint while it starts again."""
     shown = 'status: {phase: Running, startTime: "2026-01-01T00:00:00Z", podIP: 10.1.0.0, conditions: [{type: Ready, '
@@ -195,6 +197,7 @@ def test_every_command_knows_the_pods(tmp_path: Path) -> None:
     assert losses == {"node-0": "shop/db", "node-1": "", "node-2": ""}
 
 
+@pytest.mark.slow
 def test_no_controller_withdraws_a_dead_endpoint_before_its_pod_is_deleted(tmp_path: Path) -> None:
     patient = "tolerations: [{operator: Exists, effect: NoExecute, tolerationSeconds: 300}], containers: [{name: main"
     lose(tmp_path, "node-0", endpoints({"ip": "10.1.0.0"}), shop=SHOP.replace("containers: [{name: main", patient))
@@ -209,6 +212,7 @@ def test_no_controller_withdraws_a_dead_endpoint_before_its_pod_is_deleted(tmp_p
     assert found.times_s[2] > 300
 
 
+@pytest.mark.slow
 def test_nothing_in_the_cluster_takes_an_outside_endpoint_away(tmp_path: Path) -> None:
     outside = lose(tmp_path, "node-0", endpoints({"ip": "192.0.2.1"}))
     assert "shop/db" not in outside.services.columns["service"]
@@ -237,6 +241,7 @@ def test_endpoints_whose_pods_are_not_in_the_input_are_unknown(tmp_path: Path) -
     ]
 
 
+@pytest.mark.slow
 def test_a_manifest_of_the_service_keeps_the_endpoints_of_the_snapshot(tmp_path: Path) -> None:
     metadata = {"name": "db", "namespace": "shop", "uid": "v-db"}
     live = {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"ports": [{"port": 1}]}}

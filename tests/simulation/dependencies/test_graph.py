@@ -23,6 +23,7 @@ from tests.support.cases.web_app import saved
 from tests.support.messages import Like
 
 
+@pytest.mark.slow
 def test_what_needs_a_service_to_answer_fails_with_it_and_so_on(tmp_path: Path) -> None:
     answer = gxsim.lose(shop(tmp_path, need("web", "api"), need("api", "db")), "b")
     web = next(row for row in answer.tables["failing"].rows() if row["object"] == "shop/web")
@@ -31,6 +32,7 @@ def test_what_needs_a_service_to_answer_fails_with_it_and_so_on(tmp_path: Path) 
     assert web["chain"].endswith("shop/Deployment/api > shop/Service/db > Node/b")
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("kind", "state"), [("degrades", "degraded"), ("asynchronous", "degraded"), ("telemetry", None), ("start", None)]
 )
@@ -39,6 +41,7 @@ def test_other_kinds_let_a_running_workload_answer(tmp_path: Path, kind: str, st
     assert [interval[2] for interval in intervals(result, "shop/web")] == ([state] if state else [])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("lost", "enough", "fails"), [("b", 1, False), ("b", 2, True), ("bc", 1, True)])
 def test_of_a_group_so_many_are_enough(tmp_path: Path, lost: str, enough: int, fails: bool) -> None:
     needs = [need("web", name, "degrades", group="stores", enough=enough) for name in ("db", "cache")]
@@ -73,6 +76,7 @@ def test_a_readiness_probe_that_asks_a_database_takes_the_endpoint_away_with_it(
     assert set(result.tables["failing"].columns["first_cause"]) == {"Node/b"}
 
 
+@pytest.mark.slow
 def test_a_liveness_probe_that_asks_a_database_restarts_its_pod_until_the_back_off_ends(tmp_path: Path) -> None:
     result = gxsim.run(scenario(shop(tmp_path, need("web", "db", "alive"), livenessProbe=PROBE), stop("b")))
     web = [row for row in result.tables["health"].rows() if row["object"] == "shop/web"]
@@ -86,6 +90,7 @@ def test_a_need_of_a_probe_that_is_not_there_is_said_to_have_no_effect(tmp_path:
     assert "Deployment shop/web has no readiness probe" in [note.reason for note in answer.notes if note.first]
 
 
+@pytest.mark.slow
 def test_a_pod_waits_for_what_it_needs_to_start(tmp_path: Path) -> None:
     kill = {"kind": "PodChaos", "action": "pod-kill", "selector": {"workloads": ["shop/web"]}, "at": "12m"}
     files = shop(tmp_path, need("web", "db", "start"))
@@ -139,6 +144,7 @@ def test_a_partition_between_pods_fails_the_caller_only(tmp_path: Path) -> None:
     assert (row["object"], row["failing_s"], row["first_cause"]) == ("shop/web", 600, "Link/cut")
 
 
+@pytest.mark.slow
 def test_the_first_cause_of_what_fails_with_all_nodes_of_a_zone_is_the_zone(tmp_path: Path) -> None:
     cluster = saved(tmp_path, "cluster.json", node("a", "x"), node("b", "x"), node("c", "y"), *application("db", "b"))
     assert gxsim.lose(cluster, "zone/x").tables["failing"].columns["first_cause"] == ["Zone/x"]
@@ -155,6 +161,7 @@ def test_expectations_and_availability_count_needs(tmp_path: Path) -> None:
     assert shares["shop/web"] == shares["shop/db"] < 84
 
 
+@pytest.mark.slow
 def test_a_drain_and_a_loss_in_one_namespace_name_what_fails_with_another(tmp_path: Path) -> None:
     files = shop(tmp_path, need("blog", "db", namespace="shop"), more=application("blog", "a", "news"))
     assert states(gxsim.drain(files, "b"))["news/blog"] == "fails"
@@ -267,6 +274,7 @@ def test_the_incident_tells_what_fails_by_a_need_and_its_first_cause(tmp_path: P
     assert Like("Service shop/web recovers after 10m...") in sentences
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("hosts", "needs", "state"),
     [
@@ -288,6 +296,7 @@ def test_what_names_one_pod_of_a_service_needs_that_pod(tmp_path: Path, hosts: s
     assert states(gxsim.lose(files, "pod/pg-0", duration_s="10m")).get("shop/web") == state
 
 
+@pytest.mark.slow
 def test_a_job_fails_without_what_it_needs(tmp_path: Path) -> None:
     job = {"template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}}}
     job["template"]["spec"]["nodeSelector"] = {"kubernetes.io/hostname": "a"}

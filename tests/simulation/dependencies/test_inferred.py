@@ -44,11 +44,13 @@ CASES = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("workload", "expected"), CASES.values(), ids=CASES)
 def test_a_workload_needs_the_services_that_its_settings_name(tmp_path, workload, expected):
     assert edges(file_of(tmp_path, workload)) == expected
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("workload", "expected"), CASES.values(), ids=CASES)
 def test_a_snapshot_gives_the_same_edges_without_any_secret(tmp_path, workload, expected):
     file, plain, shared = file_of(tmp_path, workload), tmp_path / "plain.json", tmp_path / "shared.json"
@@ -92,6 +94,7 @@ def test_without_an_edge_needs_are_unknown_but_for_known_software(tmp_path):
     assert needs == {"Deployment/cache": "none found", "Deployment/db": "none found", "Deployment/web": "unknown"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", ["variable", "waits", "other namespace", "telemetry", "own"])
 def test_the_list_given_back_unchanged_changes_no_answer(tmp_path, case):
     file, needs = file_of(tmp_path, CASES[case][0]), tmp_path / "needs.yaml"
@@ -118,6 +121,7 @@ def test_the_commented_lines_say_that_nothing_is_needed(tmp_path):
     assert "all stated" in set(gxsim.graph([file, needs]).table("workloads")["needs"])
 
 
+@pytest.mark.slow
 def test_names_are_data_in_dot_and_svg(tmp_path):
     needs = tmp_path / "needs.json"
     spec = {"needs": [{"from": "Deployment/web", "to": 'External/a"<b>$x^$\\'}]}

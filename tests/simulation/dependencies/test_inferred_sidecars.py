@@ -8,6 +8,7 @@ import gxsim
 from tests.support.small_runs import app, node, write
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("step", [1, -1])
 @pytest.mark.parametrize(
     ("images", "needs"),

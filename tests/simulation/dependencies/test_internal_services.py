@@ -17,6 +17,7 @@ def downtime_s(tmp_path, managers, selector, failed):
     return sum(row["none_s"] for row in answer.tables["services"].rows())
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("selector", [{}, {"mgr_role": "active"}])
 @pytest.mark.parametrize(
     ("managers", "failed", "expected_s"), [("a", ["a"], 55), ("ab", ["a"], 0), ("ab", ["a", "b"], 55)]

@@ -53,6 +53,7 @@ def failing_app(result) -> dict | None:
     return next((row for row in result.tables["failing"].rows() if row["object"] == "shop/app"), None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("faults", "first_cause"),
     [
@@ -69,6 +70,7 @@ def test_what_needs_a_group_fails_for_its_lasting_write_gaps(tmp_path, faults, f
     assert row["failing_s"] == pytest.approx(gaps_s, abs=2.0)
 
 
+@pytest.mark.slow
 def test_an_ordinary_election_fails_nothing(tmp_path):
     leader = run(tmp_path).tables["leaders"].columns["leader"][0]
     result = run(tmp_path, {**SLOW, "selector": {"pods": {"shop": [leader]}}})
@@ -81,12 +83,14 @@ def test_a_probe_that_asks_the_group_fails_while_its_disks_are_too_slow(tmp_path
     assert (row["by_itself"], row["first_cause"]) == (True, "SlowDisk/f0")
 
 
+@pytest.mark.slow
 def test_an_outage_with_another_first_cause_is_told_apart(tmp_path):
     row = failing_app(run(tmp_path, SLOW, *between_members("delay", "110s", latency="3s")))
     assert row["first_cause"] == "SlowDisk/f0"
     assert "Link/f2" in row["other_causes"]
 
 
+@pytest.mark.slow
 def test_a_slow_etcd_is_reported_with_its_effect_on_leases(tmp_path):
     etcd = {"name": "etcd", "nodes": ["w0", "w1", "w2"], "controlPlane": True, "source": "chosen"}
     slow = {**SLOW, "selector": {"nodes": etcd["nodes"]}, "parameters": {"latency": "300ms"}}

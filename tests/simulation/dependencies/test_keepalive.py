@@ -79,11 +79,13 @@ def test_a_pod_that_answers_again_before_the_timeout_keeps_its_connections(tmp_p
     assert np.unique(found, return_counts=True)[1].tolist() == [2, 2, 2]
 
 
+@pytest.mark.slow
 def test_a_pod_that_answers_again_later_is_idle_and_not_called_new(tmp_path: Path) -> None:
     case = kept(tmp_path, HANG | {"duration": "30s"}, {"connections": 6, "balancing": "roundRobin"}, answer_s=2)
     assert [problem.kind for problem in find_problems(paths(case).tables)].count(ProblemKind.IDLE_PODS) == 1
 
 
+@pytest.mark.slow
 def test_a_caller_that_starts_later_has_no_connection_to_a_pod_that_is_no_endpoint(tmp_path: Path) -> None:
     plan = plan_of(kept(tmp_path, STOP, {"connections": 60}, answer_s=100))
     callers = plan.stops[0].endpoints.replicas
@@ -151,6 +153,7 @@ def test_calls_that_wait_for_a_pool_during_an_outage_are_not_said_to_fail(tmp_pa
     assert result.tables["bridged"].columns["by"] == [WAIT]
 
 
+@pytest.mark.slow
 def test_an_outage_that_nothing_bridges_fails_all_requests(tmp_path: Path) -> None:
     result = simulate(one_pod(tmp_path, {}))
     assert "Path" in result.tables["failing"].columns["kind"]

@@ -55,6 +55,7 @@ def test_a_workload_of_new_pods_only_may_fail_where_its_need_is_inferred(tmp_pat
     assert sum(to_s - from_s for from_s, to_s in failing(result, "shop/web")) < 10
 
 
+@pytest.mark.slow
 def test_a_job_cannot_look_up_what_it_needs(tmp_path: Path) -> None:
     pod = {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}
     job = {"backoffLimit": 0, "template": {"spec": pod | {"nodeSelector": {"kubernetes.io/hostname": "a"}}}}

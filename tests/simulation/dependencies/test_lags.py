@@ -27,6 +27,7 @@ def chain(result, name: str) -> list[str]:
     return next(row for row in result.tables["failing"].rows() if row["object"] == name)["chain"].split(" > ")
 
 
+@pytest.mark.slow
 def test_pods_are_unready_from_the_limit_until_the_projector_is_back(tmp_path: Path) -> None:
     result = gxsim.run(scenario(channel(tmp_path, FRESH), CUT))
     assert outages(result, "shop/api") == [about(1800, 2400)]
@@ -38,6 +39,7 @@ def test_pods_are_unready_from_the_limit_until_the_projector_is_back(tmp_path: P
     ]
 
 
+@pytest.mark.slow
 def test_a_projection_that_catches_up_in_time_begins_to_age_anew(tmp_path: Path) -> None:
     cuts = (CUT | {"name": at, "at": at, "duration": "15m"} for at in ("5m", "21m"))
     assert intervals(gxsim.run(scenario(channel(tmp_path, FRESH), *cuts)), "shop/api") == []
@@ -76,6 +78,7 @@ def test_pods_that_alone_write_come_back_only_if_an_event_waits(tmp_path: Path, 
     assert outages(result, "shop/api")[-1][1:] == about(until_s)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("target", ["Service/db", "Deployment/db"])
 def test_any_target_may_fail_for_as_long_as_the_probe_allows(tmp_path: Path, target: str) -> None:
     files = shop(tmp_path, need("web", "db", "ready", olderThan="4m") | {"to": target}, readinessProbe=PROBE)
@@ -86,6 +89,7 @@ def test_any_target_may_fail_for_as_long_as_the_probe_allows(tmp_path: Path, tar
     assert intervals(gxsim.run(scenario(files, stop("b", duration="2m"))), "shop/web") == []
 
 
+@pytest.mark.slow
 def test_a_single_pod_that_is_cut_off_from_its_peer_is_unready_alone(tmp_path: Path) -> None:
     files = channel(tmp_path, need("api", "gateway", "ready", olderThan="5m"))
     result = gxsim.run(scenario(files, partition("api", "gateway", at="10m", duration="10m", mode="one")))
@@ -114,6 +118,7 @@ def test_a_limit_that_means_nothing_is_refused(tmp_path: Path, entry: Object, pr
         gxsim.run(scenario(channel(tmp_path, entry)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("leg", [("submitter", "gateway"), ("endorser", "chaincode"), ("gateway", "orderer")])
 @pytest.mark.parametrize("by_policy", [False, True])
 def test_a_channel_that_commits_nothing_lets_its_projection_age(tmp_path: Path, leg: tuple, by_policy: bool) -> None:
@@ -122,6 +127,7 @@ def test_a_channel_that_commits_nothing_lets_its_projection_age(tmp_path: Path, 
     assert outages(result, "shop/api") == [(*about(1200), 3600)]
 
 
+@pytest.mark.slow
 def test_the_age_is_a_measure_without_a_data_plane(tmp_path: Path) -> None:
     expect = ["projection_age(trade) >= 29m", "projection_age(trade) <= 31m", "projection_age(trade) <= 29m"]
     result = gxsim.run(scenario(channel(tmp_path), CUT, expect=expect))

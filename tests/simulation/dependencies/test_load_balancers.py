@@ -67,6 +67,7 @@ ELIGIBLE = [
 ]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("objects", "expected"), ELIGIBLE)
 def test_eligible_nodes_also_in_an_anonymised_snapshot(tmp_path, objects, expected):
     snapshot = b.snapshot(*NODES, *objects)
@@ -87,6 +88,7 @@ def test_a_malformed_selector_is_located(tmp_path):
         eligible(tmp_path, b.snapshot(*NODES, *proxy(), *speaker(), advertisement(nodeSelectors=["edge"])))
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("objects", "expected"),
     [
@@ -119,6 +121,7 @@ def test_a_cilium_address_may_not_follow_its_pod(tmp_path):
     assert (impact.reason.code, impact.downtime_range_s[1]) == (ReasonCode.ANNOUNCED_WITHOUT_ENDPOINT, math.inf)
 
 
+@pytest.mark.slow
 def test_check_reports_an_address_that_metallb_cannot_announce(tmp_path):
     path = b.write_list(tmp_path / "cluster.json", b.snapshot(*NODES, *proxy(["excluded"]), *speaker()))
     errors = [finding for finding in gxsim.check(path).all_findings if finding.severity == "error"]

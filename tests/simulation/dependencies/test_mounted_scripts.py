@@ -13,6 +13,7 @@ LAUNCHES = {
 }
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("command", "mount"), LAUNCHES.values(), ids=LAUNCHES)
 @pytest.mark.parametrize(("script", "downtime_s"), [(LOOKUP, 55), (CONNECT, 3600)], ids=["lookup", "connection"])
 def test_only_a_script_that_connects_waits_for_endpoints(tmp_path, command, mount, script, downtime_s):

@@ -8,6 +8,7 @@ HOST = "kubernetes.io/hostname"
 SHARED = {"accessModes": ["ReadWriteMany"], "storageClassName": ""}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("is_csi", [False, True])
 @pytest.mark.parametrize(
     ("server", "may_fail"), [("a", True), ("10.43.0.9", True), ("nfs.default.svc", True), ("nas.example.com", False)]

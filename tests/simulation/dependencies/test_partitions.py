@@ -36,6 +36,7 @@ def ensemble(folder: Path, *needs: dict, image: str = "a", **web: object) -> lis
     return [cluster, own(folder, "Model", "needs.json", needs=list(needs), consensusGroups=[group])]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("stated", [ON_GROUP, need("web", "zk")])
 @pytest.mark.parametrize(("some", "others", "fails"), [("d", "abc", True), ("cd", "ab", True), ("d", "ab", False)])
 def test_a_caller_needs_a_member_that_has_a_majority(tmp_path: Path, stated: dict, some, others, fails) -> None:
@@ -72,6 +73,7 @@ def test_restarts_of_one_pod_are_not_counted_as_pods(tmp_path: Path) -> None:
     assert len(pods) > len(set(pods)) == 2
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("kind", ["ready", "alive", "start"])
 def test_pods_notice_a_service_that_fails_through_a_cut(tmp_path: Path, kind: str) -> None:
     files = shop(tmp_path, need("web", "api", kind), need("api", "db"), readinessProbe=PROBE, livenessProbe=PROBE)
@@ -79,6 +81,7 @@ def test_pods_notice_a_service_that_fails_through_a_cut(tmp_path: Path, kind: st
     assert gxsim.run(scenario(files, cut("a", "b"), kill, expect=["no_endpoint(shop/web) > 5m"])).passed
 
 
+@pytest.mark.slow
 def test_a_fault_whose_target_is_what_it_selects_is_among_those(tmp_path: Path) -> None:
     members = {"workloads": ["sts/zk"]}
     apart = cut("a", "b") | {"selector": members, "target": members}

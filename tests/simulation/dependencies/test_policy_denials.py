@@ -132,6 +132,7 @@ DELETE = {"kind": "Operation", "action": "delete-policy", "at": "90s", "paramete
 OPEN = policy(ingress=[{}])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("before", "second", "lasts", "between", "expected"),
     [
@@ -168,6 +169,7 @@ def test_overlapping_labels_of_a_namespace_end_with_those_before_both(
     assert refused_s(played(tmp_path, [*SHOP, namespace("a"), OF_TEAM], [namespace("b")], faults)) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stop_s", [30.0, 100.0, 150.0, 270.0])
 def test_a_run_whose_policies_change_goes_on_from_a_copy_of_its_state(tmp_path: Path, stop_s: float) -> None:
     write(tmp_path / "second.yaml", [policy(pods=CART, ingress=[{"ports": [{"port": 7071}]}])])
@@ -282,6 +284,7 @@ def test_a_path_fails_where_a_hop_is_refused(tmp_path: Path) -> None:
     assert (states(result, "buy", "Path"), states(result, "look", "Path")) == ([("fails", 60, 600)], [])
 
 
+@pytest.mark.slow
 def test_a_webhook_that_the_api_server_cannot_reach_refuses_new_pods(tmp_path: Path) -> None:
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
     client = {"service": {"namespace": "shop", "name": "cart", "port": 80}}
@@ -315,6 +318,7 @@ def admitting(app: str, port: int) -> Object:
     return policy(app, {"app": app}, ingress=[{"ports": [{"port": port}]}])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("before", "after", "expected"),
     [
@@ -413,6 +417,7 @@ def test_what_a_policy_refuses_after_a_drain_outlasts_the_uncordon(tmp_path: Pat
     assert "until uncordon" not in screen(gxsim.drain(paths, "n1", advise=False))
 
 
+@pytest.mark.slow
 def test_a_refused_standby_matters_until_the_uncordon_brings_the_primary_back(tmp_path: Path) -> None:
     primary = workload("cart", labels={**CART, "role": "primary"}, nodeSelector={"kubernetes.io/hostname": "n2"})
     standby = workload("standby", "n3", labels={**CART, "role": "standby"})

@@ -39,6 +39,7 @@ def test_check_has_an_error_at_the_selector_where_the_model_states_it(tmp_path):
     assert findings(gxsim.check(files(tmp_path))) == [("error", "cluster.yaml", 5)]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "is_found"),
     [
@@ -57,6 +58,7 @@ def test_without_a_model_only_a_plain_image_behind_a_name_for_clients_is_a_warni
     assert findings(gxsim.check(cluster(tmp_path, old, new))) == [("warning", "cluster.yaml", 5)] * is_found
 
 
+@pytest.mark.slow
 def test_diff_names_the_selector_that_brings_it_about_and_nothing_once_it_is_repaired(tmp_path):
     one, several = cluster(tmp_path, SELECTOR, ONE_POD, "one.yaml"), cluster(tmp_path)
     assert findings(gxsim.diff(one, several)) == [("warning", "cluster.yaml", 5)]
@@ -124,6 +126,7 @@ def stated(folder: Path, **fields) -> Path:
     return own(folder, "Model", stores=[store | fields])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("old", "new", "is_found"),
     [

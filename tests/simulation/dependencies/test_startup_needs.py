@@ -137,6 +137,7 @@ def test_a_registry_needs_its_proxy_its_parts_and_its_store(write):
     assert [workload.name for workload in graph.direct_dependents(registry)] == ["web"]
 
 
+@pytest.mark.slow
 def test_check_warns_and_diff_blocks_only_a_new_cycle(write):
     safe, broken = write(*HOOK, webhook("policy/hook", ["policy"])), write(*HOOK, webhook("policy/hook"), name="new")
     changed = write(*HOOK, webhook("policy/hook"), *app("shop/web", ["n1", "n2"]), name="changed")
@@ -163,6 +164,7 @@ def test_an_anonymised_snapshot_has_the_same_cycles(write):
     assert needs == [["ADMISSION", "ADMISSION", "IMAGE"]] * 2
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("image", "is_cached", "policy", "recovers"),
     [
@@ -197,6 +199,7 @@ def test_new_nodes_run_no_pods_without_their_cni_pod(write, image, exempt, recov
     assert recovers or outage_reasons(result, "policy/hook")["NO_POD_NETWORK"].object == "kube-system/cni"
 
 
+@pytest.mark.slow
 def test_a_meshed_pod_waits_for_the_control_plane(write):
     def web_downtime_s(labels):
         pinned = {"nodeSelector": {b.HOSTNAME: "n1"}}

@@ -67,6 +67,7 @@ def without_quorum(result: Result) -> list[tuple[float, float]]:
     return [(row["from_s"], row["to_s"]) for row in result.tables["quorum"].rows() if not row["quorum"]]
 
 
+@pytest.mark.slow
 def test_members_that_may_not_connect_on_their_peer_port_lose_quorum_and_leader(tmp_path):
     etcd = workload("store", 2379, 2380, replicas=3, image="etcd:3.6")
     result = with_store(tmp_path, etcd, [policy("store", "ingress", on(2379))])
@@ -99,6 +100,7 @@ def test_the_peer_port_of_another_program_is_that_of_its_headless_service(tmp_pa
     ]
 
 
+@pytest.mark.slow
 def test_with_an_unknown_peer_port_only_the_refusal_of_all_ports_counts(tmp_path):
     store = workload("store", 80, 7000, replicas=3)
     some = with_store(tmp_path, store, [policy("store", "ingress", on(80))])
@@ -114,6 +116,7 @@ def test_a_member_that_may_only_be_called_stays_a_member_of_etcd_alone(tmp_path,
     assert min(with_store(tmp_path, store, [mute]).tables["quorum"].columns["up"]) == up
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("labels", "allowed", "ready"),
     [({}, 2380, 3), ({}, 2379, 0), ({"statefulset.kubernetes.io/pod-name": "store-0"}, 2379, 2)],
@@ -130,6 +133,7 @@ ONLY_PEERS = policy("store", "egress", {"to": [{"podSelector": {}}]})
 PROBING = [{"from": "StatefulSet/store", "to": "ConsensusGroup/store", "kind": "ready"}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [{"action": "container-kill"}, {"action": "pod-failure", "duration": "30s"}])
 @pytest.mark.parametrize(
     ("killed", "labels", "up"),
@@ -190,6 +194,7 @@ def test_quorum_names_the_policy_that_keeps_members_apart(tmp_path):
     assert answer.tables["refused_connections"].columns["policy"] == ["NetworkPolicy default/store-ingress"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("answer", [gxsim.lose, gxsim.drain])
 def test_a_majority_that_a_policy_prevents_is_said_to_fail_from_the_start(tmp_path, answer):
     objects = [*NODES, *workload("store", 2380, replicas=3, image="etcd:3.6"), policy("store", "ingress", on(2379))]
@@ -285,6 +290,7 @@ def alerts_under(folder: Path, *policies: Object, config: str = PROMETHEUS) -> A
     return gxsim.alerts(written(folder, [*objects, *workload("kube-dns", 53, namespace="kube-system")], [*policies]))
 
 
+@pytest.mark.slow
 def test_a_refused_scrape_gives_up_0_until_the_policy_is_taken_back(tmp_path):
     answer = alerts_under(tmp_path, policy("web", "ingress", on(80)))
     [alert] = answer.alerts.rows()
@@ -321,6 +327,7 @@ def test_a_policy_that_allows_the_scrape_changes_nothing(tmp_path):
     assert not len(answer.refused_connections)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("refusing", "why"),
     [

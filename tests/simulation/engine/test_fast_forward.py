@@ -95,6 +95,7 @@ def all_of(timeline: Timeline) -> dict[str, list[tuple]]:
     return history(timeline, -1.0) | {"last": sorted((*e[1:5], round(e.last_s or 0, 5)) for e in timeline.events)}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", STATES)
 def test_a_year_takes_as_many_steps_as_a_day(played: Play, name: str) -> None:
     days = 3 if name == "MemoryPressure" else 365  # each look under it leaves an Event of its own
@@ -135,6 +136,7 @@ def test_leaps_change_no_random_run(monkeypatch: pytest.MonkeyPatch, seed: int) 
     assert all_of(leaping) == all_of(run())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["DiskPressure", "full disk"])
 def test_disks_that_are_left_alone_while_they_have_room_do_the_same(played, name, monkeypatch):
     spared, steps = played(STATES[name], HOUR_S, duration="20m")

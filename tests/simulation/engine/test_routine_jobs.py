@@ -72,6 +72,7 @@ def assert_same_tables(start: SimulationStart, fast: CompletedRun, full: Complet
         assert actual == [pytest.approx(row, abs=0.1) for row in expected], name
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("seed", slow_except((0, 1), range(examples(30))))
 @pytest.mark.parametrize("simulate", [fail, upgrade])
 def test_the_tables_equal_those_of_the_full_simulation(simulate, seed, tmp_path, monkeypatch):
@@ -95,12 +96,14 @@ def test_only_the_first_run_of_an_undisturbed_cron_job_is_simulated(tmp_path):
     assert (row["started"], row["succeeded"], count(run)) == (11, 11, 10)
 
 
+@pytest.mark.slow
 def test_a_job_on_the_failing_node_is_simulated_and_fails(tmp_path):
     start = start_with(tmp_path, [cron_job("x", "*/5 * * * *")], at="15m10s")
     outcomes = RunTables(start.case, fail(start).timeline)["jobs"].columns["outcome"]
     assert list(outcomes[:4]) == ["complete", "complete", "cannot end", "complete"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("others", "model"),
     [
@@ -166,6 +169,7 @@ def retrying(cron: Object, **job_spec: Any) -> Object:
     return cron
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("job_spec", "run", "is_omitted"),
     [

@@ -61,6 +61,7 @@ def random_simulation(seed: int) -> Simulation:
     return Simulation(state, framework=Framework(state), streams=Streams(seed), setup=setup, faults=faults)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_pods_that_are_sampled_singly_have_the_history_of_those_in_bulk(monkeypatch, seed):
     singly = random_simulation(seed).run(END_S)
@@ -68,6 +69,7 @@ def test_pods_that_are_sampled_singly_have_the_history_of_those_in_bulk(monkeypa
     assert history(singly, -1.0) == history(random_simulation(seed).run(END_S), -1.0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_run_equals_one_that_calls_every_controller_in_every_round(monkeypatch, seed):
     lazy = random_simulation(seed).run(END_S)

@@ -30,6 +30,7 @@ def snapshots() -> list[Path]:
     return [*sorted(dumps), *sorted(file for file in files if "nodeName" in file.read_text(errors="replace"))]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("path", snapshots() or [None], ids=lambda path: "/".join(path.parts[-3:]) if path else "none")
 def test_no_pod_moves(path: Path | None) -> None:
     if path is None:

@@ -76,6 +76,7 @@ def test_a_rollout_that_surges_loses_no_pod(play) -> None:
     assert not len(result.tables["pods"])  # each new one answered before an old one went
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("name", ["db", "sts/db", "shop/db", "shop/sts/db", "statefulset.apps/db"])
 def test_a_fault_names_a_workload_as_the_commands_do(play, name: str) -> None:
     result = play(
@@ -98,6 +99,7 @@ def test_pods_that_are_scaled_away_are_not_stuck(play) -> None:
     assert set(result.table("pods")["without_s"]) == {0.0}
 
 
+@pytest.mark.slow
 def test_a_daemon_pod_goes_with_a_node_that_is_deleted_and_stays_away_with_one_that_is_lost(play) -> None:
     deleted = play("{kind: NodeChaos, action: node-delete, selector: {nodes: [a]}, at: 10m}")
     assert outcomes(deleted, "shop/agent") == ["no longer wanted"]
@@ -118,6 +120,7 @@ def test_a_node_that_another_fault_keeps_down_is_not_said_to_be_back(play) -> No
     assert told.count("a: recovered") == 1
 
 
+@pytest.mark.slow
 def test_a_clock_is_ahead_or_behind(play) -> None:
     skew = "{kind: TimeChaos, action: clock-skew, selector: {nodes: [a]}, at: 10m, parameters: {offset: %s}}"
     assert "a: clock 10m behind" in sentences(play(skew % "-10m"))
@@ -147,6 +150,7 @@ def _with_roles(text: str, role: str) -> str:
     return text.replace("metadata: {name: ", f'metadata: {{labels: {{{role}: "true"}}, name: ', 3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", ["node-role.kubernetes.io/etcd", "node-role.kubernetes.io/control-plane"])
 def test_two_of_three_labelled_servers_are_the_quorum_where_no_model_names_one(play, monkeypatch, role: str) -> None:
     monkeypatch.setitem(globals(), "CLUSTER", _with_roles(CLUSTER, role))
@@ -181,6 +185,7 @@ def test_survive_loses_the_quorum_of_labelled_servers(tmp_path: Path) -> None:
 STOP = "kind: NodeChaos, action: node-stop, selector: {nodes: [a]}"
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("fault", "refused"),
     [
@@ -220,6 +225,7 @@ def test_a_fault_that_could_not_be_meant_is_refused(play, fault: str, refused: s
     assert str(error.value) == Like(f"...{refused}")
 
 
+@pytest.mark.slow
 def test_what_a_fault_does_not_show_or_never_does_is_said(play) -> None:
     result = play(f"{{name: late, {STOP}, at: 2h}}", "{kind: ComponentChaos, action: quorum-loss, at: 10m}")
     assert screen(result) == Like("...late...2h...1h...")
@@ -256,6 +262,7 @@ def test_a_fault_without_a_time_begins_at_0(play) -> None:
     assert play(f"{{{STOP}}}").tables["node_losses"].columns["lost_s"] == [0]
 
 
+@pytest.mark.slow
 def test_a_trace_outside_the_run_is_said_first_with_how_to_shift_it(play) -> None:
     result = play(f"{{{STOP}, trace: [[1773061200, 60], [1773064800, 60]]}}")
     assert screen(result) == Like("...1773061200...")

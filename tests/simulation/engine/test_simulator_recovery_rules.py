@@ -47,6 +47,7 @@ def test_a_cron_job_starts_without_watches_and_its_pod_waits_for_them(tmp_path: 
     assert result.state.pod_created_s[0] > 190
 
 
+@pytest.mark.slow
 def test_kubectl_asks_for_ten_evictions_at_once_and_then_for_five_a_second(tmp_path: Path) -> None:
     web = workload("Deployment", "web", pod_spec("b"), replicas=20)
     result = Site(tmp_path, VERSION).run(web, faults=[fault("node-drain", "b")])
@@ -61,6 +62,7 @@ def test_a_pod_whose_containers_ended_with_their_node_needs_no_time_to_stop(tmp_
     assert result.state.pod_created_s[1] == pytest.approx(601)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("policy", "pods_made"), [("Parallel", 2), ("OrderedReady", 0)])
 def test_a_surplus_pod_on_a_lost_node_holds_up_an_ordered_rollout_only(
     tmp_path: Path, policy: str, pods_made: int

@@ -48,6 +48,7 @@ def outcome(state: ClusterState) -> dict[str, tuple[int, int]]:
     return found
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_a_run_goes_on_from_what_kubectl_prints_after_the_loss_of_a_node(seed: int) -> None:
     rng = np.random.default_rng(seed)

@@ -26,6 +26,7 @@ def together(result: Result) -> set[tuple[str, ...]]:
     return {event.targets for event in result.timeline.fault_events}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "action", "selector", "groups"),
     [
@@ -102,6 +103,7 @@ def test_lose_takes_a_domain_as_it_takes_a_zone(tmp_path: Path) -> None:
     assert list(answer.node_losses.columns["node"]) == ["n2", "n3"]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("domains", "more", "file", "message"),
     [

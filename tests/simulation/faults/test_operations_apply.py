@@ -127,6 +127,7 @@ def test_new_workloads_and_pods_come_under_a_new_quota(tmp_path: Path) -> None:
     assert ready_images(result) == ["a", *["web:1"] * 4]
 
 
+@pytest.mark.slow
 def test_a_pod_waits_for_a_resource_that_no_node_has(tmp_path: Path) -> None:
     workload = requesting("1", "api")
     workload["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"] = {"nvidia.com/gpu": "1"}
@@ -188,6 +189,7 @@ def test_a_global_default_class_holds_for_later_pods_and_rolls_nothing(tmp_path:
     assert [template.priority for template in templates(result)] == [0, 0, 7]
 
 
+@pytest.mark.slow
 def test_pods_of_a_class_of_an_earlier_file_preempt(tmp_path: Path) -> None:
     system = [live(priority_class(name, value)) for name, value in SYSTEM_PRIORITIES.items()]
     urgent = requesting("3", "api")
@@ -206,6 +208,7 @@ def test_a_new_quota_keeps_its_scopes(tmp_path: Path) -> None:
 # ---- autoscalers ----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow_variations
 @BOTH
 @pytest.mark.parametrize(("least", "most", "pods"), [(5, 9, 5), (1, 1, 1), (1, 9, 2)])
 def test_replicas_move_into_the_bounds(tmp_path: Path, cluster: list[Object], least: int, most: int, pods: int) -> None:
@@ -251,6 +254,7 @@ def test_a_new_service_is_down_only_after_it_had_an_endpoint(tmp_path: Path) -> 
     assert (row["service"], row["none_from_s"], row["none_s"]) == ("shop/api", 1200, 2400)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("before", "after", "ready"), [([], budget(2), 2), ([budget(2)], budget(1), 1), ([budget(2)], budget(2, "api"), 0)]
 )
@@ -265,6 +269,7 @@ DISK["metadata"] = {"name": "disk"}
 EXTERNAL = service("db", selector=None)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("before", "changed"),
     [
@@ -303,6 +308,7 @@ def test_labels_of_a_namespace_are_refused_only_where_pods_select_by_them(tmp_pa
         played(tmp_path, [*MANIFESTS, apart], [labelled])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_snapshot", [False, True], ids=["manifests", "snapshot"])
 def test_a_folder_that_is_applied_again_changes_nothing_and_says_nothing(tmp_path: Path, is_snapshot: bool) -> None:
     others = [DISK, claim("1Gi"), budget(1), autoscaler(2), priority_class("high", 1), limit_range(default="1")]
@@ -336,6 +342,7 @@ def test_a_rollout_that_a_quota_stops_is_stuck(tmp_path: Path, cluster: list[Obj
     assert played(tmp_path, [*cluster, full], update, [raised]).tables["workloads"].columns["stuck_rollout"] == [""]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("asked", "replicas"), [(9, 4), (1, 2), (3, 3), (0, 0)])
 def test_the_bounds_of_an_autoscaler_hold_for_the_operation_scale(tmp_path: Path, asked: int, replicas: int) -> None:
     result = played(tmp_path, [*MANIFESTS, autoscaler(2, 4)], scale={**SCALE, "parameters": {"replicas": asked}})

@@ -167,6 +167,7 @@ def test_a_heartbeat_of_the_model_replaces_the_profile_s() -> None:
     assert group_profile(ConsensusGroup(name="g", protocol="k3s", source="test")).election_timeout_s == 5.0
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("group", "voters", "expected_s"),
     [

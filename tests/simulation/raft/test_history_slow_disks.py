@@ -33,6 +33,7 @@ def test_a_write_well_below_the_election_timeout_moves_nobody(seed: int) -> None
     assert len(write_gap_table([history], END_S)) == 0
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("write_s", [1.2, 3.0])
 @pytest.mark.parametrize("seed", range(5))
 def test_a_leader_that_writes_for_longer_than_an_election_timeout_is_replaced_once(write_s: float, seed: int) -> None:

@@ -33,6 +33,7 @@ def story(result: Result) -> str:
 # ---- slow disks -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("nodes", "latency"), [("a", "30s"), ("abc", "4s"), ("w", "30s")])
 def test_a_slow_minority_or_a_write_within_the_time_outs_stops_nothing(
     tmp_path: Path, nodes: str, latency: str
@@ -42,6 +43,7 @@ def test_a_slow_minority_or_a_write_within_the_time_outs_stops_nothing(
     assert conditions(result)[1] == [READY]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("latency", ["7450ms", "12s"])
 def test_leaders_exit_on_a_slow_majority_and_lead_again_after_it(tmp_path: Path, latency: str) -> None:
     result = play(tmp_path, slow("ab", latency), consensusGroups=PATIENT)
@@ -50,11 +52,13 @@ def test_leaders_exit_on_a_slow_majority_and_lead_again_after_it(tmp_path: Path,
     assert conditions(result)[1] == [READY]
 
 
+@pytest.mark.slow
 def test_a_slow_member_counts_once_the_majority_needs_it(tmp_path: Path) -> None:
     result = play(tmp_path, slow("b", "8s"), on("c", "NodeChaos", "node-stop", at=200), consensusGroups=PATIENT)
     assert changes_s(result, "control_plane")[0] == 212.0
 
 
+@pytest.mark.slow
 def test_a_lost_node_is_not_noticed_while_etcd_is_too_slow(tmp_path: Path) -> None:
     result = play(tmp_path, slow("abc", "20s", None), on("w", "NodeChaos", "node-stop", at=200, duration=None))
     assert conditions(result)[1] == [READY]
@@ -62,6 +66,7 @@ def test_a_lost_node_is_not_noticed_while_etcd_is_too_slow(tmp_path: Path) -> No
     assert "no majority" not in story(result)
 
 
+@pytest.mark.slow
 def test_controllers_that_run_on_mark_nodes_unknown_whose_renewals_time_out(tmp_path: Path) -> None:
     times_s, values = conditions(
         play(tmp_path, slow("abc", "12s"), controlPlane={"renewDeadline": "40s"}, consensusGroups=PATIENT)
@@ -187,6 +192,7 @@ def test_an_election_timeout_with_which_etcd_does_not_start_is_refused(tmp_path:
     assert str(error.value) == Like("...electionTimeout: k3s ... 5 heartbeats of 0.5s, got 1s...")
 
 
+@pytest.mark.slow
 def test_a_drain_names_the_members_that_lose_their_log(tmp_path: Path) -> None:
     members = workload({"emptyDir": {}})
     del members["spec"]["template"]["spec"]["nodeSelector"]
@@ -195,6 +201,7 @@ def test_a_drain_names_the_members_that_lose_their_log(tmp_path: Path) -> None:
     assert "lost voter" in plan.obstacles.columns["cause"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["Deployment", "DaemonSet"])
 @pytest.mark.parametrize(("rejoins", "up"), [(True, 3), (False, 1)])
 def test_new_pods_take_the_places_of_voters_that_have_ended(tmp_path, kind, rejoins, up):
@@ -221,6 +228,7 @@ def test_a_voter_that_moves_without_its_log_is_down_until_the_repair(tmp_path):
 WITNESSED = [*map(small_runs.node, "ab"), *small_runs.app("voter", 2, kind="DaemonSet")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lost", "up"), [(["a"], 2), (["a", "b"], 1)])
 def test_a_member_outside_the_cluster_votes_with_pods(tmp_path, lost, up):
     faults = [small_runs.stop("1m", None, nodes=lost)]

@@ -17,6 +17,7 @@ from tests.support.messages import Like
 KILL = {"kind": "PodChaos", "action": "pod-kill", "selector": {"labelSelectors": {"app": "voter"}}, "at": "200s"}
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("timeouts", [0.5, 0.95, 1.1, 3.0])
 @pytest.mark.parametrize(("voters", "fast"), [(1, 0), (3, 0), (3, 1), (5, 0)])
 @pytest.mark.parametrize("profile", [PROFILES["etcd"], PROFILES["k3s"], replace(PROFILES["etcd"], check_quorum=False)])

@@ -44,6 +44,7 @@ def test_every_cause_has_a_reason() -> None:
     assert {code.cause for code in ReasonCode} == set(Cause)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("pod_spec", "constraint", "label"),
     [

@@ -52,6 +52,7 @@ def test_a_fault_that_lasts_for_ever_is_listed_to_the_horizon(tmp_path: Path) ->
     assert (row["towards"], row["to_s"]) == ("everything else", 600.0)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("kind", "action", "parameters", "sentence"),
     [
@@ -68,6 +69,7 @@ def test_a_run_says_what_it_leaves_out(tmp_path: Path, kind: str, action: str, p
     assert sentence in told(tmp_path, fault)
 
 
+@pytest.mark.slow
 def test_a_run_without_such_faults_says_nothing_of_them(tmp_path: Path) -> None:
     stop = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["one"]}, "at": "10s"}
     assert told(tmp_path, stop) == ""
@@ -76,6 +78,7 @@ def test_a_run_without_such_faults_says_nothing_of_them(tmp_path: Path) -> None:
 # ---- expectations about requests ------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "problem"),
     [

@@ -64,6 +64,7 @@ class Chronicler(Teller):
             yield f"{row['time_s']:8.1f} s  {row['what']:13}  {sentence}"
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("path", TRANSCRIPTS, ids=lambda p: p.stem)
 def test_the_incident_is_told_as_in_the_transcript(path: Path, request: pytest.FixtureRequest) -> None:
     now = played(path.read_text(), Chronicler)

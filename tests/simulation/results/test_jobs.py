@@ -107,6 +107,7 @@ def test_lose_tells_of_the_cron_jobs_that_the_loss_hurts_and_of_no_other(tmp_pat
     assert len(answer.table("cron_jobs")) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("schedule", ["*/5 * * * *", "@every 7m"])
 def test_a_cron_job_that_runs_as_planned_is_no_news(tmp_path: Path, schedule: str) -> None:
     result = run(tmp_path, [cron_job("fetch", schedule)], {"kubelet": {"run": "20s"}}, horizon="1h")
@@ -164,6 +165,7 @@ def test_a_pod_that_succeeds_behind_a_cut_completes_a_job_that_waits_for_it(tmp_
     assert (pod["outcome"], pod["lost_s"] + pod["without_s"]) == ("no longer wanted", row["ended_s"])
 
 
+@pytest.mark.slow
 def test_the_pod_of_a_failed_job_is_not_stuck_once_a_later_job_completes(tmp_path: Path) -> None:
     backup, fault = cron_job("backup", "0 19 * * *", {"backoffLimit": 0}), stop("w1", at="70m", duration="1h")
     fates = [

@@ -27,6 +27,7 @@ def need(**more: Any) -> list[dict[str, Any]]:
     return [{"from": "default/Deployment/web", "to": "Service/db", **more}]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("duration", ["1m", "30m", "31m"])
 def test_controllers_lead_again_after_their_lease_however_long_the_cut(tmp_path: Path, duration: str) -> None:
     result = run(tmp_path, CLUSTER, [stop("10m", duration, nodes=ALL)])
@@ -53,6 +54,7 @@ def test_workers_that_return_first_wait_for_the_api_server(tmp_path: Path) -> No
     assert rows["default/db"]["why"] == Like("the API server, then pod startup")
 
 
+@pytest.mark.slow
 def test_what_does_not_come_back_has_no_time(tmp_path: Path) -> None:
     faults = [stop("10m", "20m", nodes=ALL), stop("10m", None, nodes=["n1"])]
     rows = returns(run(tmp_path, CLUSTER, faults, needs=need()))
@@ -70,6 +72,7 @@ def test_there_is_no_order_unless_most_nodes_fail_and_one_returns(tmp_path: Path
     assert not returns(run(tmp_path, CLUSTER, [fault]))
 
 
+@pytest.mark.slow
 def test_lose_has_the_order_of_recovery(tmp_path: Path) -> None:
     write(tmp_path, CLUSTER, [], "1h")
     rows = list(gxsim.lose(tmp_path / "cluster.yaml", ALL, duration_s="10m").returns.rows())
@@ -84,6 +87,7 @@ def test_the_bundled_cluster_comes_back_from_the_bottom_up() -> None:
     assert times_s == sorted(times_s)
 
 
+@pytest.mark.slow
 def test_no_pod_starts_before_the_api_server_has(tmp_path: Path) -> None:
     rows = returns(run(tmp_path, CLUSTER, [stop("10m", "20m", nodes=ALL)], controlPlane={"apiserverStart": "90s"}))
     assert 90 < rows["default/web"]["after_s"] < 100

@@ -94,6 +94,7 @@ def test_a_fixed_rate_fills_a_claim_on_the_day_that_division_says(state: Cluster
     assert found.reached[1, at] == 1.0
 
 
+@pytest.mark.slow
 def test_a_range_gives_dates_at_the_quantiles_of_the_rate(state: ClusterState) -> None:
     found = made(state, rows(growth(GB, 2 * GB)), paths=20_000)
     dates = found.dates[1, row(found, DATABASE)]
@@ -101,6 +102,7 @@ def test_a_range_gives_dates_at_the_quantiles_of_the_rate(state: ClusterState) -
     assert np.allclose(dates, np.ceil(expected), atol=1)  # 20 000 paths: a day of spread
 
 
+@pytest.mark.slow
 def test_a_distribution_decides_how_far_dates_spread(state: ClusterState) -> None:
     width = {}
     for distribution in ("uniform", "triangular", "lognormal"):
@@ -126,6 +128,7 @@ def test_retention_stops_growth(state: ClusterState) -> None:
     assert found.levels_bytes[row(found, DATABASE), -1].tolist() == [90 * GB] * 3
 
 
+@pytest.mark.slow
 def test_entries_of_one_name_grow_alike_and_others_do_not(state: ClusterState) -> None:
     everywhere = {"namespace": "fabric", "ordinal": None}
     ledgers = tuple(
@@ -242,6 +245,7 @@ def test_what_is_stated_and_what_the_traffic_makes_of_it_stand_side_by_side(case
     assert told["ledger"].growth.per_day_bytes == (100_000_000, 200_000_000)
 
 
+@pytest.mark.slow
 def test_the_same_seed_gives_the_same_forecast(case: Case, state: ClusterState) -> None:
     one, other = (forecast_storage(state, case.model, Streams(7), paths=300, horizon_days=200) for _ in range(2))
     assert np.array_equal(one.levels_bytes, other.levels_bytes)
@@ -414,6 +418,7 @@ def test_the_verb_writes_a_document_and_a_picture(tmp_path: Path) -> None:
     assert "<svg" in picture.read_text()
 
 
+@pytest.mark.slow
 def test_a_horizon_that_is_no_duration_is_refused() -> None:
     done = CliRunner().invoke(app, ["forecast", "gx/node-loss", "--horizon", "soon"])
     assert str(done.exception) == Like("--horizon: ...'soon'")
@@ -459,6 +464,7 @@ def test_a_forecast_holds_no_more_than_its_blocks(monkeypatch: pytest.MonkeyPatc
         assert np.array_equal(getattr(in_blocks, name), getattr(whole, name))
 
 
+@pytest.mark.slow
 def test_copies_that_many_rows_share_are_worked_out_once(monkeypatch: pytest.MonkeyPatch) -> None:
     planned = many_volumes(2, 100)
     weights = np.arange(1.0, 10.0)[:, None] * [1, 2, 3, 0] + [0, 0, 0, 1]

@@ -21,6 +21,7 @@ def test_the_slot_of_a_lost_standby_fills_the_disk_of_the_primary(tmp_path: Path
     assert disk["pressure_from_s"] == pytest.approx((1 + (0.95 * 160 - 18.5) / 12) * DAY_S, abs=60)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("store", "fault", "more", "node", "kept_gi"),
     [
@@ -48,6 +49,7 @@ def test_the_forecast_says_when_a_lost_standby_fills_the_disk(tmp_path: Path, st
     assert first(answer, "lost_standbys")["p50_disk_full_days"] == days
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("store", "timings", "ready_s"),
     [

@@ -94,6 +94,7 @@ def test_a_name_is_tried_in_the_search_list_as_ndots_says(tmp_path: Path, name: 
     assert count_dns_queries(name, template, {"shop/db": None}) == queries
 
 
+@pytest.mark.slow
 def test_servers_that_are_held_for_each_other_never_answer(tmp_path: Path) -> None:
     held = station(BACK, "1ms", 1, holds=True)
     tables = played(tmp_path, [BACK, FRONT, BACK], held, populations=users(rate=1))
@@ -192,6 +193,7 @@ def test_a_cache_fills_no_faster_than_its_database_answers(tmp_path: Path) -> No
     assert row(tables, "stations", step="proxy", phase="degraded")["busiest_percent"] > 95
 
 
+@pytest.mark.slow
 def test_a_cache_of_unknown_size_is_said_to_be_played_as_warm(tmp_path: Path) -> None:
     tables = cached(tmp_path, 1, station("proxy", "1ms"), hitRatio=0.9)
     assert row(tables, "caches")["pages"] is None

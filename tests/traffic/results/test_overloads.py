@@ -42,6 +42,7 @@ def overloads(answer: PathsAnswer, *columns: str) -> list[tuple[Any, ...]]:
     return [tuple(row[name] for name in columns) for row in answer.tables["overloads"].rows()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("users", "cause"),
     [
@@ -93,23 +94,27 @@ def test_a_fault_is_named_for_the_overload_of_the_pods_that_it_leaves(tmp_path: 
     assert set(find_triggers(answer)) == {"scale of shop/web"}
 
 
+@pytest.mark.slow
 def test_a_few_failures_from_the_start_on_do_not_hide_those_of_a_burst(tmp_path: Path) -> None:
     answer = gxsim.paths(shop(tmp_path, BURST, path={"patience": "150ms"}))
     rows = answer.tables["request_failures"].rows()
     assert [(row["from_start"], row["from_s"]) for row in rows] == [(False, 180), (True, 0)]
 
 
+@pytest.mark.slow
 def test_the_population_whose_burst_overloads_is_named(tmp_path: Path) -> None:
     other = {"rate": 20, "bursts": [{"at": "1m", "duration": "20s", "factor": 2}]}
     assert overloads(gxsim.paths(shop(tmp_path, other, BURST)), "population", "offered_rate") == [("v", 200)]
 
 
+@pytest.mark.slow
 def test_a_run_finds_the_overload(tmp_path: Path) -> None:
     result = gxsim.simulate(shop(tmp_path, BURST, dataPlane=["traffic"]))
     assert overloads(result, "cause", "from_s", "to_s") == [("burst", 180, 200)]
     assert find_problems(result.tables)[0][:3] == (ProblemKind.OVERLOAD, Verdict.DEGRADED, "shop/web")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "time"), [(150, "20ms"), (156, "20ms"), (3.6, "1s")])
 def test_all_queues_grow_at_or_above_capacity(tmp_path: Path, rate: float, time: str) -> None:
     tables = gxsim.paths(shop(tmp_path, {"rate": rate}, station={"serviceTime": time})).tables

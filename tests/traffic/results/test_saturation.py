@@ -75,6 +75,7 @@ def test_an_edge_saturates_in_the_region_with_most_users(tmp_path: Path) -> None
     assert proxy["rate_without_it"] == pytest.approx(16_000)
 
 
+@pytest.mark.slow
 def test_one_kept_connection_leads_all_requests_to_one_pod(tmp_path: Path) -> None:
     front = steps(paths(world(tmp_path, front={"connections": 1}, rates=(100, 0))))["default/front"]
     assert front["saturation_rate"] == pytest.approx(4 / 0.005)
@@ -87,6 +88,7 @@ def test_a_step_that_is_visited_twice_saturates_at_half_the_rate(tmp_path: Path)
     assert compute_capacity(dataclasses.replace(plan, routes=(twice,))).saturation_rate[2] == pytest.approx(400)
 
 
+@pytest.mark.slow
 def test_users_without_a_stated_rate_offer_what_they_sent(tmp_path: Path) -> None:
     traffic = paths(world(tmp_path)).traffic
     users = tuple(dataclasses.replace(one, rate=0.0) for one in traffic.plan.model.populations)
@@ -108,6 +110,7 @@ def test_a_lost_cache_that_is_passed_over_leaves_the_rate_of_the_database(tmp_pa
     assert (problem.kind, problem.step) == (ProblemKind.CACHE_DEPENDENCE, "default/front")
 
 
+@pytest.mark.slow
 def test_a_queue_that_grows_is_called_that_and_no_percentile(tmp_path: Path) -> None:
     answer = paths(world(tmp_path, back={"serviceTime": "100ms", "scv": 0}))
     (queue,) = answer.tables["growing_queues"].rows()
@@ -127,6 +130,7 @@ def test_a_queue_that_grows_while_a_link_is_slow_is_not_endless(tmp_path: Path) 
     assert queue["served_rate"] == pytest.approx(1 / 0.405, rel=0.05)
 
 
+@pytest.mark.slow
 def test_users_with_a_patience_keep_their_percentiles_while_a_queue_grows(tmp_path: Path) -> None:
     page = path("page", ["proxy", "default/front", "default/back"], patience="3s")
     answer = paths(world(tmp_path, back={"serviceTime": "100ms"}, paths=[page]))
@@ -150,6 +154,7 @@ def test_a_queue_that_is_long_or_bounded_does_not_grow(tmp_path: Path, back: dic
     assert "growing_queues" not in paths(world(tmp_path, back=back)).tables
 
 
+@pytest.mark.slow
 def test_no_queue_grows_behind_the_bottleneck(tmp_path: Path) -> None:
     answer = paths(world(tmp_path, front={"serviceTime": "200ms"}, back={"serviceTime": "60ms"}))
     assert set(answer.tables["growing_queues"].columns["step"]) == {"default/front"}
@@ -182,6 +187,7 @@ def test_a_further_pod_gets_the_connections_that_idle_pools_leave(tmp_path: Path
     assert ProblemKind.CONNECTION_LIMIT in {problem.kind for problem in find_problems(answer.tables)}
 
 
+@pytest.mark.slow
 def test_users_behind_a_load_balancer_load_each_node_with_a_pod_alike(tmp_path: Path) -> None:
     web, service = application("web", "a")
     pods = [web | {"metadata": {"name": f"web-{n}", "namespace": "shop"}} for n in "abc"]

@@ -152,6 +152,7 @@ def test_a_pod_without_a_limit_on_a_node_of_unknown_size_has_a_core_per_visit(tm
     assert cores == ([(0.0, 3.0)], [(0.0, 3.0)])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("app", "sidecar", "pod", "cores"),
     [("500m", "500m", None, 0.5), (None, "100m", None, 8.0), (None, "100m", "2", 2.0), ("1", None, "2", 1.0)],

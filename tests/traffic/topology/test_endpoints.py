@@ -30,6 +30,7 @@ LOCAL = {"type": "NodePort", "externalTrafficPolicy": "Local"}
 # ---- pods that stop -------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "delay_s", "replicas"), [(500, 1, 3), (200, 4, 2), (1000, 0.5, 4), (300, 2, 1)])
 def test_a_rollout_refuses_the_share_of_each_pod_for_the_delay(
     tmp_path: Path, rate: float, delay_s: float, replicas: int
@@ -41,6 +42,7 @@ def test_a_rollout_refuses_the_share_of_each_pod_for_the_delay(
     assert answer.tables["callers"].columns["requests"] == [failed(answer)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "refusing_s", "advice"),
     [
@@ -64,6 +66,7 @@ def test_a_pod_refuses_from_its_signal_until_callers_know(
     assert advice in fixes[0] if advice else not fixes and not failed(answer)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "fault", [DRAIN, {**ROLLOUT, "action": "scale", "parameters": {"replicas": 1}}], ids=["drain", "scale"]
 )
@@ -79,16 +82,19 @@ def test_a_lost_node_is_called_for_the_delay_longer(tmp_path: Path) -> None:
     assert "callers" not in late.tables
 
 
+@pytest.mark.slow
 def test_min_ready_seconds_let_callers_know_the_new_pod_before_the_old_one_stops(tmp_path: Path) -> None:
     assert failed(paths(world(tmp_path, on=["a1"], deployment={"minReadySeconds": 3}))) == about(250)
 
 
+@pytest.mark.slow
 def test_a_sleep_is_not_advised_where_no_other_pod_is_ready(tmp_path: Path) -> None:
     answer = paths(world(tmp_path, deployment={"strategy": {"type": "Recreate"}}))
     assert failed(answer)
     assert "callers" not in answer.tables
 
 
+@pytest.mark.slow
 def test_pods_that_are_not_ready_are_called_where_they_are_published(tmp_path: Path) -> None:
     """Each new pod is one of three or four endpoints for the 8 s until it answers."""
     answer = paths(world(tmp_path, sleep_s=5, service={"publishNotReadyAddresses": True}))
@@ -109,6 +115,7 @@ def test_a_sleep_among_commands_counts_unless_it_is_in_a_loop(command: str, slep
     assert (match and match[1]) == slept
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unavailable", [0, 1])
 def test_a_rollout_without_a_pre_stop_sleep_refuses_requests(tmp_path: Path, unavailable: int) -> None:
     strategy = {"rollingUpdate": {"maxSurge": 1 - unavailable, "maxUnavailable": unavailable}}
@@ -170,6 +177,7 @@ def test_a_version_without_traffic_distribution_ignores_it(tmp_path: Path) -> No
     assert reached(plan_of(case), 1) == EVERY
 
 
+@pytest.mark.slow
 def test_a_drained_node_serves_while_its_pod_sleeps_and_then_drops_requests(tmp_path: Path) -> None:
     """The pod refuses from 15 s on, ends at 18 s, and the node knows that at 19 s."""
     answer = paths(world(tmp_path, faults=[DRAIN], sleep_s=5, rate=100, service=LOCAL))
@@ -179,6 +187,7 @@ def test_a_drained_node_serves_while_its_pod_sleeps_and_then_drops_requests(tmp_
     assert find_problems(answer.tables)[0].kind is ProblemKind.NO_LOCAL_ENDPOINT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("sleep_s", "failing_s"), [(0, 6), (4, 2), (10, 0)])
 def test_requests_fail_until_the_checks_of_a_load_balancer_do(tmp_path: Path, sleep_s: int, failing_s: float) -> None:
     """The node knows at 11 s; the checks at 12, 14 and 16 s fail. The TTL of the name does not count."""
@@ -213,12 +222,14 @@ def test_verdicts_equal_those_of_counting_each_check(
 IN_TURN = {"connections": 12, "balancing": "roundRobin"}
 
 
+@pytest.mark.slow
 def test_kept_connections_are_dealt_in_turn_and_stay(tmp_path: Path) -> None:
     plan = plan_of(world(tmp_path, faults=[DRAIN], on=["a1", "a2", "b1"], sleep_s=2, station=IN_TURN))
     pinned = stop_connections(plan, 1, Streams(1))[True].target
     assert [sorted(np.bincount(pinned[epoch, 0], minlength=4)) for epoch in (0, -1)] == [[0, 4, 4, 4], [0, 0, 6, 6]]
 
 
+@pytest.mark.slow
 def test_the_answer_says_that_kept_connections_leave_a_new_pod_idle(tmp_path: Path) -> None:
     tables = paths(world(tmp_path, faults=[DRAIN], sleep_s=2, station=IN_TURN)).tables
     (caller,) = tables["callers"].rows()
@@ -235,6 +246,7 @@ def test_the_event_loop_finds_what_the_flow_finds(tmp_path: Path, station: Field
         assert failed(loop, cause) == failed(flow, cause) > 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("sleeping", "refused"), [("sidecar", 500), ("server", 0)])
 def test_only_the_sleep_of_the_container_with_the_port_counts(tmp_path: Path, sleeping: str, refused: int) -> None:
     probe = {"readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1}}

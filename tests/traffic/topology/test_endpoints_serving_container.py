@@ -54,6 +54,7 @@ def naming(how: str, port: int) -> list[Object]:
     return [route]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["number", "name", "HTTPRoute", "address", "stated need"])
 @pytest.mark.parametrize(("sleeping", "refused"), [(8080, 0), (9000, REFUSED)])
 def test_the_container_with_the_port_that_is_named_decides(
@@ -68,6 +69,7 @@ def test_the_container_with_the_port_that_is_named_decides(
 METRICS_FIRST = [{"name": "metrics", "port": 9000}, {"name": "api", "port": 8080}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("objects", "refused", "words"),
     [
@@ -132,6 +134,7 @@ def test_more_replicas_are_not_advised_for_what_a_rollout_refuses(tmp_path: Path
     assert (failed(answer), findings(answer)) == (REFUSED, [])
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("replicas", [0, 1, 3])
 def test_a_workload_that_is_scaled_to_zero_is_called_that(tmp_path: Path, replicas: int) -> None:
     scale = {**ROLLOUT, "action": "scale", "parameters": {"replicas": 0}}
@@ -139,6 +142,7 @@ def test_a_workload_that_is_scaled_to_zero_is_called_that(tmp_path: Path, replic
     assert findings(answer) == [("shop/web", "been scaled to 0")]
 
 
+@pytest.mark.slow
 def test_what_pods_refuse_that_are_published_before_they_are_ready_is_put_down_to_that(tmp_path: Path) -> None:
     objects = web(container("app", 80, "sleep 5"), publishNotReadyAddresses=True)
     answer = played(tmp_path, ROLLOUT, objects, own("Model", podTimings=[{"ready": "10s"}]))
@@ -147,6 +151,7 @@ def test_what_pods_refuse_that_are_published_before_they_are_ready_is_put_down_t
     assert [problem.kind for problem in find_problems(answer.tables)] == [ProblemKind.UNREADY_ENDPOINTS]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("stop", "is_advised"), [("60s", True), ("2s", False)])
 def test_a_longer_grace_period_is_advised_where_it_cuts_requests_off(
     tmp_path: Path, stop: str, is_advised: bool

@@ -84,6 +84,7 @@ def test_delays_of_two_faults_add_up(tmp_path: Path) -> None:
     assert phases["degraded"]["mean_s"] - phases["before"]["mean_s"] == pytest.approx(0.16, abs=2e-4)
 
 
+@pytest.mark.slow
 def test_jitter_spreads_a_delay_evenly(tmp_path: Path) -> None:
     slow = link_fault("delay", direction="to", parameters={"latency": "100ms", "jitter": "100ms"})
     _, phases = felt(tmp_path, slow)
@@ -156,6 +157,7 @@ def test_a_pod_that_is_cut_off_times_connections_out(tmp_path: Path) -> None:
     assert blind["no_connection"] / blind["sent"] == pytest.approx(0.5, abs=0.02)
 
 
+@pytest.mark.slow
 def test_a_pod_that_hangs_takes_connections_and_never_answers(tmp_path: Path) -> None:
     hang = {"kind": "PodChaos", "action": "pod-unresponsive", "selector": FRONT, "mode": "one"}
     _, phases = felt(tmp_path, hang)

@@ -97,6 +97,7 @@ def test_blocks_are_cut_as_fabric_cuts_them(gaps: list[int], rules: BlockCutterR
     np.testing.assert_allclose([t for t, _ in found], [t for t, _ in expected])
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(200))
 @given(st.lists(st.integers(1, 60), min_size=1, max_size=60), st.integers(1, 4), st.integers(1, 3))
 def test_the_leader_takes_nothing_while_too_many_blocks_are_in_flight(
@@ -202,6 +203,7 @@ def test_windows_combine_as_conditions_do(spans: list[tuple[float, float]], time
     np.testing.assert_array_equal(within(at, intersect_windows(one, ALWAYS)), within(at, one))
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.tuples(st.permutations(range(6)), st.integers(0, 9), st.integers(0, 9)), min_size=1, max_size=40),
     st.integers(0, 40),
@@ -259,6 +261,7 @@ def test_the_level_of_many_times_is_that_of_each(when_s: list[float]) -> None:
     )
 
 
+@pytest.mark.slow
 @given(TIMES, st.sampled_from([(-1,), (-1, 8)]))
 def test_the_running_maximum_of_many_values_is_that_of_numpy(values: list[float], shape: tuple[int, ...]) -> None:
     many = np.repeat(values, MIN_SHORTCUT_SIZE).reshape(shape)

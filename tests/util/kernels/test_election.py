@@ -39,6 +39,7 @@ def test_the_first_campaign_is_the_least_of_uniform_timeouts(survivors: int) -> 
     assert found.max() <= 19 * TICK_US + DELAY_US
 
 
+@pytest.mark.slow
 def test_without_a_lease_and_delay_the_first_campaign_wins() -> None:
     """Only two timeouts within a round trip of each other can split a vote: about 2 d f(x) per pair."""
     found = crash(4, pre_vote=False, check_quorum=False, delay_us=1)
@@ -105,6 +106,7 @@ def test_one_orderer_commits_as_soon_as_it_has_written() -> None:
     assert commit_latency(np.zeros((1, 1)), np.zeros(1, bool), persist_s=0.002, leader_writes_first=True) == [np.inf]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "timeout_s"), [(1.0, 2.0), (5.0, 1.0)])
 def test_a_batch_timer_is_a_renewal_process(rate: float, timeout_s: float) -> None:
     """A block waits for its first transaction, then for the timeout; what came meanwhile is in it."""

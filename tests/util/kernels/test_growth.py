@@ -78,6 +78,7 @@ def by_hand(level: np.ndarray, day: int, every: float, keep: int) -> float:
     return float(sum(np.interp(moment, np.arange(len(level)), level) for moment in moments))
 
 
+@pytest.mark.slow
 @given(
     st.sampled_from([0.25, 0.5, 1.0, 2.0, 3.5, 7.0]),
     st.integers(1, 12),
@@ -117,6 +118,7 @@ def test_exponential_growth_meets_a_limit_on_the_day_that_the_logarithm_says() -
     assert first_days_at_limit(drivers, np.ones((1, 1)), np.array([[limit]])).item() == day
 
 
+@pytest.mark.slow
 @given(st.integers(0, 2**32 - 1), st.sampled_from([1, 30, 64, 150]))
 def test_first_days_agree_with_the_matrix_product_and_the_obvious_search(seed: int, days: int) -> None:
     rng = np.random.default_rng(seed)

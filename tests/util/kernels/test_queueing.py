@@ -26,6 +26,7 @@ def draws(seed: int, count: int, servers: float, load: float) -> tuple[np.ndarra
     return rng.standard_exponential(count) / (servers * load), rng.standard_exponential(count)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("load", [0.02, 0.5, 0.9, 1.2])
 @pytest.mark.parametrize("servers", [1, 3, 8])
 def test_a_station_is_bit_identical_to_simpy(servers: int, load: float) -> None:
@@ -147,6 +148,7 @@ def test_a_station_without_servers_keeps_everyone_waiting_until_it_has_some() ->
     assert visits.starts.tolist() == [8.0, 8.0, 9.0]
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("servers", "places"), [(1, 1), (1, 4), (3, 3), (3, 7), (8, 10)])
 def test_a_bounded_station_refuses_whom_simpy_refuses(servers: int, places: int) -> None:
     gaps, services = draws(3, 4000, servers, 0.95)
@@ -187,6 +189,7 @@ def test_processor_sharing_cut_anywhere_is_the_same(seed: int, servers: float, c
     assert np.array_equal(departures[who], whole)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize("servers", [1, 1.5, 3])
 def test_processor_sharing_agrees_with_an_event_loop_over_remaining_work(servers: float) -> None:
     gaps, services = draws(17, 1500, servers, 0.8)

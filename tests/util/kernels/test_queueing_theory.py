@@ -109,6 +109,7 @@ def test_a_station_of_many_servers_waits_as_erlang_says(servers: int, load: floa
     agrees(steady(waits), mean_wait(servers, arrival_rate=servers * load, service_time_s=1.0), width=width)
 
 
+@pytest.mark.slow
 def test_one_customer_in_a_hundred_stays_longer_than_23_services_at_m_m_1() -> None:
     rng = np.random.default_rng(2)
     arrivals = np.cumsum(rng.standard_exponential((STEPS, LANES)) / 0.8, axis=0)
@@ -177,6 +178,7 @@ def test_m_g_1_waits_as_pollaczek_and_khinchine_say(scv: float) -> None:
     assert mean_wait(1, arrival_rate=0.8, service_time_s=1.0, scv=scv) == pytest.approx(4.0 * (1 + scv) / 2)
 
 
+@pytest.mark.slow_variations
 @pytest.mark.parametrize(("load", "expected"), [(0.5, 0.255001), (0.8, 1.692731), (0.9, 4.178659), (0.95, 9.172434)])
 def test_d_m_1_waits_as_its_root_says(load: float, expected: float) -> None:
     agrees(steady(waits_of(1, load, gaps_scv=0.0)), expected)

@@ -68,6 +68,7 @@ def test_a_short_history_has_no_trend():
     assert fit_trend([0, 1, 9 * DAY_S], [1, 2, 3]) is None
 
 
+@pytest.mark.slow
 def test_spiky_noise_is_rarely_a_trend():
     rng, times_s = np.random.default_rng(3), np.arange(7 * 96) * 900
     assert sum(fit_trend(times_s, rng.lognormal(0, 0.3, len(times_s))).is_growing for _ in range(100)) <= 5
