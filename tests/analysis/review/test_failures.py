@@ -236,6 +236,7 @@ def test_a_further_replica_exhausts_memory_only_after_a_zone_failure(losses):
     assert (finding["rule"], finding["after"]) == ("zone-loss", "out of memory")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("any_size")
 def test_a_larger_pod_waits_for_a_preempted_one_only_after_a_zone_failure(losses):
     slow = builders.container(cpu="1", lifecycle={"preStop": {"sleep": {"seconds": 590}}})

@@ -72,8 +72,7 @@ def assert_same_tables(start: SimulationStart, fast: CompletedRun, full: Complet
         assert actual == [pytest.approx(row, abs=0.1) for row in expected], name
 
 
-@pytest.mark.slow_variations
-@pytest.mark.parametrize("seed", slow_except((0, 1), range(examples(30))))
+@pytest.mark.parametrize("seed", slow_except((0,), range(examples(30))))
 @pytest.mark.parametrize("simulate", [fail, upgrade])
 def test_the_tables_equal_those_of_the_full_simulation(simulate, seed, tmp_path, monkeypatch):
     start = SimulationStart(resolve_case(random_case(tmp_path, random.Random(seed))))
