@@ -87,7 +87,13 @@ class DamageSearch:
         )
 
     def simulate_other_nodes(self, nodes: Sequence[Failure], *, decides_verdict: bool) -> None:
-        """Simulate further failures of *nodes* while the budget lasts, the riskiest first."""
+        """Simulate further failures of *nodes* while the budget lasts, the riskiest first.
+
+        If that *decides_verdict*, a table's worth of unproven failures runs whatever the budget.
+        """
+        if decides_verdict:
+            unproven = [damage.failure for damage in self.damages(nodes) if damage.is_unknown]
+            self.simulate(self.sweep.rank(unproven)[:PRINTED_ROWS], "node failures")
         work = self.budget.remaining_for_verdict if decides_verdict else self.budget.remaining
         if work and self._unsimulated(nodes):
             ranked = self.sweep.rank(self._unsimulated(self._worth_simulating(nodes)))

@@ -84,8 +84,9 @@ def test_failure_that_is_neither_proven_nor_simulated_is_not_safe(tmp_path, monk
     path = write_snapshot(tmp_path, objects, "abcd")
     assert gxsim.survive(path, sizes=1).verdict == Verdict.WARNING  # the replacements stay Pending
     monkeypatch.setattr(f"{SURVIVE}.SWEEP_WORK", 0)
+    monkeypatch.setattr(damage_search, "PRINTED_ROWS", 1)  # so many run whatever the budget
     result = gxsim.survive(path, sizes=1)
-    assert (result.verdict, result.inconclusive_nodes, result.is_safe) == (Verdict.UNKNOWN, 4, False)
+    assert (result.verdict, result.inconclusive_nodes, result.is_safe) == (Verdict.UNKNOWN, 3, False)
 
 
 @pytest.mark.slow
