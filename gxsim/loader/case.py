@@ -72,9 +72,10 @@ from gxsim.model.base.origin import OwningRelease
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
 from gxsim.model.k8s.devices import CLAIM_TEMPLATE, RESOURCE_CLAIM
 from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile
-from gxsim.model.spec.model import Model
+from gxsim.model.spec.model import Model, Region
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import DEFAULT_SEED, Scenario
+from gxsim.model.spec.users import Population
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.units import listed
 
@@ -530,7 +531,7 @@ def _notes_on_missing_coordinates(model: Model) -> Iterator[Note]:
         return
     links = {frozenset(link.between) for link in network.links if network.delays == "links"}
     regions = (pair for pair in combinations(network.regions, 2) if {pair[0].name, pair[1].name} not in links)
-    pairs = chain(regions, product(model.populations, network.regions))
+    pairs: Iterable[tuple[Population | Region, ...]] = chain(regions, product(model.populations, network.regions))
     if names := dict.fromkeys(place.name for pair in pairs for place in pair if place.latitude is None):
         reason = "same as within a region, so latency may be too low; add latitude and longitude"
         yield Note(

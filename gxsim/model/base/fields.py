@@ -62,9 +62,9 @@ def spec(
     endless
         Accept ``inf``.
     """
-    metadata = {"doc": doc, "gt": gt, "ge": ge, "le": le, "choices": choices, "name": name, "names": names}
+    metadata: dict[str, Any] = {"doc": doc, "name": name, "names": names}
+    metadata |= {"gt": gt, "ge": ge, "le": le, "choices": choices, "check": check}
     metadata |= {"no_effect": no_effect, "small": small, "time_of_day": time_of_day, "endless": endless}
-    metadata["check"] = check
     if factory is not MISSING:
         return field(default_factory=factory, metadata=metadata)
     return field(default=default, metadata=metadata)
