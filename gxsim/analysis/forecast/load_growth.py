@@ -27,7 +27,7 @@ LOAD_MONTHS = TableSchema(
     (
         LOAD["situation"],
         Column("month", int, "Months from today, which is 0; empty: not within the horizon"),
-        *(LOAD[name] for name in ("factor", "sustained_factor", "failure", "workload", "limited_by")),
+        *LOAD.columns[1:],
     ),
     ("gxsim forecast",),
 )
