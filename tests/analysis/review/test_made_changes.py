@@ -51,6 +51,11 @@ def judged(old: Manifests, new: Manifests, repository: Path) -> Verdict:
     return Verdict(result.exit_code, document["tables"]["findings"], document["hasEffect"])
 
 
+def follows_any_restart(finding) -> bool:
+    """Return True for a rollout that always stalled, or that erases a store without a persistent volume."""
+    return finding["before"] == finding["after"] == "stuck" or finding["message"].startswith("the rollout erases")
+
+
 def is_named(made: Made, effect: str, verdict: Verdict) -> bool:
     """Whether a finding is about the place, or has the node that goes as its cause; harm needs an error."""
     causes = {f"Node {name}" for name in made.objects}
@@ -86,8 +91,8 @@ def test_harmless_changes_pass_without_a_finding(name, tmp_path):
     changes = ((seed, kind, harmless(name, kind, seed)) for seed in SEEDS for kind in kinds)
     answers = {(kind, seed): judged(*states, tmp_path / f"{kind}-{seed}") for seed, kind, states in changes}
     for change, answer in answers.items():
-        old_stalls = [finding for finding in answer.findings if finding["before"] == finding["after"] == "stuck"]
-        assert answer == (0, old_stalls, bool(old_stalls)), change
+        of_any_restart = list(filter(follows_any_restart, answer.findings))
+        assert answer == (0, of_any_restart, bool(of_any_restart)), change
 
 
 @pytest.mark.parametrize("kind", HARMFUL)
