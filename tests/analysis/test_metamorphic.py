@@ -249,7 +249,7 @@ def test_whatif_and_diff_agree(subject):
         (answer["verdict"], {row["rule"] for row in answer["tables"]["findings"] if row["severity"] == "error"})
         for answer in answers
     )
-    if answers[0]["tables"]["races"]:  # whatif has a table for what diff reports as findings
+    if answers[0]["tables"]["races"] and "no-endpoint" not in whatif[1]:  # only diff reports races as findings
         diff[1].discard("no-endpoint")
     if whatif != diff and any("in some placements" in row["message"] for row in answers[1]["tables"]["findings"]):
         pytest.skip("depends on scheduling order")
