@@ -1,7 +1,7 @@
 """Find the pods that block a drain or are harmed by it, each with its cause and fix."""
 
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -129,16 +129,23 @@ def confirm_obstacles(obstacles: Sequence[Obstacle], pods: Table) -> Iterator[Ob
     """Filter predicted *obstacles* by what the simulation showed in the eviction table *pods*.
 
     Drop pods that found a node after all, because others had moved by then. Also drop pods that stay down after
-    uncordon; ``find_unrecovered_pods`` reports those.
+    uncordon; ``find_unrecovered_pods`` reports those. A pod that waits for its node keeps its hostPath.
     """
     rescheduled = {row["pod"] for row in pods.rows() if row["successor_node"]}
     unrecovered = {row["pod"] for row in pods.rows() if row["until"] == NOT_ON_UNCORDON}
     return (
         obstacle
-        for obstacle in obstacles
+        for obstacle in without_kept_host_paths(obstacles, rescheduled)
         if not (obstacle.cause in (NO_CAPACITY, Cause.VOLUME_ZONE) and obstacle.pod in rescheduled)
         and not (obstacle.cause in RESOLVED_BY_UNCORDON and obstacle.pod in unrecovered)
     )
+
+
+def without_kept_host_paths(obstacles: Sequence[Obstacle], moved: Collection[str]) -> list[Obstacle]:
+    """Drop the hostPath obstacles of pods that seemed tied to their node, and whose keys are not in *moved*."""
+    tied = {obstacle.pod for obstacle in obstacles if obstacle.cause in (*RESOLVED_BY_UNCORDON, Cause.NODE_NAME)}
+    waiting = tied.difference(moved)
+    return [obstacle for obstacle in obstacles if not (obstacle.cause == "hostPath" and obstacle.pod in waiting)]
 
 
 def find_unrecovered_pods(pods: Table, uncordoned: CompletedRun, profile: SchedulerProfile) -> Iterator[Obstacle]:
@@ -342,28 +349,59 @@ def predict_obstacles(start: SimulationStart, node: int, drained_nodes: tuple[in
     return [
         obstacle
         for pod in pods
-        if (obstacle := find_pod_obstacle(state, pod, drained_nodes, errors.get(state.pod_key(pod)), start))
+        for obstacle in find_pod_obstacles(state, pod, drained_nodes, errors.get(state.pod_key(pod)), start)
     ]
 
 
-def find_pod_obstacle(
+def find_pod_obstacles(
     state: ClusterState,
     pod: int,
     drained_nodes: Sequence[int],
     error: FitError | None,
     start: SimulationStart | None = None,
-) -> Obstacle | None:
-    """Return the obstacle that *pod* poses to a drain of *drained_nodes*, or None if it moves without harm.
+) -> Iterator[Obstacle]:
+    """Yield why *pod* does not move in a drain of *drained_nodes*, and which files its replacement would lack.
 
     *error* is the scheduler's error if the pod fits on no other node. With *start*, a fix for a topology spread
     constraint is tested before it is suggested.
     """
+    if belongs_to_node(state, pod):  # daemonSetFilter, mirrorPodFilter in pkg/drain/filters.go
+        return
+    if pod_workload_kind(state, pod) == "Pod" and is_recreated_with_node(state, pod):
+        return
+    if obstacle := _find_move_obstacle(state, pod, drained_nodes, error, start):
+        yield obstacle
+        if obstacle.cause in (*WITHOUT_CONTROLLER, "one-off pod"):
+            return
+    if obstacle := _find_lost_files(state, pod, drained_nodes):
+        yield obstacle
+
+
+def _find_lost_files(state: ClusterState, pod: int, drained_nodes: Sequence[int]) -> Obstacle | None:
+    """Return the hostPath that *pod* would leave behind, or the data that its eviction erases wherever it restarts."""
+    if has_disposable_files(template_of(state, pod)):
+        return None
+    if paths := host_paths(state, pod):
+        cause, why = "hostPath", Reason(ReasonCode.HOST_PATH_DATA_LEFT, details={"paths": paths})
+        if missing := required_paths(state, pod):
+            why = Reason(ReasonCode.HOST_PATH_REQUIRED, details={"paths": missing})
+    elif paths := data_directories(state, pod, empty_dirs(state, pod)):
+        if can_restore_data(state, pod, state.pod_active & state.pod_ready & ~np.isin(state.pod_node, drained_nodes)):
+            return None
+        cause, why = LOCAL_DATA, Reason(ReasonCode.EMPTY_DIR_DELETED, details={"paths": paths})
+        if IN_CONTAINER in paths:
+            why = Reason(ReasonCode.CONTAINER_DATA_DELETED)
+    else:
+        return None
+    return Obstacle(state.nodes[state.pod_node[pod]].name, state.pod_key(pod), cause, why, REMEDIES[cause])
+
+
+def _find_move_obstacle(
+    state: ClusterState, pod: int, drained_nodes: Sequence[int], error: FitError | None, start: SimulationStart | None
+) -> Obstacle | None:
+    """Return why *pod* gets no replacement on another existing node, or None if it does."""
     kind, key, zone = pod_workload_kind(state, pod), state.pod_key(pod), ""
     blocker = rescheduling_blocker(state, pod, drained_nodes, Disruption.DRAIN)
-    if belongs_to_node(state, pod):  # daemonSetFilter, mirrorPodFilter in pkg/drain/filters.go
-        return None
-    if kind == "Pod" and is_recreated_with_node(state, pod):
-        return None
     unsimulated = describe_unsimulated_owner(state, pod)
     if unsimulated and state.cluster.pods[pod].owner:
         cause, why = "one-off pod", Reason(ReasonCode.UNKNOWN_CONTROLLER, unsimulated)
@@ -385,18 +423,6 @@ def find_pod_obstacle(
         cause, why = NEW_NODE, Reason(ReasonCode.FARGATE_STARTS_NODE)
     elif error:
         cause, why = NO_CAPACITY, Reason.unschedulable(error).also(explain_new_node(state, pod))
-    elif has_disposable_files(template_of(state, pod)):
-        return None
-    elif paths := host_paths(state, pod):
-        cause, why = "hostPath", Reason(ReasonCode.HOST_PATH_DATA_LEFT, details={"paths": paths})
-        if missing := required_paths(state, pod):
-            why = Reason(ReasonCode.HOST_PATH_REQUIRED, details={"paths": missing})
-    elif paths := data_directories(state, pod, empty_dirs(state, pod)):
-        if can_restore_data(state, pod, state.pod_active & state.pod_ready & ~np.isin(state.pod_node, drained_nodes)):
-            return None
-        cause, why = LOCAL_DATA, Reason(ReasonCode.EMPTY_DIR_DELETED, details={"paths": paths})
-        if IN_CONTAINER in paths:
-            why = Reason(ReasonCode.CONTAINER_DATA_DELETED)
     else:
         return None
     template, owner = state.templates[state.pod_template[pod]], pod_top_owner(state, pod)

@@ -9,7 +9,7 @@ import numpy as np
 from gxsim.analysis.core.reschedule import belongs_to_node
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.drain.blockers import LOCAL_DATA, Obstacle, find_pod_obstacle
+from gxsim.analysis.drain.blockers import LOCAL_DATA, Obstacle, find_pod_obstacles
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.drain.impacts import obstacle_verdict
 from gxsim.analysis.drain.outages import is_unreplicated_database
@@ -65,8 +65,8 @@ def describe_obstacle(node: str, pod: str, why: Reason | str) -> str:
 def _find_lost_data(state: ClusterState, names: Collection[str]) -> Iterator[Obstacle]:
     """Yield the hostPath data, emptyDir data, one-off pods and unused local PVs on the nodes *names*."""
     for pod in _find_displaced_pods(state, names):
-        if (obstacle := find_pod_obstacle(state, pod, (), None)) and obstacle.cause in DESTRUCTIVE_CAUSES:
-            yield obstacle
+        obstacles = find_pod_obstacles(state, pod, (), None)
+        yield from (obstacle for obstacle in obstacles if obstacle.cause in DESTRUCTIVE_CAUSES)
     used = {pvc for pod in np.flatnonzero(state.pod_active).tolist() for pvc in persistent_pvc_keys(state, pod)}
     for pvc in state.storage.claims.values():  # a PVC that is in use is reported through its Pending pod
         if pvc.key not in used and (volume := state.storage.volumes.get(pvc.volume)):

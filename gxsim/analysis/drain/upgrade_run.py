@@ -23,10 +23,11 @@ from gxsim.analysis.drain.blockers import (
     find_job_failures,
     find_lost_voters,
     find_out_of_memory_pods,
-    find_pod_obstacle,
+    find_pod_obstacles,
     find_preempted_pods,
     find_unrecovered_pods,
     find_webhook_outages,
+    without_kept_host_paths,
 )
 from gxsim.analysis.drain.evictions import NOT_ON_UNCORDON, index_pod_outcomes
 from gxsim.analysis.remediation.drain_remedies import pdb_remedy
@@ -221,7 +222,7 @@ def collect_obstacles(order: UpgradeOrder, simulated: UpgradeRun, pods: Table) -
     if not nodes:
         return []
     first_node = start.state.nodes[nodes[0]].name
-    drain_obstacles = [*simulated.obstacles, *_find_pod_obstacles(order, simulated, pods)]
+    drain_obstacles = [*simulated.obstacles, *_find_eviction_obstacles(order, simulated, pods)]
     pods_with_lost_volume = {obstacle.pod for obstacle in drain_obstacles if obstacle.why == LOST_VOLUME}
     obstacles = [
         *drain_obstacles,
@@ -239,8 +240,8 @@ def collect_obstacles(order: UpgradeOrder, simulated: UpgradeRun, pods: Table) -
     return list(dict.fromkeys(obstacles))
 
 
-def _find_pod_obstacles(order: UpgradeOrder, simulated: UpgradeRun, pods: Table) -> Iterator[Obstacle]:
-    """Yield the obstacle of each pod on each drained node.
+def _find_eviction_obstacles(order: UpgradeOrder, simulated: UpgradeRun, pods: Table) -> Iterator[Obstacle]:
+    """Yield the obstacles of each pod on each drained node.
 
     Pods that stay down after their node returns are left to ``find_unrecovered_pods``.
     """
@@ -251,15 +252,22 @@ def _find_pod_obstacles(order: UpgradeOrder, simulated: UpgradeRun, pods: Table)
     for event in simulated.run.timeline.events:
         if event.reason == "FailedScheduling":
             scheduling_failures[event.name].append(event)
+    moved = defaultdict[str, set[str]](set)  # by the node that they left
+    for (node, name), outcome in outcomes.items():
+        if outcome["successor_node"] not in ("", node):
+            moved[node].add(name)
     for turn in simulated.turns:
         for pod in turn.pods:
             key = state.nodes[turn.node].name, state.pod_key(pod)
             error = _find_fit_error(outcomes[key], scheduling_failures) if key in outcomes else None
-            obstacle = find_pod_obstacle(state, pod, batches[turn.node], error, order.start)
-            if obstacle and obstacle.cause == "volume" and turn.outcome == REPLACED:
-                yield obstacle._replace(why=LOST_VOLUME, remedy=KEEP_VOLUME)
-            elif obstacle and not (obstacle.cause in RESOLVED_BY_UNCORDON and key in unrecovered):
-                yield obstacle
+            obstacles = list(find_pod_obstacles(state, pod, batches[turn.node], error, order.start))
+            if turn.outcome != REPLACED:
+                obstacles = without_kept_host_paths(obstacles, moved[state.nodes[turn.node].name])
+            for obstacle in obstacles:
+                if obstacle.cause == "volume" and turn.outcome == REPLACED:
+                    yield obstacle._replace(why=LOST_VOLUME, remedy=KEEP_VOLUME)
+                elif not (obstacle.cause in RESOLVED_BY_UNCORDON and key in unrecovered):
+                    yield obstacle
 
 
 def _find_fit_error(outcome: Mapping[str, Any], scheduling_failures: Mapping[str, Sequence[Event]]) -> FitError | None:
