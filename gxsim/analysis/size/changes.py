@@ -10,6 +10,7 @@ from functools import partial, reduce
 from operator import is_
 from typing import Any
 
+from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.core.case import with_settled_hpas, without_autoscaling
 from gxsim.analysis.core.edit import Edit, Patch
 from gxsim.analysis.edits.edits import parse_edits
@@ -68,7 +69,7 @@ def change_input(
 
     original = daemon_sets_first(case)
     case = apply(original, "apply", "set")
-    right_sizing = plan_right_sizing(place_case(case), kept) if right_size else None
+    right_sizing = plan_right_sizing(place_case(with_nodes_assumed(case)), kept) if right_size else None
     scaled = apply(_apply_edits(case, right_sizing.edits if right_sizing else ()), "scale")
     notes = [*notes_on_growth(changes["grow"], Revision.first(scaled).growth_basis)] if changes["grow"] else []
     grown, caps = _grow_past_maxima(scaled, parse_edits({name: changes[name] for name in ("grow", "load")}))

@@ -7,7 +7,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.size.result import REMOVED
 from gxsim.simulation.results.overloads import Bottleneck
 from tests.support.answers import assert_fits_screen, assert_transcript, screen
-from tests.support.builders import container, node, snapshot, write_list
+from tests.support.builders import container, node, snapshot, workload, write_list
 from tests.support.cases.load import NODES, cpu_hpa, load_cluster, web
 
 MI = 2**20
@@ -38,6 +38,16 @@ def test_request_under_an_hpa_keeps_its_replicas(tmp_path):
     result = gxsim.size(load_cluster(tmp_path, *web(200), cpu_hpa(30, 50, min_replicas=6)), usage=True)
     assert [row["new_cpu_milli"] for row in result.requests.rows()] == [400]
     assert result.state.pod_active.sum() == 6
+
+
+def test_manifests_without_nodes_are_right_sized(tmp_path):
+    deployment = workload("Deployment", "shop/web", replicas=2, containers=[container(cpu="1", memory="128Mi")])
+    usage = tmp_path / "usage.csv"
+    usage.write_text("namespace,workload,cpu,memory\nshop,web,200m,100Mi\n")
+    case = gxsim.load([write_list(tmp_path / "web.json", [deployment]), usage])
+    result = gxsim.size(case, "cpu=2,memory=4Gi", usage=True)
+    assert not result.lacks_usage
+    assert new_requests(result) == [("shop/web", 250, 128)]
 
 
 @pytest.mark.slow
