@@ -68,7 +68,6 @@ CAUSE_LABELS = {
     Cause.IMAGE_DISK: "no disk for its image",
     Cause.POD_NETWORK: "no CNI pod on its new node",
     Cause.PDB: "PDB allows no eviction",
-    Cause.VOLUME: "volume is on this node",
     Cause.VOLUME_ZONE: "no other node in the volume's zone",
     Cause.NODE_NAME: "pinned by nodeName",
     Cause.BARE_POD: "bare pod, not recreated",
@@ -190,11 +189,14 @@ def _until(plan: Plan, impact: Impact) -> str:
     return UNTIL[NOT_ON_UNCORDON] if is_denied else outage_end(plan)
 
 
-def _describe_cause(plan: Plan, impact: Impact, obstacles: Mapping[str, Row]) -> str:
-    """Say why *impact* occurs, or return "" if its dependency is the cause. *obstacles* are those that stop a pod."""
+def _describe_cause(plan: Plan, impact: Impact, obstacles: Mapping[str, Row], node_phrase: str = "") -> str:
+    """Say why *impact* occurs, or return "" if its dependency is the cause.
+
+    *obstacles* are those that stop a pod. A *node_phrase* replaces the name of their node.
+    """
     details = impact.details
     if is_obstacle(impact):
-        return obstacle_cause(details)
+        return obstacle_cause(details, node_phrase)
     if impact.effect in OTHER_EFFECTS:
         return OTHER_EFFECTS[impact.effect][1]
     if impact.effect is Effect.JOB_FAILS:
@@ -216,12 +218,12 @@ def _describe_cause(plan: Plan, impact: Impact, obstacles: Mapping[str, Row]) ->
     if impact.outage is None:
         return "a likely dependency stays down"
     if is_workload_outage(impact) and impact.outage.is_direct:
-        return _endpoint_cause(details["ready_pods"], obstacles)
+        return _endpoint_cause(details["ready_pods"], obstacles, node_phrase)
     if impact.object.kind != SERVICE or not impact.outage.is_direct:
         return brief_text(impact.reason)
     if impact.name in plan.affected_pods.role_changes:
         return str(plan.affected_pods.role_changes[impact.name])
-    return _endpoint_cause(plan.affected_pods.endpoints.get(impact.name, ()), obstacles)
+    return _endpoint_cause(plan.affected_pods.endpoints.get(impact.name, ()), obstacles, node_phrase)
 
 
 def _stops_pod(obstacle: Row) -> bool:
@@ -230,33 +232,36 @@ def _stops_pod(obstacle: Row) -> bool:
     return is_deleted or not (obstacle["blocks"] or obstacle["cause"] in SIDE_EFFECTS)
 
 
-def _endpoint_cause(endpoints: Sequence[str], obstacles: Mapping[str, Row]) -> str:
+def _endpoint_cause(endpoints: Sequence[str], obstacles: Mapping[str, Row], node_phrase: str) -> str:
     """Say why a Service or workload with the pods *endpoints* goes down. *obstacles* holds the problems by pod."""
     for pod in endpoints:
         if pod in obstacles:
-            return obstacle_cause(obstacles[pod])
+            return obstacle_cause(obstacles[pod], node_phrase)
     if not endpoints:
         return "no ready endpoint"
     return "single replica" if len(endpoints) == 1 else "all replicas are down at once"
 
 
-def obstacle_cause(obstacle: Row) -> str:
+def obstacle_cause(obstacle: Row, node_phrase: str) -> str:
     """Describe the cause of *obstacle*, a typed row of the ``obstacles`` table, in a few words."""
-    why = obstacle["why"]
+    why, node = obstacle["why"], node_phrase or obstacle["node"]
     if why == LOST_VOLUME:
         return "local volume is deleted with the node"
     if isinstance(why, Reason) and why.code is ReasonCode.SELECTOR_MATCHES_NO_NODE:
-        return "pinned to this node"
+        return f"pinned to {node}"
     if isinstance(why, Reason) and why.code is ReasonCode.HOLDS_LAST_COPY:
         return "holds the last copy of a volume"
     if obstacle["cause"] == NO_CAPACITY and filter_error(why):
         return short_refusal(why, all_nodes=False)
+    if obstacle["cause"] == Cause.VOLUME:
+        return f"volume is on {node}"
     return CAUSE_LABELS.get(obstacle["cause"]) or format_cause(obstacle["cause"])
 
 
 def impacts_grid(plan: Plan, impacts: Sequence[Impact]) -> Grid:
     """Tabulate the harmful *impacts*, with one row per effect and cause, and one for all background pauses."""
     obstacles = _find_stopped_pods(plan)
+    node_phrase = "this node" if len(plan.nodes) == 1 else "one node"
     groups = defaultdict[tuple[Verdict, object, str, str], list[Impact]](list)
     for impact in impacts:
         if impact.verdict is Verdict.OK or impact.object == CLUSTER or is_race(impact):
@@ -265,9 +270,8 @@ def impacts_grid(plan: Plan, impacts: Sequence[Impact]) -> Grid:
             groups[impact.verdict, None, "paused", BACKGROUND_CAUSE].append(impact)
             continue
         section = (impact.object.kind in TRAFFIC_KINDS, impact.impact_class if impact.is_down else None)
-        groups[impact.verdict, section, describe_effect(plan, impact), _describe_cause(plan, impact, obstacles)].append(
-            impact
-        )
+        cause = _describe_cause(plan, impact, obstacles, node_phrase)
+        groups[impact.verdict, section, describe_effect(plan, impact), cause].append(impact)
     namespace = shared_namespace(
         affected_name(impact) for group in groups.values() for impact in group if not is_route(impact)
     )

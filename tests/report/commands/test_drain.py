@@ -8,6 +8,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli import app
+from gxsim.report.failures.drain_outages import describe_impacts
 from gxsim.report.render import render
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, screen
@@ -45,6 +46,23 @@ def test_blocked_drain_with_an_outage(request, tmp_path):
 def test_upgrade(request, tmp_path):
     path = written(tmp_path, *(node(f"s{number}", server=True) for number in "123"), *workload("web", 1))
     assert_transcript(request, "drain-all", screen(gxsim.upgrade(path)))
+
+
+@pytest.mark.slow
+def test_an_upgrade_names_the_node_of_a_volume_only_where_causes_are_not_grouped(tmp_path):
+    plan = gxsim.upgrade(written(tmp_path, *workers(2), *workload("db", 1, local=True)), advise=False)
+    (holder,) = set(plan.obstacles.columns["node"])
+    assert "volume is on one node" in screen(plan)
+    assert f"volume is on {holder}" in [cause for _, cause in describe_impacts(plan, plan.impacts).values()]
+
+
+@pytest.mark.slow
+def test_the_fix_for_erased_data_comes_before_that_for_a_blocked_drain(tmp_path):
+    store = builders.workload("Deployment", "db", containers=[builders.container() | {"image": "postgres:16"}])
+    path = written(tmp_path, *workers(2), store, *workload("web", 2), builders.pdb("web", minAvailable=2))
+    first, *others = render(gxsim.drain(path, ["n1", "n2"], timeout_s="2m", advise=False)).fixes
+    assert "back up" in first.text
+    assert any("PDB" in fix.text for fix in others)
 
 
 def test_the_verdict_follows_the_namespace(tmp_path):

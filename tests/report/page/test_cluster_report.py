@@ -70,6 +70,7 @@ def test_rows_agree_with_the_counts_before_and_after_the_plan(survival, written)
     cart, web = application_rows(survival, written)
     assert (written.plan.before.failing_applications, written.plan.after.failing_applications) == (("cart",), ())
     assert [cell.tone for cell in (*cart.outcomes, cart.target, *cart.planned)] == ["bad", "bad", "good"]
+    assert (cart.target.text, web.target.text) == ("exceeds 10s", "within 10s")
     assert "replicas 1 → 2" in cart.fixes[0].text
     assert (cart.is_minor, web.is_minor, web.target.tone, web.fixes) == (False, True, "good", [])
 
@@ -102,6 +103,12 @@ def test_the_heading_has_the_context_and_time_of_the_snapshot(tmp_path):
     page = survive_files(gxsim.survive(tmp_path / "c.json", sizes=1, score=False, advise=False))["report.html"]
     assert "snapshot of 2025-03-04 05:06 UTC" in page
     assert "<h1>&#34;&gt;&lt;img" in page
+
+
+def test_assumed_nodes_get_no_map(survival, tmp_path):
+    manifests = write_yaml(tmp_path / "cart.yaml", app("cart", 1))
+    assumed = gxsim.survive(manifests, sizes=1, score=False, advise=False)
+    assert ['id="nodes"' in survive_files(result)["report.html"] for result in (survival, assumed)] == [True, False]
 
 
 def test_a_blocked_drain_names_the_application_and_its_fix(cluster):
