@@ -121,7 +121,7 @@ def _caveats(cluster: Cluster, workload: Workload, row: Mapping[str, Any]) -> It
         yield _explain_request_kept(row)
     if containers[1:]:
         yield "its containers keep their proportions, whatever each uses"
-    if any(hpa.target == workload.full_key for hpa in cluster.autoscalers):
+    if cluster.find_hpas(workload):
         yield "adjust its HPA target, which is relative to these requests"
     if all(
         container.requests.get(name) == container.limits.get(name, -1)

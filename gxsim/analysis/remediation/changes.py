@@ -48,10 +48,9 @@ def list_changes(cluster: Cluster, workload: Workload, fixes: Iterable[Fix]) -> 
 def scale_to(cluster: Cluster, workload: Workload, replicas: int) -> tuple[Change, ...]:
     """Return the changes that give *workload* at least so many *replicas*, through its HPA if it has one."""
     ref, counts = ObjectRef(*workload.full_key), {"replicas": workload.replicas}
-    for hpa in cluster.autoscalers:
-        if hpa.target == workload.full_key:
-            ref = ObjectRef(HPA, workload.namespace, hpa.name)
-            counts = {"minReplicas": hpa.min_replicas, "maxReplicas": hpa.max_replicas}
+    for hpa in cluster.find_hpas(workload):
+        ref = ObjectRef(HPA, workload.namespace, hpa.name)
+        counts = {"minReplicas": hpa.min_replicas, "maxReplicas": hpa.max_replicas}
     return tuple(Change(ref, field, str(count), str(replicas)) for field, count in counts.items() if count < replicas)
 
 
@@ -68,7 +67,7 @@ def _text(value: object) -> str:
 
 def _changes_of(cluster: Cluster, workload: Workload, fix: Fix) -> Iterator[Change]:
     ref, template = ObjectRef(*workload.full_key), workload.template
-    hpa = next((hpa for hpa in cluster.autoscalers if hpa.target == workload.full_key), None)
+    hpa = next(iter(cluster.find_hpas(workload)), None)
     match fix.kind:
         case FixKind.REPLICA:
             yield from scale_to(cluster, workload, 2)

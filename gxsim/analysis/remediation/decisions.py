@@ -68,7 +68,7 @@ def _owner_remedy(
     An operator sets up replication for its own product. An autoscaler only copies the pod.
     """
     owner, current, product = workload.owner, workload.replicas, software.name if software else None
-    hpa = next((hpa for hpa in cluster.autoscalers if hpa.target == workload.full_key), None)
+    hpa = next(iter(cluster.find_hpas(workload)), None)
     if hpa and not owner and len(codes) == 1:
         owner, current, product = hpa.owner, hpa.min_replicas, ""
     setting = REPLICA_SETTINGS.get(owner.kind) if owner else None

@@ -245,6 +245,6 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str) -> Fix:
     if target is None:
         hint = suggest_name(name, [workload.key if "/" in name else workload.name for workload in workloads.values()])
         raise ScenarioError(where, f"there is no Deployment, StatefulSet or ReplicaSet {name!r}; {hint}")
-    if size and all(hpa.target != workloads[target].full_key for hpa in cluster.autoscalers):
+    if size and not cluster.find_hpas(workloads[target]):
         raise ScenarioError(where, f"{target.key} has no HPA")
     return Fix(kind, target, key, size)

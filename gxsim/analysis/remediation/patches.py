@@ -36,8 +36,7 @@ def build_patches(cluster: Cluster, workload: Workload, fixes: Sequence[Fix]) ->
             Patch(
                 "HorizontalPodAutoscaler", workload.namespace, hpa.name, {"maxReplicas": maximum}, FixKind.MAX_REPLICAS
             )
-            for hpa in cluster.autoscalers
-            if hpa.target == workload.full_key
+            for hpa in cluster.find_hpas(workload)
         )
     if spec:
         purpose = "-".join(kind for kind in kinds if kind not in (FixKind.PDB, FixKind.MAX_REPLICAS))
@@ -63,9 +62,8 @@ def has_unsafe_surge(workload: Workload) -> bool:
 
 def hpa_patches(cluster: Cluster, workload: Workload, replicas: int) -> Iterator[Patch]:
     """Yield the patches that keep an HPA from scaling *workload* below *replicas*."""
-    full_key = workload.full_key
-    for hpa in cluster.autoscalers:
-        if hpa.target == full_key and hpa.min_replicas < replicas:
+    for hpa in cluster.find_hpas(workload):
+        if hpa.min_replicas < replicas:
             spec = {"minReplicas": replicas} | ({"maxReplicas": replicas} if hpa.max_replicas < replicas else {})
             yield Patch("HorizontalPodAutoscaler", workload.namespace, hpa.name, spec, FixKind.REPLICA)
 

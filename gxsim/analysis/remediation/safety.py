@@ -93,7 +93,7 @@ def check_scale_up(state: ClusterState, pod: int, *, allow_standby: bool = False
 def list_replica_objections(state: ClusterState, pod: int) -> list[Objection]:
     """Return every reason against another replica beside *pod*."""
     cluster, workload = state.cluster, state.owners[pod_top_owner(state, pod)].workload
-    hpas = [hpa for hpa in cluster.autoscalers if hpa.target == workload.full_key]
+    hpas = cluster.find_hpas(workload)
     objections = list(filter(None, [check_edit(workload), *map(check_edit, hpas)]))
     is_single = workload.replicas < 2  # more replicas show that the application copes with sharing
     is_declared = is_declared_redundant(cluster, workload)
@@ -156,7 +156,7 @@ def check_growth(state: ClusterState, pod: int) -> Objection | None:
     An HPA, or several replicas that each have local data, show that the workload is meant to be copied.
     """
     workload = state.owners[pod_top_owner(state, pod)].workload
-    if any(hpa.target == workload.full_key and hpa.max_replicas > 1 for hpa in state.cluster.autoscalers):
+    if any(hpa.max_replicas > 1 for hpa in state.cluster.find_hpas(workload)):
         return None
     ignored = (ObjectionCode.LOCAL_DATA, ObjectionCode.EMPTY_DIR) if workload.replicas > 1 else ()
     for objection in list_replica_objections(state, pod):
@@ -249,7 +249,7 @@ def _hazards(state: ClusterState, model: Model, fix: Fix, pod: int) -> Iterator[
     if setting := _existing_setting(state, workload, fix.kind):
         yield Objection(ObjectionCode.ALREADY_SET, setting)
     if fix.kind == FixKind.MAX_REPLICAS:
-        yield from (check_edit(hpa) for hpa in state.cluster.autoscalers if hpa.target == workload.full_key)
+        yield from map(check_edit, state.cluster.find_hpas(workload))
     for row in sorted(control_plane_roles(state, model).nodes) if fix.kind in OPENS_NODES else ():
         if _opens_node(state, workload.template, fix, row):
             yield Objection(ObjectionCode.CONTROL_PLANE_NODE, state.nodes[row].name)

@@ -114,9 +114,9 @@ def _can_reconcile(cluster: Cluster, template: PodTemplate) -> bool:
 
 def _find_sign_of_worker(cluster: Cluster, workload: Workload, names: str) -> str:
     """Say what suggests that *workload* finds its own work; empty if nothing does, or if an HPA may copy it anyway."""
-    if any(hpa.target == workload.full_key and hpa.max_replicas > 1 for hpa in cluster.autoscalers):
+    if any(hpa.max_replicas > 1 for hpa in cluster.find_hpas(workload)):
         return ""
-    services = [service for service in cluster.services if service.reaches(workload.template)]
+    services = cluster.find_services(workload.template)
     if not (services or workload.template.host_ports):
         return "no Service"
     ports = [(service.name, port) for service in services for port in service.ports]

@@ -640,6 +640,16 @@ class Cluster:
             new_taints={name: new for name, new in taints.items() if new},
         )
 
+    def find_hpas(self, workload: Workload) -> list[HorizontalPodAutoscaler]:
+        """Return the HPAs that scale *workload*."""
+        key = workload.full_key
+        return [hpa for hpa in self.autoscalers if hpa.target == key]
+
+    def find_services(self, template: PodTemplate) -> list[Service]:
+        """Return the Services that reach pods of *template*."""
+        namespace = template.namespace  # comparing it first spares thousands of calls in a large cluster
+        return [service for service in self.services if service.namespace == namespace and service.reaches(template)]
+
     def webhooks_calling(self, services: Collection[str]) -> list[Webhook]:
         """Return the webhooks that call any of *services*, given as ``namespace/name``."""
         return [webhook for webhook in self.webhooks if webhook.service in services]
