@@ -1,4 +1,4 @@
-"""Score gxsim's answers against what a client saw in a real cluster. ``tests/truth/clients/README.md`` has the rules."""
+"""Score answers against what a client saw in a real cluster. ``tests/truth/clients/README.md`` has the rules."""
 
 import json
 import math
