@@ -3,6 +3,7 @@
 import subprocess
 import sys
 from importlib.util import find_spec
+from pathlib import Path
 
 import pytest
 
@@ -42,6 +43,32 @@ UNUSED_BY_LOSE = (
     "util.kernels.disruption",
     "util.kernels.upstream",
 )
+# The same for the README's first command, which reads manifests and plans fixes.
+UNUSED_BY_SURVIVE = (
+    "analysis.drain",
+    "analysis.edits.at_source",
+    "analysis.headroom",
+    "analysis.outage.cluster_network",
+    "analysis.rbac",
+    "analysis.review",
+    "analysis.scenario",
+    "fabric",
+    "kube.controllers.operators",
+    "kube.node_pools.consolidation",
+    "loader.gitops.repository",
+    "loader.render.checkout",
+    "loader.render.kustomization",
+    "loader.usage_formats.tables",
+    "loader.write_back.editor",
+    "monitoring",
+    "notebook",
+    "report.page",
+    "simulation.faults.degradations",
+    "traffic",
+    "util.credentials",
+    "util.fork_pool",
+)
+EXAMPLE = Path(__file__).parents[2] / "docs" / "example" / "shop.yaml"
 
 
 def imported_modules(*arguments):
@@ -62,8 +89,15 @@ def test_lose_on_a_plain_snapshot_imports_no_heavy_package_and_no_other_command(
     assert {name for name in modules if name.startswith("gxsim.cli.commands.")} == {"gxsim.cli.commands.lose"}
 
 
-@pytest.mark.parametrize("name", UNUSED_BY_LOSE)
-def test_the_modules_that_lose_must_not_import_exist(name):
+def test_survive_on_plain_manifests_imports_no_optional_subsystem():
+    modules = imported_modules("survive", "-f", EXAMPLE)
+    assert "gxsim.analysis.remediation.planner" in modules
+    assert not modules & (HEAVY_PACKAGES - {"yaml"})
+    assert not modules & {f"gxsim.{name}" for name in UNUSED_BY_SURVIVE}
+
+
+@pytest.mark.parametrize("name", sorted({*UNUSED_BY_LOSE, *UNUSED_BY_SURVIVE}))
+def test_the_modules_that_commands_must_not_import_exist(name):
     assert find_spec(f"gxsim.{name}")
 
 

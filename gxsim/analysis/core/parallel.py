@@ -54,12 +54,16 @@ def map_runs(
 
     Workers are forked where that is safe, and otherwise get a pickled *function*. If one dies, this process takes over.
     """
+    is_worth_forking = work >= 2 * NOTICEABLE_WORK and _HAS_WORKERS.get()
+    if jobs <= 1 and not is_worth_forking:
+        yield from map(function, items)
+        return
     from concurrent.futures import BrokenExecutor  # start-up time
 
     from gxsim.util.fork_pool import can_fork, map_in_forks
 
     if can_fork():
-        if not jobs and work >= 2 * NOTICEABLE_WORK and _HAS_WORKERS.get():
+        if not jobs:
             jobs = min(cpu_count(), MAX_FORKS, work // NOTICEABLE_WORK)
         yield from map_in_forks(function, items, jobs) if jobs > 1 else map(function, items)
         return

@@ -20,11 +20,11 @@ from gxsim.kube.kubelet.disks import DiskContents
 from gxsim.kube.kubelet.image_disk import build_image_index
 from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
-from gxsim.kube.node_pools.removal import RemovalSetup
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.trial_state import build_scheduler_indexes
 from gxsim.kube.state import ClusterState, pod_top_owners
 from gxsim.kube.state.lost_disks import LostDisks
+from gxsim.kube.state.node_pools import RemovalSetup
 from gxsim.kube.state.selection import service_member_periods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case

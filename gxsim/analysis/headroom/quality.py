@@ -19,10 +19,8 @@ from gxsim.kube.scheduler.skews import measure_skews
 from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, owner_name, pod_top_owners
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.spec.model import ConsensusGroup, Model
 from gxsim.model.spec.placement_metrics import METRICS
-from gxsim.simulation.raft.members import live_voter_nodes
-from gxsim.util.kernels.quorum import tolerated_nodes
+from gxsim.simulation.raft.members import quorum_tolerance
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,20 +65,6 @@ def measure_quality(
     }
     groups = quorum_tolerance(state, placed.case.model)
     return PlacementQuality(metrics={name: round(metrics[name], 6) for name in METRICS}, quorum=groups, pending=pending)
-
-
-def quorum_tolerance(state: ClusterState, model: Model) -> Mapping[str, int]:
-    """Return how many node failures each consensus group tolerates in the worst case, or -1 if it has no quorum now."""
-    return {
-        group.name: tolerance for group in model.consensus_groups if (tolerance := _tolerance(state, group)) is not None
-    }
-
-
-def _tolerance(state: ClusterState, group: ConsensusGroup) -> int | None:
-    """Return how many node failures *group* tolerates in the worst case, or None if it has no voters."""
-    nodes, voters = live_voter_nodes(state, group)
-    by_node = np.bincount(np.array([node for node in nodes if node != PENDING], np.int64), minlength=len(state.nodes))
-    return int(tolerated_nodes(by_node, voters, nodes.count(PENDING))) if voters else None
 
 
 def _utilisation_metrics(state: ClusterState) -> dict[str, float]:

@@ -6,9 +6,9 @@ The simulation follows pods, and so misses a broken route and denied traffic. ``
 import math
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from gxsim.analysis.core.route_backends import BackendFault
-from gxsim.analysis.outage.cluster_network import ClusterNetwork, DeniedTraffic
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import HOST, Impact
@@ -21,6 +21,9 @@ from gxsim.simulation.dependencies.graph import SERVICE, Graph, Vertex, service_
 from gxsim.simulation.dependencies.propagation import FAILS, propagate_failure
 from gxsim.simulation.reasons import Reason, ReasonCode
 
+if TYPE_CHECKING:
+    from gxsim.analysis.outage.cluster_network import DeniedTraffic
+
 FAULT_REASONS = {
     BackendFault.NO_PORT: ReasonCode.BACKEND_LACKS_PORT,
     BackendFault.NO_SERVICE: ReasonCode.BACKEND_DOES_NOT_EXIST,
@@ -32,6 +35,8 @@ def find_dead_ends(classifier: ImpactClassifier, namespace: str = "") -> tuple[I
     """Return a permanent outage for each object that a broken route or a NetworkPolicy certainly takes down."""
     impacts = list(_broken_route_impacts(classifier, is_certain=True))
     if classifier.state.cluster.network_policies:
+        from gxsim.analysis.outage.cluster_network import ClusterNetwork  # optional subsystem
+
         for denied in ClusterNetwork(classifier.case, classifier.state).find_denied_traffic():
             if denied.is_outage:
                 impacts += _denied_traffic_impacts(classifier, denied)
@@ -55,7 +60,7 @@ def _broken_route_impacts(classifier: ImpactClassifier, *, is_certain: bool) -> 
             yield from _route_impacts(classifier, backend, reason)
 
 
-def _denied_traffic_impacts(classifier: ImpactClassifier, denied: DeniedTraffic) -> Iterator[Impact]:
+def _denied_traffic_impacts(classifier: ImpactClassifier, denied: "DeniedTraffic") -> Iterator[Impact]:
     vertex = denied.party.vertex
     if denied.route:
         for backend in find_routes(classifier.case.objects):

@@ -11,10 +11,10 @@ from gxsim.analysis.placement.place import Placed
 from gxsim.kube.node_pools.consolidation import DO_NOT_DISRUPT
 from gxsim.kube.node_pools.disruption import Action, Blocker, KeepCause, NodeDecision, pods_to_move
 from gxsim.kube.node_pools.group_scale_down import SYSTEM_NAMESPACE
-from gxsim.kube.node_pools.removal import MAX_DRAIN_S, Consolidation, RemovalSetup
+from gxsim.kube.node_pools.removal import MAX_DRAIN_S, Consolidation
 from gxsim.kube.node_pools.scale_down import find_eviction_blockers, plan_scale_down
 from gxsim.kube.state import ClusterState, pod_workload_key
-from gxsim.kube.state.node_pools import PoolActivity, ScaleDownActivity
+from gxsim.kube.state.node_pools import PoolActivity, RemovalSetup, ScaleDownActivity
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import Node

@@ -19,7 +19,6 @@ from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.core.owner_labels import owners_by_label
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.work_budget import DEFAULT_WORK, NOTICEABLE_WORK, SWEEP_WORK, WorkBudget
-from gxsim.analysis.headroom.quality import quorum_tolerance
 from gxsim.analysis.outage.damage import (
     ONE_NODE,
     SPOT_POOLS,
@@ -76,6 +75,7 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy
 from gxsim.simulation.dependencies.quorum_stores import unconfigured_store_names
+from gxsim.simulation.raft.members import quorum_tolerance
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.scope import is_in_scope
 from gxsim.util.kernels.intervals import at

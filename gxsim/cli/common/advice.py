@@ -60,7 +60,7 @@ def write_patches(patches: "Sequence[Patch]", folder: Path, case: "Case", plan: 
     With the *plan* that they come from, the edited source is simulated.
     """
     from gxsim.analysis.edits.at_source import write_at_source
-    from gxsim.report.common.patch_files import PATCHES
+    from gxsim.loader.files.reader import PATCHES
     from gxsim.report.failures.source import fix_files
     from gxsim.report.page.files import write_texts
     from gxsim.util.units import counted

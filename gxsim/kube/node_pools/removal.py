@@ -7,7 +7,7 @@ nodes whose pods could fit elsewhere by their requests. It starts no removal whi
 import math
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import ClassVar, NamedTuple
+from typing import ClassVar
 
 import numpy as np
 
@@ -31,7 +31,7 @@ from gxsim.kube.node_pools.instances import retire
 from gxsim.kube.node_pools.scale_up import is_running, record_launch
 from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import CPU, NO_OWNER, ClusterState, Event
-from gxsim.kube.state.node_pools import PoolActivity, Removal, ScaleDownActivity
+from gxsim.kube.state.node_pools import PoolActivity, Removal, RemovalSetup, ScaleDownActivity
 from gxsim.model.k8s.node_pool import AutoscalerFlags, NodePool, Scaler
 
 POLLING_S, VALIDATION_S = 10.0, 15.0  # pollingPeriod and commandValidationDelay in karpenter pkg/controllers/disruption
@@ -48,18 +48,6 @@ RESUME_SHARE = 0.95  # assumed: pauses and back-offs end once CPU requests fall 
 MAX_DRAIN_S = 900.0  # assumed: a removal that takes longer is given up, and the node is uncordoned
 NODE_REMOVED = "ScaleDown"  # reason of the Event
 TRANSIENT_CAUSES = (KeepCause.PDB, KeepCause.NODE_BUDGET, KeepCause.TOO_MANY_UNREADY)
-
-
-class RemovalSetup(NamedTuple):
-    """The ``work`` that consolidation may do per ``period_s``, since Karpenter can disrupt a busy cluster without end.
-
-    A run that ``is_settling`` asks where Karpenter ends up: ``consolidateAfter`` has passed, and the node budgets stay
-    those of the snapshot's time.
-    """
-
-    work: float = math.inf
-    period_s: float = math.inf
-    is_settling: bool = False
 
 
 @dataclass(slots=True)

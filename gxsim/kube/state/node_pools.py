@@ -13,6 +13,18 @@ NO_NODE = -1
 INSTANCE_TERMINATED, NODE_REGISTERED = "InstanceTerminated", "RegisteredNode"  # reasons of Events
 
 
+class RemovalSetup(NamedTuple):
+    """The ``work`` that consolidation may do per ``period_s``, since Karpenter can disrupt a busy cluster without end.
+
+    A run that ``is_settling`` asks where Karpenter ends up: ``consolidateAfter`` has passed, and the node budgets stay
+    those of the snapshot's time.
+    """
+
+    work: float = math.inf
+    period_s: float = math.inf
+    is_settling: bool = False
+
+
 class Launch(NamedTuple):
     """A new node of the pool named ``pool``.
 

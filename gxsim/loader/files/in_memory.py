@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypeGuard, TypeVar
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.usage_formats.tables import is_csv
+from gxsim.loader.usage_formats.detect import is_usage
 from gxsim.util.memory_files import MemoryFile, count_mounted, mounted
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ def _usage_csv(name: str, frame: "pandas.DataFrame") -> bytes:
     if frame.index.name is None and frame.index.inferred_type == "datetime64":
         frame = frame.rename_axis("time")
     content = _csv(frame)
-    if not is_csv(content.partition(b"\n")[0]):
+    if not is_usage(content.partition(b"\n")[0]):
         columns = ", ".join(map(str, [*filter(None, frame.index.names), *frame.columns])) or "none"
         raise ScenarioError(name, f"expected usage with the columns {USAGE_COLUMNS}; got {columns}")
     if frame.empty:

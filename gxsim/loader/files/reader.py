@@ -32,6 +32,7 @@ _LOGS = re.compile(
 _BUNDLED_CUSTOM_RESOURCES = re.compile(r"(?:^|/)cluster-resources/custom-resource(?:s/|-definitions\.)")
 _DAMAGED = "the snapshot is corrupt; save it again"
 _EMPTY = "the input is empty; check the command that produced it"
+PATCHES = "patches"  # the folder in which --out writes patches
 SUGGESTED_PATCH = "# Suggested by gxsim."  # first line of the patches that --out writes; skipped in folders
 
 

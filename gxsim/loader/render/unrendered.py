@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import UNKNOWN, Note, NoteCode
-from gxsim.util.credentials import mask_text
 
 if TYPE_CHECKING:
     from gxsim.loader.render.checkout import Checkout
@@ -45,6 +44,10 @@ class UnrenderedCause(Enum):
 
 def mask_urls(text: str) -> str:
     """Mask the credentials in the URLs within *text*. Reports end up in pull requests."""
+    if not _URL.search(text):
+        return text
+    from gxsim.util.credentials import mask_text  # compiling its patterns would slow down every command
+
     return _URL.sub(lambda url: mask_text(url[0]), text)
 
 

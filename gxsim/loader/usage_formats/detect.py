@@ -1,12 +1,15 @@
-"""Detect the format of a usage file from its content, and parse it."""
+"""Detect the format of a usage file from its content, and parse it.
 
-from gxsim.loader.usage_formats.kubectl_top import is_top, read_top
-from gxsim.loader.usage_formats.prometheus import is_response, read_response
+Every input file passes through here, so the parsers are imported only for a file that is no manifest.
+"""
+
+import re
+
 from gxsim.loader.usage_formats.series import UsageFile
-from gxsim.loader.usage_formats.tables import is_csv, read_csv
 from gxsim.util.shell_command import InputFromOptions
 
 FIRST_BYTES = 4096
+_MANIFEST = re.compile(rb'^apiVersion: |\A\s*\{\s*"(?:apiVersion|kind)"', re.MULTILINE)
 
 
 class QueriedUsage(InputFromOptions):
@@ -18,11 +21,20 @@ class QueriedUsage(InputFromOptions):
 def is_usage(data: bytes) -> bool:
     """Return True if the UTF-8 *data* starts like ``kubectl top`` output, a Prometheus response or usage CSV."""
     head = data[:FIRST_BYTES]
-    return is_response(head) or is_top(head) or is_csv(head)
+    if _MANIFEST.search(head):
+        return False
+    from gxsim.loader.usage_formats import kubectl_top, prometheus, tables
+
+    return prometheus.is_response(head) or kubectl_top.is_top(head) or tables.is_csv(head)
 
 
 def read_usage(file: str, data: bytes) -> UsageFile:
     """Parse *data*, which must satisfy ``is_usage``. Raises ScenarioError."""
-    if is_response(data[:FIRST_BYTES]):
-        return read_response(file, data)
-    return (read_top if is_top(data[:FIRST_BYTES]) else read_csv)(file, data.decode())
+    from gxsim.loader.usage_formats import kubectl_top, prometheus, tables
+
+    head = data[:FIRST_BYTES]
+    if prometheus.is_response(head):
+        return prometheus.read_response(file, data)
+    if kubectl_top.is_top(head):
+        return kubectl_top.read_top(file, data.decode())
+    return tables.read_csv(file, data.decode())

@@ -10,13 +10,13 @@ from pathlib import Path
 
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.edits.at_source import SourceChange
-from gxsim.loader.files.reader import SUGGESTED_PATCH
+from gxsim.loader.files.reader import PATCHES, SUGGESTED_PATCH
 from gxsim.loader.render.checkout import find_checkout
 from gxsim.loader.write_back.editor import BareChart
 from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.model.k8s.hpa import SCALED_OBJECT
 
-PATCHES, VALUES, SUMMARY = "patches", "values", "pull-request.md"
+VALUES, SUMMARY = "values", "pull-request.md"
 SUMMARY_HEADER = "<!-- Suggested by gxsim. -->"
 EXCEPTIONS = "exceptions.yaml.proposed"
 EXCEPTIONS_HEADER = "# Exceptions proposed by gxsim."  # unlike a patch, the file has to load once it is renamed

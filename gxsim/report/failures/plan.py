@@ -11,10 +11,10 @@ from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.fixes import FixKind
 from gxsim.analysis.remediation.plan import Decision, Plan, Step
 from gxsim.analysis.remediation.second_replica import STATELESS_CONDITION
+from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.report.common.answer import Answer, Fix
-from gxsim.report.common.patch_files import PATCHES
 from gxsim.report.terminal import MAX_FIXES
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row

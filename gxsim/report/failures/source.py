@@ -8,9 +8,9 @@ from pathlib import Path
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.edits.at_source import SourceChange
 from gxsim.analysis.remediation.plan import Plan
+from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.write_back.editor import BareChart, Place
 from gxsim.report.common.patch_files import (
-    PATCHES,
     SUMMARY,
     SUMMARY_HEADER,
     diff_roots,

@@ -17,9 +17,10 @@ from gxsim.analysis.remediation.advice_tables import advised_patches, advised_pl
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
+from gxsim.loader.files.reader import PATCHES
 from gxsim.model.base.table import Table
 from gxsim.report.common import document
-from gxsim.report.common.patch_files import PATCHES, VALUES, find_generated_patches
+from gxsim.report.common.patch_files import VALUES, find_generated_patches
 from gxsim.report.failures.source import fix_files
 from gxsim.util.atomic_write import check_not_input, write_files
 

@@ -44,7 +44,6 @@ from gxsim.kube.kubelet.memory_pressure import MemoryChecks, MemoryPressure
 from gxsim.kube.kubelet.pod_timing import Applications, PodLifecycles, StartingPods
 from gxsim.kube.kubelet.pressure import MEMORY_PRESSURE
 from gxsim.kube.node_pools.controller import NodePoolController
-from gxsim.kube.node_pools.removal import NodeRemover
 from gxsim.kube.scheduler.queue import Framework, Scheduler
 from gxsim.kube.state import ClusterState, Event
 from gxsim.kube.state.control_plane import (
@@ -199,7 +198,7 @@ class Components:
         self.node_pools = NodePoolController(
             state, setup.profile, status=self.status, evictions=self.evictions, kubelets=self.kubelets
         )
-        self.node_removers = [NodeRemover(state, setup.profile, self.evictions, setup.removal)] if setup.removal else []
+        self.node_removers = self._create_node_removers(setup)
         has_load = setup.follows_load and (setup.model.populations or get_demand(state, setup.model.usage))
         self.load = ConfiguredLoad(setup.model, setup.began_unix_s) if has_load else None
         self.hpas = hpas
@@ -570,6 +569,13 @@ class Components:
         self.status.running.add(name)
         self._live.clear()
         self.processes[name] = self._create_process(name, now, restarted=True)
+
+    def _create_node_removers(self, setup: Setup) -> list[Controller]:
+        if setup.removal is None:
+            return []
+        from gxsim.kube.node_pools.removal import NodeRemover  # only replays and savings remove nodes
+
+        return [NodeRemover(self.state, setup.profile, self.evictions, setup.removal)]
 
     def _create_operators(self) -> Controller:
         from gxsim.kube.controllers.operators.controller import Operators  # deferred for a faster start-up

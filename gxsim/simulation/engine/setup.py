@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from gxsim.kube.kubelet.disks import DiskContents
-from gxsim.kube.node_pools.removal import RemovalSetup
+from gxsim.kube.state.node_pools import RemovalSetup
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.k8s.metrics import HostUsage, Usage
 from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile

@@ -12,13 +12,23 @@ from gxsim.simulation.faults.fault_kind import FaultKind
 WORKFLOW = "Workflow"
 WORKFLOW_ACTIONS = ("serial", "parallel", "suspend")  # the actions of a Workflow
 
-# The modules that declare KINDS. A lookup imports them until it succeeds, so a node failure needs only the first.
-_MODULES = ("nodes", "lost_disks", "degradations", "disk_fill", "memory_stress", "pods", "components", "operations")
+# The modules whose KINDS declare the actions of each kind. A lookup imports them in turn, until it succeeds.
+_MODULES = {
+    "ComponentChaos": ("components",),
+    "IOChaos": ("degradations", "disk_fill"),
+    "NetworkChaos": ("degradations",),
+    "NodeChaos": ("nodes", "lost_disks"),
+    "Operation": ("operations",),
+    "PodChaos": ("disk_fill", "pods"),
+    "StressChaos": ("degradations", "memory_stress"),
+    "TimeChaos": ("degradations",),
+    "ZoneChaos": ("nodes",),
+}
 
 
 def list_fault_kinds() -> list[FaultKind]:
     """Return all fault types, grouped by kind."""
-    return sorted(_import_fault_kinds(), key=lambda fault_kind: fault_kind.kind)
+    return [fault_kind for kind in sorted(_MODULES) for fault_kind in _import_fault_kinds(kind)]
 
 
 def find_fault_kind(fault: Fault, path: str) -> FaultKind:
@@ -44,12 +54,14 @@ def has_duration(fault: Fault) -> bool:
 
 @cache
 def _look_up(kind: str, action: str) -> FaultKind | None:
-    for fault_kind in _import_fault_kinds():
-        if fault_kind.kind == kind and action in (fault_kind.action, *fault_kind.aliases):
+    for fault_kind in _import_fault_kinds(kind):
+        if action in (fault_kind.action, *fault_kind.aliases):
             return fault_kind
     return None
 
 
-def _import_fault_kinds() -> Iterator[FaultKind]:
-    for module in _MODULES:
-        yield from import_module(f"gxsim.simulation.faults.{module}").KINDS
+def _import_fault_kinds(kind: str) -> Iterator[FaultKind]:
+    for module in _MODULES.get(kind, ()):
+        for fault_kind in import_module(f"gxsim.simulation.faults.{module}").KINDS:
+            if fault_kind.kind == kind:
+                yield fault_kind

@@ -15,10 +15,9 @@ from gxsim.kube.node_pools.removal import (
     TRIAL_WORK,
     Consolidation,
     NodeRemover,
-    RemovalSetup,
 )
 from gxsim.kube.scheduler import DEFAULT_PROFILE
-from gxsim.kube.state.node_pools import PoolActivity, ScaleDownActivity
+from gxsim.kube.state.node_pools import PoolActivity, RemovalSetup, ScaleDownActivity
 from tests.support.node_pools import app, autoscaler_status, eks_node, karpenter_node, node_pool
 from tests.support.replays import ON_DEMAND, karpenter_cluster, square_wave, write_input
 

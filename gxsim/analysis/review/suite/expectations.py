@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 
 from gxsim.analysis.core.reschedule import MAX_NODE_SETS
-from gxsim.analysis.headroom.quality import PlacementQuality, measure_quality, quorum_tolerance
+from gxsim.analysis.headroom.quality import PlacementQuality, measure_quality
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.findings import CLUSTER, Key
@@ -16,6 +16,7 @@ from gxsim.loader.files.fields import suggest_name
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import SCORE, SERVICE_METRICS, SERVICE_SCORE, TOLERATES, UNAVAILABLE, Disruption
 from gxsim.simulation.dependencies.graph import service_vertex
+from gxsim.simulation.raft.members import quorum_tolerance
 from gxsim.util.units import counted
 
 NamedObservation = tuple[str, Observation]
