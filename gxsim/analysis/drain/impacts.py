@@ -65,6 +65,8 @@ class Observations:
         outages = (replace(impact, effect=Effect.MAY_GO_DOWN) for impact in other.outages if impact.object not in down)
         counterparts = {impact.object: impact for impact in other.outages if is_workload_outage(impact)}
         widened = (_widen_downtime(impact, counterparts.get(impact.object)) for impact in self.outages)
+        direct = {impact.object: impact for impact in other.outages if impact.outage and impact.outage.is_direct}
+        widened = (_widen_own_outage(impact, direct.get(impact.object)) for impact in widened)
         return replace(self, outages=(*widened, *outages), pods=(*self.pods, *pods))
 
 
@@ -74,6 +76,14 @@ def _widen_downtime(impact: Impact, other: Impact | None) -> Impact:
         return impact
     downtimes_s = (*impact.downtimes_s, *other.downtimes_s)
     return replace(impact, downtime_range_s=(min(downtimes_s), max(downtimes_s)))
+
+
+def _widen_own_outage(impact: Impact, other: Impact | None) -> Impact:
+    """Return *impact* with an ``own_outage`` that is at least as long as that in the run of *other*."""
+    others = other and (other.own_outage or other.outage)
+    if impact.own_outage and others and others.downtime_s > impact.own_outage.downtime_s:
+        return replace(impact, own_outage=others)
+    return impact
 
 
 def observe_drains(

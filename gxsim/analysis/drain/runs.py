@@ -15,8 +15,9 @@ from gxsim.analysis.drain.outages import API_SERVER, QUORUMS, has_any_outage, wi
 from gxsim.analysis.drain.pod_timings import merge_assumed
 from gxsim.analysis.drain.ranges import max_duration_s, min_duration_s
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
-from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.root_causes import JudgedFailure, RootCause, root_causes_table
 from gxsim.analysis.targets.suite import Suite
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import Disruption
@@ -48,6 +49,13 @@ class MaintenancePlan(CommandResult):
         return limit_to_namespace(self.cluster_impacts, self.namespace)
 
     @property
+    def root_causes(self) -> tuple[RootCause, ...]:
+        """The causes of ``impacts``, each with what it takes down, worst first."""
+        if self.observed.classifier is None:
+            return ()
+        return (self.assessment or self.assess(Suite())).root_causes
+
+    @property
     def verdict(self) -> Verdict:
         """The worst of ``impacts``, except those that are met or accepted."""
         verdict = self.assessment.verdict if self.assessment else worst_verdict(self.impacts)
@@ -59,7 +67,8 @@ class MaintenancePlan(CommandResult):
         tables = dict(super(MaintenancePlan, self).tables)
         shared = {table.name: tables.pop(table.name) for table in (self.quorums, self.jobs, self.races)}
         shared |= tables_by_name(*(self.assessment.tables() if self.assessment else ()))
-        return ChainMap(self.advice, tables | shared | tables_by_name(impacts_table(self.impacts)))  # type: ignore[arg-type]  # only read
+        shared |= tables_by_name(impacts_table(self.impacts), root_causes_table(self.root_causes))
+        return ChainMap(self.advice, tables | shared)  # type: ignore[arg-type]  # only read
 
     def is_decided(self, services: Table, namespace: str) -> bool:
         """Return True if other pod timings or scheduling orders cannot change the verdict on *namespace*.

@@ -1,8 +1,8 @@
 """Judge routine maintenance for the commands that are not about one drain."""
 
 from gxsim.analysis.drain.upgrade import upgrade
-from gxsim.analysis.targets.assessment import JudgedFailure
 from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.loader.case import Case
 from gxsim.model.spec.suite import Disruption
 

@@ -3,14 +3,14 @@
 No controller reacts, because recovery depends on the capacity, labels and taints of the nodes.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from gxsim.analysis.core.arguments import check_namespace
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.input_summary import InputSummary, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS
@@ -19,6 +19,7 @@ from gxsim.analysis.outage.immediate_failure import record_immediate_failure
 from gxsim.analysis.outage.impact import Impact, impacts_table
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.root_causes import RootCause, root_causes_table
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget, find_target
@@ -44,6 +45,17 @@ class ImmediateImpact(CommandResult):
     impact_rows: Table
     beginning: InputSummary
     assessment: Assessment | None = field(default=None, repr=False, compare=False)
+    judged: Assessment | None = field(default=None, repr=False, compare=False)  # also without a suite
+
+    @property
+    def root_causes(self) -> tuple[RootCause, ...]:
+        """The causes of ``impacts``, each with what it takes down, worst first."""
+        return self.judged.root_causes if self.judged else ()
+
+    @property
+    def tables(self) -> Mapping[str, Table]:
+        """The tables by name."""
+        return {**super(ImmediateImpact, self).tables, **tables_by_name(root_causes_table(self.root_causes))}
 
     @property
     def is_outage(self) -> bool:

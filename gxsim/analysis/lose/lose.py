@@ -138,8 +138,6 @@ def lose(
     suite = resolve_suite(case, suite, max_downtime)
     if case.cluster.has_placeholder_nodes:
         immediate = find_immediate_impact(case, as_list(targets), namespace)
-        if not suite:
-            return immediate
         return with_assessment(immediate, Judge(suite, ImpactClassifier(case, SimulationStart(case).state)), namespace)
     fixes = parse_fixes(changes, case.cluster, namespace)
     fixed_case = apply_fixes(case, fixes)

@@ -15,6 +15,7 @@ from gxsim.analysis.core.verdict import Verdict, qualify_verdict
 from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
 from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.root_causes import RootCause, root_causes_table
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
@@ -205,6 +206,8 @@ class LossAnswer(CommandResult):
         The number of runs that have an outage.
     assessment
         How the impacts compare with the recovery targets and exceptions; None without any.
+    judged
+        The same as ``assessment``, but also without a suite. ``root_causes`` follows from it.
     advice
         The tables ``advice`` and ``recovery_actions``, computed on first access.
     """
@@ -275,14 +278,20 @@ class LossAnswer(CommandResult):
     ranges: Table | None = None
     outage_runs: int = 0
     assessment: Assessment | None = field(default=None, repr=False, compare=False)
+    judged: Assessment | None = field(default=None, repr=False, compare=False)
     advice: Mapping[str, Table] = field(default_factory=dict)
+
+    @property
+    def root_causes(self) -> tuple[RootCause, ...]:
+        """The causes of ``impacts``, each with what it takes down, worst first."""
+        return self.judged.root_causes if self.judged else ()
 
     @property
     def tables(self) -> Mapping[str, Table]:
         """The tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         tables = {**super(LossAnswer, self).tables, **tables_by_name(impacts_table(self.impacts))}
         losses = (DataLoss(impact.payload_as(StoreLoss).recovery) for impact in self.disk_losses)
-        tables |= tables_by_name(data_recovery_table(losses))
+        tables |= tables_by_name(data_recovery_table(losses), root_causes_table(self.root_causes))
         tables |= tables_by_name(*(self.assessment.tables() if self.assessment else ()))
         return ChainMap(self.advice, tables)  # type: ignore[arg-type]  # never written to
 

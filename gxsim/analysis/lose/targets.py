@@ -6,8 +6,9 @@ from typing import TypeVar
 
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact
 from gxsim.analysis.lose.result import LossAnswer
-from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.spec.suite import Disruption
 
@@ -15,12 +16,13 @@ Result = TypeVar("Result", LossAnswer, ImmediateImpact)
 
 
 def with_assessment(result: Result, judge: Judge, namespace: str, duration_s: float | None = None) -> Result:
-    """Return *result* with the judgement of its impacts, if there is a suite. The failure lasts *duration_s*."""
-    if not judge.suite:
-        return result
+    """Return *result* with the judgement of its impacts. The failure lasts *duration_s*."""
     judge.check_targets()
     kind, name = _identify_disruption(result.targets), ", ".join(target.name for target in result.targets)
     judgements = judge.judge(result.impacts, kind, is_asked=True)
+    if not judge.suite:
+        failure = JudgedFailure(name, kind, judgements)
+        return replace(result, judged=Assessment(judge, (failure,), namespace, is_asked=True))
     for node in (node for target in result.targets for node in target.nodes):
         judgements += judge.judge_disk_loss(node, namespace)
     failures = [JudgedFailure(name, kind, judgements, is_incomplete=isinstance(result, ImmediateImpact))]
@@ -29,7 +31,7 @@ def with_assessment(result: Result, judge: Judge, namespace: str, duration_s: fl
     if duration_s is not None and any((item.downtime_s or 0.0) >= duration_s for item in met):
         failures.append(JudgedFailure("a failure that is not repaired", kind, (), is_incomplete=True))
     assessment, summary = Assessment(judge, tuple(failures), namespace, is_asked=True).with_gaps(result.beginning)
-    return replace(result, assessment=assessment, beginning=summary)
+    return replace(result, assessment=assessment, judged=assessment, beginning=summary)
 
 
 def _identify_disruption(targets: Sequence[ObjectTarget]) -> Disruption | None:

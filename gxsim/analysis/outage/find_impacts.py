@@ -7,6 +7,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import pairwise
 
 from gxsim.analysis.core.races import POD_OUTCOMES, SERVICE_OUTCOMES
 from gxsim.analysis.core.service_status import ServiceStatus
@@ -21,6 +22,7 @@ from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.graph import (
     CHANNEL,
     CONTROL_PLANE,
+    ENTRY,
     GROUP,
     NODE,
     PATH,
@@ -30,12 +32,13 @@ from gxsim.simulation.dependencies.graph import (
 )
 from gxsim.simulation.dependencies.health import Health, HealthInterval
 from gxsim.simulation.dependencies.outages import Outage
-from gxsim.simulation.dependencies.propagation import MAY_FAIL
-from gxsim.simulation.dependencies.root_cause import RootCauseFinder, immediate_reason
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, is_selector
+from gxsim.simulation.dependencies.root_cause import CausalStep, RootCauseFinder, immediate_reason
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results import ranges
 from gxsim.simulation.results.scope import is_in_scope
 
+MIN_PROLONGATION_S = 60.0  # assumed: a shorter wait for a dependency is part of starting up
 WITHOUT_OUTAGE = (ServiceStatus.UNUSED, ServiceStatus.UNKNOWN, ServiceStatus.PLANNED)
 # What another seed may add to the first run, by measure of the table ``ranges``.
 OTHER_RUN_VERDICTS = {
@@ -96,6 +99,11 @@ def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder) -> I
     may_not_end = external and health.external_states[outage.vertex].states[-1] == MAY_FAIL and outage.is_certain
     needed = [step.vertex for step in chain[1:] if step.vertex.kind in (SERVICE, GROUP, *PROVIDER_NAMES)]
     has_dependency = needed and any(step.dependency for step in chain)
+    origin, own_outage = _find_origin(chain, health), None
+    if origin is None and (own := _find_own_outage(outage, longest, health)):
+        waits_from_s = max(own.intervals[-1].to_s, longest.from_s)
+        origin = _find_origin(causes.chain(outage.vertex, (waits_from_s + longest.to_s) / 2), health)
+        own_outage = own if origin else None
     return Impact(
         ObjectRef(*outage.vertex),
         Effect.DOWN if outage.is_certain else Effect.AT_RISK,
@@ -103,11 +111,41 @@ def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder) -> I
         downtime_s=outage.downtime_s,
         downtime_range_s=(outage.downtime_s, math.inf) if may_not_end else (),
         dependency=ObjectRef(*needed[-1]) if has_dependency else None,
+        origin=origin,
+        own_outage=own_outage,
         is_preexisting=outage.is_preexisting,
         outage=outage,
         root_cause=chain[-1] if chain else None,
         extensions=(_outage_impact(outage.risk, health, causes),) if outage.risk else (),
     )
+
+
+def _find_origin(chain: Sequence[CausalStep], health: Health) -> ObjectRef | None:
+    """Return the last Service, quorum, entry point, storage or called workload in *chain*; None without dependency."""
+    if not any(step.dependency for step in chain):
+        return None
+    origin = None
+    for step, following in pairwise(chain):
+        is_called = step.dependency is not None and not is_selector(step.dependency)
+        is_called_workload = is_called and following.vertex in health.graph.workloads
+        if is_called_workload or following.vertex.kind in (SERVICE, GROUP, ENTRY, *PROVIDER_NAMES):
+            origin = ObjectRef(*following.vertex)
+    return origin
+
+
+def _find_own_outage(outage: Outage, longest: HealthInterval, health: Health) -> Outage | None:
+    """Return the time in which the object of *outage* lacks its own pods, if its *longest* interval outlasts that."""
+    vertex = outage.vertex
+    has_pods = vertex.kind == SERVICE or vertex in health.graph.workloads
+    if not (has_pods and outage.is_direct and outage.is_certain) or outage.is_preexisting:
+        return None
+    if health.unpropagated(vertex).states.any():  # lacking data or an eligible node is its own outage too
+        return None
+    intervals = health.unhealthy_intervals(health.intrinsic(vertex), outage.start_s)
+    own = tuple(interval for interval in intervals if interval.state == FAILS)
+    if not own or own[-1].to_s + MIN_PROLONGATION_S > longest.to_s:
+        return None
+    return replace(outage, intervals=own, is_permanent=False, risk=None)
 
 
 def judge_preexisting(
@@ -302,6 +340,7 @@ def _route_impact(host: ObjectRef, routes: Sequence[Route], down: Mapping[Vertex
         reason=Reason(code, main.name),
         downtime_s=downtime_s,
         dependency=main.object,
+        origin=main.origin or main.dependency,
         outage=outage,
         root_cause=None,
         impact_class=max((route.impact_class for route in routes), default=ImpactClass.CRITICAL),

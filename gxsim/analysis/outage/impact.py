@@ -3,7 +3,7 @@
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from typing import Any, TypeVar
 
@@ -57,6 +57,11 @@ class Impact:
         The shortest and the longest downtime over several runs or pod timings; empty if there was only one.
     dependency
         The Service, quorum or storage whose outage causes this impact, if any.
+    origin
+        The object in which the impact begins, if that is neither ``dependency`` nor ``object``. See ``root_object``.
+    own_outage
+        The part of ``outage`` in which the object, or the backend of a host, lacks its own pods. It is set only if
+        ``origin`` keeps the object down for longer.
     is_preexisting
         The object is in this state without the failure, so the impact does not count towards the verdict.
     is_incident
@@ -86,6 +91,8 @@ class Impact:
     downtime_s: float | None = field(default=None, kw_only=True)
     downtime_range_s: tuple[float, ...] = field(default=(), kw_only=True)
     dependency: ObjectRef | None = field(default=None, kw_only=True)
+    origin: ObjectRef | None = field(default=None, kw_only=True, compare=False)
+    own_outage: Outage | None = field(default=None, kw_only=True, repr=False, compare=False)
     is_preexisting: bool = field(default=False, kw_only=True)
     is_incident: bool = field(default=False, kw_only=True)
     severity: Verdict | None = field(default=None, kw_only=True)
@@ -109,6 +116,28 @@ class Impact:
             if values is not None:
                 details |= values._asdict()
         return details
+
+    @property
+    def root_object(self) -> ObjectRef:
+        """The object in which the impact begins, such as the database behind the backend of a host."""
+        if self.effect is Effect.LOSES_MEMBER:  # its dependency is the group that carries on
+            return self.object
+        return self.origin or self.dependency or self.object
+
+    @property
+    def own_part(self) -> "Impact | None":
+        """The outage as it would be without the dependency that prolongs it; None if there is no such dependency."""
+        if self.own_outage is None:
+            return None
+        return replace(
+            self,
+            origin=None,
+            own_outage=None,
+            outage=self.own_outage,
+            downtime_s=self.own_outage.downtime_s,
+            downtime_range_s=(),
+            extensions=(),
+        )
 
     @property
     def recovery(self) -> Recovery | None:

@@ -56,9 +56,10 @@ from gxsim.analysis.survive.result import (
     Survival,
 )
 from gxsim.analysis.survive.targets import with_assessment
-from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, judge_race, needs_run
+from gxsim.analysis.targets.assessment import Assessment, judge_race, needs_run
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.luck import find_luck
+from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState

@@ -34,8 +34,9 @@ from gxsim.analysis.survive.drift import SourceDrift
 from gxsim.analysis.survive.planning import LazyPlan
 from gxsim.analysis.survive.score import Score
 from gxsim.analysis.survive.score_fixes import ScoreFixes, ScoreTables
-from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
+from gxsim.analysis.targets.root_causes import JudgedFailure, RootCause, root_causes_table
 from gxsim.kube.state.usage import UsageCoverage
 from gxsim.loader.scenario.targets import LABELS
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
@@ -239,6 +240,11 @@ class Survival(CommandResult):
         return self.assessment.judge
 
     @property
+    def root_causes(self) -> tuple[RootCause, ...]:
+        """The causes of what single nodes, zones and drains do, each with what it takes down, worst first."""
+        return self.assessment.root_causes
+
+    @property
     def score(self) -> Score:
         """The score against the standard failures. It is simulated on first access."""
         return self.scoring.score if self.scoring else Score()
@@ -259,7 +265,7 @@ class Survival(CommandResult):
         tables = tables_by_name(
             self.matrix, self.failing, self.failing_before, self.not_restartable, self._impacts_table()
         )
-        tables |= tables_by_name(*self.assessment.tables())
+        tables |= tables_by_name(*self.assessment.tables(), root_causes_table(self.root_causes))
         tables |= {table.name: table for table in (self.new_nodes, self.pool_refusals) if table is not None}
         return ChainMap(cast("dict[str, Table]", self.scoring), tables) if self.scoring else tables
 

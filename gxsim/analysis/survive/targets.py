@@ -8,7 +8,8 @@ from gxsim.analysis.outage.dead_ends import find_unseen_backends
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, object_ref
 from gxsim.analysis.survive.result import Survival
-from gxsim.analysis.targets.assessment import Assessment, JudgedFailure, judge_damages, judge_disks, judge_orders
+from gxsim.analysis.targets.assessment import Assessment, judge_damages, judge_disks, judge_orders
+from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import SERVICE, service_vertex
 from gxsim.simulation.reasons import Reason, ReasonCode

@@ -5,13 +5,13 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from typing import Any, NamedTuple
+from typing import Any
 
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect, Meaning
-from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, is_route, object_ref
+from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, object_ref
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.judge import (
     Judge,
@@ -20,14 +20,22 @@ from gxsim.analysis.targets.judge import (
     disruption_of,
 )
 from gxsim.analysis.targets.luck import Luck
+from gxsim.analysis.targets.root_causes import (
+    JudgedFailure,
+    RootCause,
+    describe_reason,
+    find_root_causes,
+    rank_duration,
+    rank_judgement,
+)
 from gxsim.analysis.targets.unseen import UnseenOutcome, judge_unseen
 from gxsim.kube.state import PENDING
 from gxsim.model.base.notes import Action, Gap
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import GROUP, SERVICE
-from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
+from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.reasons import Reason, ReasonCode
 
 APPLICATIONS = TableSchema(
     "applications",
@@ -58,15 +66,6 @@ APPLICATIONS = TableSchema(
 )
 
 
-class JudgedFailure(NamedTuple):
-    """The *judgements* on the failure *name*. If it *is_incomplete*, it may have further impacts."""
-
-    name: str
-    kind: Disruption | None
-    judgements: tuple[Judgement, ...]
-    is_incomplete: bool = False
-
-
 @dataclass(frozen=True, slots=True)
 class ApplicationOutcome:
     """The effect of one kind of failure on an application. ``judgements`` are sorted worst first, and never empty."""
@@ -84,12 +83,12 @@ class ApplicationOutcome:
     def outage(self) -> Judgement | None:
         """The longest downtime, preferring a certain one to a possible one."""
         outages = (item for item in self.judgements if item.impact.is_downtime and not item.impact.is_overload)
-        return max(outages, key=lambda item: (item.impact.is_certain, _duration_rank(item)), default=None)
+        return max(outages, key=lambda item: (item.impact.is_certain, rank_duration(item)), default=None)
 
     @property
     def overload(self) -> Judgement | None:
         """The longest overload."""
-        return max((item for item in self.judgements if item.impact.is_overload), key=_duration_rank, default=None)
+        return max((item for item in self.judgements if item.impact.is_overload), key=rank_duration, default=None)
 
     @property
     def stays_down(self) -> bool:
@@ -224,7 +223,7 @@ class Assessment:
         """The outcomes of the applications that suffer anything. Applications and their outcomes are worst first."""
         named = [(item, failure.name) for failure in self.failures for item in failure.judgements if _is_harm(item)]
         named.sort(key=lambda pair: pair[0].application)
-        named.sort(key=lambda pair: (self.counts(pair[0]), _rank(pair[0])), reverse=True)
+        named.sort(key=lambda pair: (self.counts(pair[0]), rank_judgement(pair[0])), reverse=True)
         groups = defaultdict[tuple[Application, Disruption | None], list[tuple[Judgement, str]]](list)
         for judgement, name in named:
             groups[judgement.application, judgement.failure].append((judgement, name))
@@ -234,6 +233,12 @@ class Assessment:
             outcomes.setdefault(application, {})[kind] = ApplicationOutcome(application, kind, names[0], judgements)
         leading = {application: next(iter(by_kind.values())) for application, by_kind in outcomes.items()}
         return dict(sorted(outcomes.items(), key=lambda item: self._weigh(leading[item[0]]), reverse=True))
+
+    @cached_property
+    def root_causes(self) -> tuple[RootCause, ...]:
+        """The causes of all ``outcomes``, worst first. Those that decide the verdict come before the others."""
+        causes = find_root_causes(self.judge, self.failures, _is_harm)
+        return tuple(sorted(causes, key=lambda cause: not self.counts(cause.worst)))
 
     def _weigh(self, outcome: ApplicationOutcome) -> tuple[float, ...]:
         """Return a key that is larger for a worse outcome. Among similar ones, what users and clients need leads."""
@@ -245,7 +250,7 @@ class Assessment:
             outcome.loses_data,
             not worst.impact.is_background,
             worst.impact.is_certain,
-            round(_duration_rank(outcome.outage or worst) / 60),
+            round(rank_duration(outcome.outage or worst) / 60),
             any(impact.is_entry_point or impact.object.kind in LEADING_KINDS for impact in impacts if impact.is_down),
             max(self._dependents[impact.object] for impact in impacts),
         )
@@ -311,7 +316,7 @@ class Assessment:
             "target_s": target.limit_s if target else None,
             "status": status,
             "component": outcome.worst.impact.object if outcome else "",
-            "cause": _describe_cause(outcome.worst.impact) if outcome else "",
+            "cause": describe_reason(outcome.worst.impact) if outcome else "",
             **_describe_luck(self.find_luck(application, kind)),
         }
         for unseen in self.find_unseen(application):
@@ -409,28 +414,3 @@ def _is_harm(judgement: Judgement) -> bool:
         or judgement.loses_data
         or (judgement.verdict.is_error and impact.counts_as is not Meaning.LOST_REDUNDANCY)
     )
-
-
-def _duration_rank(judgement: Judgement) -> float:
-    """Return the downtime in whole seconds. An unknown one ranks below all others."""
-    return 0.5 if judgement.downtime_s is None else math.ceil(min(judgement.downtime_s, 1e9))
-
-
-def _rank(judgement: Judgement) -> tuple[float, ...]:
-    """Return a key that is larger for a worse judgement. Among equal ones, a cause comes before its consequences."""
-    impact = judgement.impact
-    return (
-        judgement.status,
-        judgement.loses_data,
-        not impact.is_background,
-        impact.is_certain,
-        _duration_rank(judgement),
-        impact.dependency is None,
-        not is_route(impact),
-        impact.object.kind == GROUP,
-        impact.impact_class,
-    )
-
-
-def _describe_cause(impact: Impact) -> str:
-    return brief_text(impact.reason) or impact.effect.replace("_", " ")

@@ -8,7 +8,7 @@ from pathlib import Path
 from gxsim.analysis.targets.applications import is_comparable
 from gxsim.analysis.targets.suite import Suite
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, Accepted, Disruption
+from gxsim.model.spec.suite import DATA_LOSS, EXPLICIT_RULES, Accepted, Disruption, matches_name
 from gxsim.util.git_commit import find_commit
 
 USED, UNUSED, EXPIRED = "used", "unused", "expired"
@@ -41,6 +41,15 @@ def suggest_exceptions(findings: Iterable[tuple[str, str]], folder: Path) -> lis
     return [
         Accepted(object=name, rule=rule, reason="Intended", last_day=last_day.isoformat()) for name, rule in subjects
     ]
+
+
+def takes_down(exception: Accepted, names: Collection[str]) -> bool:
+    """Return True if the ``takesDown`` of *exception* lists any of *names*."""
+    return any(
+        is_comparable(pattern, name) and matches_name(pattern, name)
+        for pattern in exception.takes_down
+        for name in names
+    )
 
 
 class ExceptionTracker:

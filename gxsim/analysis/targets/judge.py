@@ -3,7 +3,7 @@
 import glob
 import math
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from functools import cached_property
 
@@ -14,7 +14,7 @@ from gxsim.analysis.outage.effects import Effect, Meaning, StoreLoss
 from gxsim.analysis.outage.impact import CLUSTER, Impact, is_behind_proxy, is_route
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Application, Applications, is_comparable
-from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker
+from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker, takes_down
 from gxsim.analysis.targets.suite import CATCH_ALL, Suite, Target
 from gxsim.errors import raise_all
 from gxsim.kube.datastores.catalog import has_store_files
@@ -48,6 +48,7 @@ class Judgement:
 
     ``downtime_s`` is what counts against the target: inf if the impact does not end, None if its duration is unknown,
     and 0 if it is no downtime. If it ``is_extended``, the impact is an outage together with its extensions.
+    An outage with several causes has a judgement for each of them in ``parts``, and the status of the worst.
     """
 
     impact: Impact
@@ -59,6 +60,7 @@ class Judgement:
     downtime_s: float | None = 0.0
     loses_data: bool = False
     is_extended: bool = False
+    parts: tuple["Judgement", ...] = field(default=(), repr=False, compare=False)
 
     @property
     def is_settled(self) -> bool:
@@ -219,24 +221,37 @@ class Judge:
             max_downtime_s=math.ceil(downtime_s) if downtime_s is not None and downtime_s < math.inf else None,
         )
 
+    def list_accepting_names(self, judgement: Judgement) -> list[str]:
+        """List the names by which an exception accepts *judgement*. A host also has those of its backend."""
+        names = self.applications.names(judgement.impact.object)
+        backend, target = self._find_backend(judgement.impact), judgement.target
+        if backend and (target is None or self._matches(target, backend)):  # unless the target is the host's own
+            names += self.applications.names(backend)
+        return names
+
     def _judge_impact(self, impact: Impact, failure: Disruption | None, *, is_main: bool) -> Judgement:
-        """Judge *impact*. An outage that passes alone must also pass together with its extensions."""
-        judgement = self._apply_exceptions(self._compare(impact, failure, is_main=is_main))
-        total_s = judgement.downtime_s
-        for extension in impact.extensions:
-            if not (judgement.is_settled and total_s):
-                break
+        """Judge *impact*. An outage must pass for each of its causes, and together with its extensions."""
+        parts = [self._apply_exceptions(self._compare(impact, failure, is_main=is_main))]
+        total_s = parts[0].downtime_s or 0.0
+        if own_part := impact.own_part:
+            parts.append(self._apply_exceptions(self._compare(own_part, failure, is_main=is_main)))
+        for extension in impact.extensions if 0 < total_s < math.inf else ():
             total_s += extension.downtime_s or 0.0
             whole = replace(extension, object=impact.object, downtime_s=total_s)
             if is_route(impact):
                 whole = replace(
-                    whole, dependency=impact.dependency, impact_class=impact.impact_class, is_entry_point=True
+                    whole,
+                    dependency=impact.dependency,
+                    origin=extension.origin or extension.dependency,
+                    impact_class=impact.impact_class,
+                    is_entry_point=True,
                 )
             compared = self._compare(self.classifier.classify_impact(whole), failure, is_main=is_main)
-            extended = replace(self._apply_exceptions(compared), is_extended=True)
-            if extended.status > judgement.status:
-                judgement = extended
-        return judgement
+            parts.append(replace(self._apply_exceptions(compared), is_extended=True))
+        if len(parts) == 1:
+            return parts[0]
+        unsettled = (part for part in parts if not part.is_settled)
+        return replace(next(unsettled, max(parts, key=lambda part: part.status)), parts=tuple(parts))
 
     def _compare(self, impact: Impact, failure: Disruption | None, *, is_main: bool) -> Judgement:
         """Compare *impact* with its target. In the failure that *is_main*, objects without one are judged too."""
@@ -315,16 +330,14 @@ class Judge:
         if not self.suite.exceptions or judgement.verdict in (Verdict.OK, Verdict.BLOCKED):
             return judgement
         impact = judgement.impact
-        names = self.applications.names(impact.object)
-        backend, target = self._find_backend(impact), judgement.target
-        if backend and (target is None or self._matches(target, backend)):  # unless the target is the host's own
-            names += self.applications.names(backend)
-        matches = self.exceptions.match(
-            names, _list_rules(judgement), judgement.failure, is_indirect=is_indirect(impact)
-        )
+        names, rules = self.list_accepting_names(judgement), _list_rules(judgement)
+        matches = self.exceptions.match(names, rules, judgement.failure, is_indirect=is_indirect(impact))
         has_duration = impact.is_downtime or (impact.counts_as is Meaning.LOST_REDUNDANCY and not judgement.loses_data)
         if not has_duration:  # a limit of 0 accepts it without accepting any outage
             matches = [match for match in matches if not match.max_downtime_s]
+        if impact.root_object != impact.object and DATA_LOSS not in rules:
+            on_cause = self.exceptions.match(self.applications.names(impact.root_object), rules, judgement.failure)
+            matches += (match for match in on_cause if takes_down(match, names))
         if exception := self.exceptions.use(matches, judgement.downtime_s):
             return replace(judgement, status=Status.ACCEPTED, exception=exception)
         if matches and judgement.downtime_s is None:

@@ -81,18 +81,26 @@ class Accepted:
     failure: str = spec("", doc="Accept only what this kind of failure causes", choices=tuple(map(str, Disruption)))
     max_downtime_s: float | None = spec(None, doc="Accept only downtime up to this duration", ge=0)
     indirect: bool = spec(False, doc="Accept only outages that a dependency causes, and none of its own pods")
+    takes_down: tuple[str, ...] = spec(
+        (), doc="Clients, hosts and users whose outage is accepted too where this object causes it; never their data"
+    )
 
     def __post_init__(self) -> None:
         check_fields(self)
 
     def names(self, name: str) -> bool:
         """Return True if ``object`` matches *name*. It may write ``shop/api`` as ``api`` or as ``shop/deploy/api``."""
-        parts = self.object.split("/")
-        if HOST_AND_PATH.match(name) or HOST_AND_PATH.match(self.object):  # a URL path is not the name of an object
-            return fnmatchcase(name, self.object)
-        if len(parts) == 1:
-            return fnmatchcase(name.rpartition("/")[2], self.object)
-        return fnmatchcase(name, self.object) or fnmatchcase(name, f"{parts[0]}/{parts[-1]}")
+        return matches_name(self.object, name)
+
+
+def matches_name(pattern: str, name: str) -> bool:
+    """Return True if *pattern*, the ``object`` of an exception or an entry of its ``takesDown``, matches *name*."""
+    parts = pattern.split("/")
+    if HOST_AND_PATH.match(name) or HOST_AND_PATH.match(pattern):  # a URL path is not the name of an object
+        return fnmatchcase(name, pattern)
+    if len(parts) == 1:
+        return fnmatchcase(name.rpartition("/")[2], pattern)
+    return fnmatchcase(name, pattern) or fnmatchcase(name, f"{parts[0]}/{parts[-1]}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

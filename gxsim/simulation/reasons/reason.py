@@ -89,6 +89,8 @@ class Reason(TypedCell):
             return STILL_WRITES
         if self.cause is Cause.MISSING_PVC and self.denial and self.denial.exceeded_quota:
             return "raise the ResourceQuota and reapply the PVC"
+        if self.cause is Cause.DATA_LOST and self.object:
+            return f"recreate PVC {self.object}, delete the pod, and restore a backup to the empty volume"
         is_managed = self.details.get("is_managed")
         if self.cause is Cause.MISSING_PVC and (is_managed or self.denial):
             return ""

@@ -19,7 +19,6 @@ from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.base.failure_causes import format_downtime
 from gxsim.analysis.review.findings import CLUSTER, Key
 from gxsim.analysis.targets.assessment import (
-    JudgedFailure,
     judge_damages,
     judge_disks,
     judge_orders,
@@ -27,6 +26,7 @@ from gxsim.analysis.targets.assessment import (
     needs_run,
 )
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
+from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Target
 from gxsim.model.spec.suite import WRITES_LOST, Disruption
 from gxsim.simulation.dependencies.graph import SERVICE

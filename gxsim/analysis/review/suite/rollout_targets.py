@@ -12,7 +12,7 @@ from gxsim.analysis.review.findings import ERROR, INFO, WARNING, Finding, Key
 from gxsim.analysis.review.suite.acceptance import create_judge
 from gxsim.analysis.review.suite.downtimes import Observation, observe_judgement
 from gxsim.analysis.review.suite.expectation_rules import ExpectedRow, expectation_finding, summarise_target
-from gxsim.analysis.targets.assessment import JudgedFailure
+from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Suite
 from gxsim.model.spec.suite import Disruption
 

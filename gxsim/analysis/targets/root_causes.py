@@ -1,0 +1,373 @@
+"""Group the judged impacts of failures under their root causes, and rank those. Start with ``find_root_causes``."""
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import IntEnum, StrEnum
+from typing import Any, NamedTuple
+
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.effects import Effect, Meaning
+from gxsim.analysis.outage.impact import Impact, ImpactClass, is_route
+from gxsim.analysis.targets.applications import Application, ApplicationKind
+from gxsim.analysis.targets.judge import Judge, Judgement, Status
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.suite import Disruption
+from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, Vertex
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
+from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
+
+ROOT_CAUSES = TableSchema(
+    "root_causes",
+    "One row per root cause and kind of failure, with what it takes down. Open causes come first, ranked by lost data "
+    "and by who notices",
+    (
+        Column("object", str, "The workload, quorum or other object in which the harm begins"),
+        Column("kind", str, "Kind of that object, such as StatefulSet or ConsensusGroup"),
+        Column("application", str, "The application that it belongs to, as a suite names it"),
+        Column("harm", str, "data_loss, outage, overload, down_now or other"),
+        Column("failure", str, "node, zone or drain; empty for any other event"),
+        Column("failed", tuple, "The nodes or zones whose failure sets it off, worst first; empty for a drain"),
+        Column("downtime_s", float, "How long the object is affected; empty if that is permanent or unknown"),
+        Column("permanent", bool, "Whether it lasts until repair"),
+        Column("certain", bool, "False if it rests on an inferred dependency or setting"),
+        Column("status", str, "The worst status of the object and of what it takes down"),
+        Column("target_s", float, "The limit that decides the status; may be empty"),
+        Column("cause", str, "Why the object is affected for that long"),
+        Column("remedy", str, "What ends it, where the cause alone decides that; otherwise empty"),
+        Column("takes_down", tuple, "The other applications that it takes down, as a suite names them"),
+        Column("may_take_down", tuple, "Further applications that may depend on it"),
+        Column("degrades", tuple, "Further applications that are slow or lack an optional dependency because of it"),
+        Column("hosts", tuple, "The hosts and routes that it affects"),
+        Column("users", tuple, "The populations whose requests fail; all stands for the request paths"),
+    ),
+    given_by=("gxsim survive", "gxsim lose", "gxsim drain", "gxsim drain --all"),
+)
+
+
+class Harm(StrEnum):
+    """The kind of harm that begins in an object. One object can be the root cause of several kinds."""
+
+    DATA_LOSS = "data_loss"
+    OUTAGE = "outage"
+    OVERLOAD = "overload"
+    DOWN_NOW = "down_now"  # without any failure
+    OTHER = "other"
+
+
+class Consequence(IntEnum):
+    """The effect of a root cause on another object. Larger is worse."""
+
+    DEGRADED = 0
+    MAY_BE_DOWN = 1
+    DOWN = 2
+
+    @classmethod
+    def of(cls, judgement: Judgement) -> "Consequence":
+        impact = judgement.impact
+        if not impact.is_downtime or impact.counts_as is Meaning.DEGRADATION:
+            return cls.DEGRADED
+        return cls.DOWN if impact.is_certain else cls.MAY_BE_DOWN
+
+
+class JudgedFailure(NamedTuple):
+    """The *judgements* on the failure *name*. If it *is_incomplete*, it may have further impacts."""
+
+    name: str
+    kind: Disruption | None
+    judgements: tuple[Judgement, ...]
+    is_incomplete: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RootCause:
+    """The harm that begins in one object in one kind of failure, and all that follows from it.
+
+    Attributes
+    ----------
+    object, application
+        The workload, quorum or other object in which the harm begins, and the application that it belongs to.
+    harm, failure
+        The kind of harm, and the kind of failure that sets it off.
+    failed
+        The nodes or zones whose failure sets it off, worst first. Empty for a drain, and without any failure.
+    own
+        The judgements on the object and its Services, worst first. Empty if only others suffer, or if the object is
+        outside the namespace.
+    dependants
+        The judgements on the clients, hosts and users that it takes down or may take down, worst first. An object
+        appears once for each failure. One that has several causes appears under each of them.
+    """
+
+    object: ObjectRef
+    application: Application
+    harm: Harm
+    failure: Disruption | None
+    failed: tuple[str, ...]
+    own: tuple[Judgement, ...]
+    dependants: tuple[Judgement, ...]
+
+    @property
+    def key(self) -> tuple[ObjectRef, Harm]:
+        """The identity of the cause across kinds of failure."""
+        return self.object, self.harm
+
+    @property
+    def judgements(self) -> tuple[Judgement, ...]:
+        return *self.own, *self.dependants
+
+    @property
+    def lead(self) -> Judgement:
+        """The judgement whose downtime and reason stand for the cause."""
+        return self.judgements[0]
+
+    @property
+    def worst(self) -> Judgement:
+        """The judgement that decides the status, which may be that of a client with a tighter target."""
+        return max(self.judgements, key=lambda judgement: judgement.status)
+
+    @property
+    def status(self) -> Status:
+        return self.worst.status
+
+    @property
+    def loses_data(self) -> bool:
+        return any(judgement.loses_data for judgement in self.own)
+
+    @property
+    def is_pause(self) -> bool:
+        """True if it is no worse than a pause of background software."""
+        return all(item.impact.is_background and not (item.fails or item.loses_data) for item in self.judgements)
+
+    @property
+    def remedy(self) -> str:
+        """The action that ends the harm, if the reason alone decides it."""
+        impact = self.lead.impact
+        if self.own and impact.obstacle:
+            return impact.obstacle.remedy
+        if not (self.own and isinstance(impact.reason, Reason)):
+            return ""
+        reasons = impact.reason.details["reasons"] if impact.reason.code is ReasonCode.SEVERAL else [impact.reason]
+        return next((reason.remedy for reason in reasons if reason.remedy), "")
+
+    @property
+    def applications(self) -> list[Application]:
+        """The other applications that it affects, apart from users. Those that are down come first."""
+        clients = (item for item in self.dependants if not is_route(item.impact))
+        ordered = sorted(clients, key=Consequence.of, reverse=True)
+        affected = dict.fromkeys(item.application for item in ordered)
+        return [other for other in affected if other != self.application and other.kind is not ApplicationKind.USERS]
+
+    @property
+    def hosts(self) -> list[ObjectRef]:
+        """The hosts, and the routes without one, that it affects."""
+        return [*dict.fromkeys(item.impact.object for item in self.judgements if is_route(item.impact))]
+
+    @property
+    def users(self) -> list[Application]:
+        """The populations whose requests it affects."""
+        affected = dict.fromkeys(item.application for item in self.judgements)
+        return [application for application in affected if application.kind is ApplicationKind.USERS]
+
+    def consequence_for(self, affected: Application | ObjectRef) -> Consequence:
+        """Return the worst effect on one of ``applications``, ``users`` or ``hosts``."""
+        if isinstance(affected, ObjectRef):
+            return max(Consequence.of(item) for item in self.judgements if item.impact.object == affected)
+        clients = (item for item in self.judgements if not is_route(item.impact))
+        return max(Consequence.of(item) for item in clients if item.application == affected)
+
+
+def find_root_causes(
+    judge: Judge, failures: Iterable[JudgedFailure], is_listed: Callable[[Judgement], bool]
+) -> list[RootCause]:
+    """Group those judgements of *failures* for which *is_listed* holds under their root causes, worst first."""
+    tracer = _Tracer(judge)
+    groups = defaultdict[tuple[ObjectRef, Harm, Disruption | None], list[tuple[Judgement, str]]](list)
+    for failure in failures:
+        parts = [part for judgement in failure.judgements for part in judgement.parts or (judgement,)]
+        listed = list(filter(is_listed, parts))
+        for judgement in (*listed, *tracer.find_further_causes(listed)):
+            subject = tracer.find_subject(judgement.impact.root_object)
+            groups[subject, _classify_harm(judgement), judgement.failure].append((judgement, failure.name))
+
+    causes = []
+    for (subject, harm, kind), group in groups.items():
+        group.sort(key=lambda pair: rank_judgement(pair[0]), reverse=True)
+        own = [pair for pair in group if tracer.find_subject(pair[0].impact.object) == subject]
+        dependants = [pair for pair in group if tracer.find_subject(pair[0].impact.object) != subject]
+        cause = RootCause(
+            object=subject,
+            application=judge.applications.of(subject),
+            harm=harm,
+            failure=kind,
+            failed=tuple(
+                dict.fromkeys(name for _, name in (*own, *dependants) if name and kind is not Disruption.DRAIN)
+            ),
+            own=tuple(judgement for judgement, _ in own),
+            dependants=tuple(judgement for judgement, _ in dependants),
+        )
+        causes.append(cause)
+    causes.sort(key=lambda cause: (cause.object.namespace, cause.object.name))
+    return sorted(causes, key=_rank_cause, reverse=True)
+
+
+def root_causes_table(causes: Iterable[RootCause]) -> Table:
+    """Build the table ``root_causes``."""
+    return ROOT_CAUSES.table(map(_build_row, causes))
+
+
+def rank_duration(judgement: Judgement) -> float:
+    """Return the downtime in whole seconds. An unknown one ranks below all others."""
+    return 0.5 if judgement.downtime_s is None else math.ceil(min(judgement.downtime_s, 1e9))
+
+
+def rank_judgement(judgement: Judgement) -> tuple[float, ...]:
+    """Return a key that is larger for a worse judgement. Among equal ones, a cause comes before its consequences."""
+    impact = judgement.impact
+    return (
+        judgement.status,
+        judgement.loses_data,
+        not impact.is_background,
+        impact.is_certain,
+        rank_duration(judgement),
+        impact.dependency is None,
+        not is_route(impact),
+        impact.object.kind == GROUP,
+        impact.impact_class,
+    )
+
+
+def describe_reason(impact: Impact) -> str:
+    """Return the text of a column ``cause``. An outage that a dependency prolongs is put down to that dependency."""
+    if impact.own_outage and not is_route(impact):
+        return f"it depends on {impact.root_object.with_kind}"
+    return brief_text(impact.reason) or impact.effect.replace("_", " ")
+
+
+class _Tracer:
+    """Traces the impacts on the cluster of *judge* to the objects in which they begin."""
+
+    def __init__(self, judge: Judge):
+        self._applications, self._classifier = judge.applications, judge.classifier
+        self._subjects: dict[ObjectRef, ObjectRef] = {}
+        self._reach: dict[Vertex, dict[Vertex, int]] = {}
+
+    def find_subject(self, ref: ObjectRef) -> ObjectRef:
+        """Return the only workload behind *ref*, which stands for all of its Services, or else *ref*."""
+        if ref not in self._subjects:
+            workloads = self._applications.workloads(ref)
+            self._subjects[ref] = ObjectRef(*workloads[0]) if len(workloads) == 1 else ref
+        return self._subjects[ref]
+
+    def find_further_causes(self, judgements: Sequence[Judgement]) -> Iterator[Judgement]:
+        """Yield the open outages of one failure again, for each further root cause that would suffice for them.
+
+        A run records one cause for each outage, but a client that lacks two databases needs both fixed.
+        """
+        outages = [item for item in judgements if _is_open_outage(item)]
+        known = {(item.impact.object, self.find_subject(item.impact.root_object)) for item in outages}
+        for root in outages:
+            if not (root.impact.is_down and root.impact.root_object == root.impact.object):
+                continue
+            subject = self.find_subject(root.impact.object)
+            reach = self._find_reach(root.impact.vertex)
+            for outage in outages if len(reach) > 1 else ():
+                state, ref = self._find_state(outage.impact, reach), outage.impact.object
+                suffices = state >= (FAILS if outage.impact.is_certain else MAY_FAIL)
+                if not suffices or (ref, subject) in known or self.find_subject(ref) == subject:
+                    continue
+                known.add((ref, subject))
+                if share := _attribute(outage, root):
+                    yield share
+
+    def _find_reach(self, vertex: Vertex) -> dict[Vertex, int]:
+        if vertex not in self._reach:
+            self._reach[vertex] = propagate_failure(self._classifier.graph, [vertex])
+        return self._reach[vertex]
+
+    def _find_state(self, impact: Impact, reach: dict[Vertex, int]) -> int:
+        """Return the state of the object of *impact* in *reach*. A host has that of its worst proxy or backend."""
+        if not is_route(impact):
+            return reach.get(impact.vertex, 0)
+        host, _, path = impact.object.name.partition("/")
+        states = [0]
+        for route in self._classifier.routes_by_host.get(replace(impact.object, name=host), ()):
+            if not path or route.path == f"/{path}":
+                states += (reach.get(service, 0) for service in (route.proxy, route.backend) if service)
+        return max(states)
+
+
+def _is_open_outage(judgement: Judgement) -> bool:
+    impact = judgement.impact
+    return impact.effect in (Effect.DOWN, Effect.AT_RISK) and not (judgement.is_settled or impact.is_preexisting)
+
+
+def _attribute(outage: Judgement, root: Judgement) -> Judgement | None:
+    """Return the part of *outage* that *root* would cause alone, or None if that meets its target."""
+    downtime_s = min((item.downtime_s for item in (outage, root) if item.downtime_s is not None), default=None)
+    if outage.target and downtime_s is not None and outage.target.allows(downtime_s):
+        return None
+    impact = replace(outage.impact, origin=root.impact.object, downtime_s=downtime_s, downtime_range_s=())
+    return replace(outage, impact=impact, downtime_s=downtime_s)
+
+
+def _classify_harm(judgement: Judgement) -> Harm:
+    impact = judgement.impact
+    if judgement.loses_data or impact.loses_files:
+        return Harm.DATA_LOSS
+    if impact.is_preexisting:
+        return Harm.DOWN_NOW
+    if impact.effect is Effect.OVERLOADED:
+        return Harm.OVERLOAD
+    return Harm.OUTAGE if impact.is_downtime or impact.root_object != impact.object else Harm.OTHER
+
+
+def _rank_cause(cause: RootCause) -> tuple[float, ...]:
+    """Return a key that is larger for a worse cause: open ones, lost data, then who notices and for how long."""
+    certain = [item.impact for item in cause.judgements if item.impact.is_certain]
+    is_outage = any(impact.verdict >= Verdict.OUTAGE for impact in certain)
+    return (
+        max(cause.status, Status.ACCEPTED) if cause.status < Status.UNDECIDED else Status.VIOLATED,
+        not cause.is_pause,
+        cause.loses_data,
+        any(impact.verdict is Verdict.BLOCKED for impact in certain),
+        bool(certain),
+        is_outage,
+        cause.lead.downtime_s == math.inf,
+        any(impact.object.kind == PATH for impact in certain),
+        any(impact.is_entry_point or impact.object.kind == ENTRY for impact in certain),
+        max((impact.impact_class for impact in certain), default=ImpactClass.BACKGROUND),
+        len({impact.object for impact in certain if impact.is_entry_point}),
+        len(cause.applications),
+        round(rank_duration(cause.lead) / 60),
+        cause.status,
+    )
+
+
+def _build_row(cause: RootCause) -> dict[str, Any]:
+    lead, target = cause.lead, cause.worst.target
+    affected = defaultdict[Consequence, list[str]](list)
+    for application in cause.applications:
+        affected[cause.consequence_for(application)].append(application.selector)
+    return {
+        "object": cause.object,
+        "kind": cause.object.kind,
+        "application": cause.application.selector,
+        "harm": str(cause.harm),
+        "failure": str(cause.failure or ""),
+        "failed": cause.failed,
+        "downtime_s": None if lead.downtime_s == math.inf else lead.downtime_s,
+        "permanent": lead.downtime_s == math.inf,
+        "certain": lead.impact.is_certain,
+        "status": cause.status,
+        "target_s": target.limit_s if target else None,
+        "cause": describe_reason(lead.impact) if cause.own else "",
+        "remedy": cause.remedy,
+        "takes_down": tuple(affected[Consequence.DOWN]),
+        "may_take_down": tuple(affected[Consequence.MAY_BE_DOWN]),
+        "degrades": tuple(affected[Consequence.DEGRADED]),
+        "hosts": tuple(host.name for host in cause.hosts),
+        "users": tuple(users.name for users in cause.users),
+    }
