@@ -47,7 +47,7 @@ class ImpactClassifier:
 
     def classify(self, vertex: Vertex) -> ImpactClass:
         """Return the class of *vertex*: the configured one, or else what its dependents and its software imply."""
-        if (configured := self._configured_class(vertex)) is not None:
+        if (configured := self.configured_class(vertex)) is not None:
             return configured
         if vertex.kind in LEADING_KINDS or vertex in self._critical:
             return ImpactClass.CRITICAL
@@ -58,14 +58,14 @@ class ImpactClassifier:
     def classify_outage(self, vertex: Vertex, *, is_permanent: bool) -> ImpactClass:
         """Return the class of an outage of *vertex*. Known software is background only if it recovers by itself."""
         impact_class = self.classify(vertex)
-        if impact_class is ImpactClass.BACKGROUND and is_permanent and self._configured_class(vertex) is None:
+        if impact_class is ImpactClass.BACKGROUND and is_permanent and self.configured_class(vertex) is None:
             return ImpactClass.ORDINARY
         return impact_class
 
     def classify_route(self, route: RouteBackend) -> ImpactClass:
         """Return the configured class of *route* or else of its Service. The default is critical."""
         for vertex in (Vertex(route.kind, *split_key(route.name)), service_vertex(route.service)):
-            if (configured := self._configured_class(vertex)) is not None:
+            if (configured := self.configured_class(vertex)) is not None:
                 return configured
         return ImpactClass.CRITICAL
 
@@ -89,7 +89,7 @@ class ImpactClassifier:
     def is_user_interface(self, workload: Vertex) -> bool:
         """Return True if people call *workload* although its software is background, and it has no configured class."""
         software = self._software.get(workload)
-        if software is None or self._configured_class(workload) is not None:
+        if software is None or self.configured_class(workload) is not None:
             return False
         template = self._template(workload)
         return template is not None and not template.labels.items().isdisjoint(software.user_interface_pods)
@@ -97,7 +97,7 @@ class ImpactClassifier:
     def groups_covering(self, vertex: Vertex) -> list[Vertex]:
         """List the groups that can do without the member behind the Service *vertex*. Empty if a client needs it."""
         groups = self.graph.redundant_members.get(vertex, [])
-        is_needed = groups and (self.count_hosts(vertex) or self._configured_class(vertex) is ImpactClass.CRITICAL)
+        is_needed = groups and (self.count_hosts(vertex) or self.configured_class(vertex) is ImpactClass.CRITICAL)
         return [] if is_needed else groups
 
     def count_hosts(self, vertex: Vertex) -> int:
@@ -176,9 +176,9 @@ class ImpactClassifier:
         for routes in self.routes_by_host.values():
             critical = (route for route in routes if route.impact_class is ImpactClass.CRITICAL)
             roots += (vertex for route in critical for vertex in (route.proxy, route.backend) if vertex)
-        roots = [vertex for vertex in roots if self._configured_class(vertex) is None]
-        roots += (vertex for vertex in self.graph.workloads if self._configured_class(vertex) is ImpactClass.CRITICAL)
-        roots += (vertex for vertex in self.graph.backends if self._configured_class(vertex) is ImpactClass.CRITICAL)
+        roots = [vertex for vertex in roots if self.configured_class(vertex) is None]
+        roots += (vertex for vertex in self.graph.workloads if self.configured_class(vertex) is ImpactClass.CRITICAL)
+        roots += (vertex for vertex in self.graph.backends if self.configured_class(vertex) is ImpactClass.CRITICAL)
         return frozenset(self.graph.with_dependencies(roots, lambda dependency: dependency.kind in SERVING_KINDS))
 
     @cached_property
@@ -193,7 +193,7 @@ class ImpactClassifier:
         awaited = self.graph.with_dependencies(needed, lambda dependency: dependency.kind != TELEMETRY)
         return frozenset(known.difference(awaited))
 
-    def _configured_class(self, vertex: Vertex) -> ImpactClass | None:
+    def configured_class(self, vertex: Vertex) -> ImpactClass | None:
         """Return the class that the Model or an annotation gives *vertex* or all workloads behind it, if any."""
         if not (self.model.impact_classes or self._annotated):
             return None
@@ -202,7 +202,7 @@ class ImpactClassifier:
                 return ImpactClass[entry.impact_class.upper()]
         if vertex in self._annotated:
             return self._annotated[vertex]
-        classes = [self._configured_class(workload) for workload in self.graph.backends.get(vertex, ())]
+        classes = [self.configured_class(workload) for workload in self.graph.backends.get(vertex, ())]
         given = [impact_class for impact_class in classes if impact_class is not None]
         return max(given) if given and len(given) == len(classes) else None
 

@@ -32,6 +32,19 @@ from gxsim.model.spec.suite import ALL_FIGURES, SCORE, Accepted, BenchSuite, Dis
 
 # With ``failOn: outcomes``, only these metrics and the quorums can fail. The last ones are measured on request.
 OUTCOME_METRICS = ("pending", "refused", "pending_n1", "lost_n1", *SIMULATED_METRICS, SCORE)
+# Among the regressions, these metrics come first and in this order.
+WORST_METRICS_FIRST = (
+    QUORUM,
+    "clock_quorum_lost",
+    "refused",
+    "pending",
+    "clock_services_lost",
+    "on_one_node",
+    "lost_n1",
+    "pending_n1",
+    "clock_pods_short",
+    SCORE,
+)
 HEADROOM_METRICS = ("headroom", "headroom_n1")
 EPSILON = 1e-6  # metrics are rounded to six decimals
 
@@ -95,6 +108,12 @@ class MetricComparison:
     verdict: MetricVerdict
     detail: str = ""
 
+    @property
+    def quorum_at_risk(self) -> str:
+        """The consensus group that has regressed to tolerating no node failure, or an empty string."""
+        metric, _, group = self.figure.partition(" ")
+        return group if (metric, self.verdict, self.now) == (QUORUM, "worse", 0) else ""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BenchResult(CommandResult):
@@ -114,6 +133,11 @@ class BenchResult(CommandResult):
     def passed(self) -> bool:
         """Whether every expectation holds and no metric regresses by more than its tolerance."""
         return not has_failure(self.findings or ())
+
+    @property
+    def failures(self) -> list[MetricComparison]:
+        """The comparisons that fail the suite, worst first."""
+        return [finding for finding in self.findings or () if has_failure([finding])]
 
     @property
     def gaps(self) -> tuple[Gap, ...]:
@@ -319,7 +343,15 @@ def _only_lost_load(before: Mapping[str, float], now: Mapping[str, float]) -> bo
 
 
 def _worst_first(findings: Sequence[MetricComparison]) -> list[MetricComparison]:
-    return sorted(findings, key=lambda finding: WORST_FIRST.index(finding.verdict))
+    """Sort a quorum at risk first, and the rest by verdict, with outcomes before utilisation."""
+    positions = {metric: position for position, metric in enumerate(WORST_METRICS_FIRST)}
+
+    def rank(finding: MetricComparison) -> tuple[bool, int, int]:
+        metric = finding.figure.partition(" ")[0]
+        position = positions.get(metric, len(positions)) if finding.verdict == "worse" else 0
+        return not finding.quorum_at_risk, WORST_FIRST.index(finding.verdict), position
+
+    return sorted(findings, key=rank)
 
 
 def _check_expectations(case: CaseMeasurement, exceptions: ExceptionTracker) -> Iterator[MetricComparison]:

@@ -67,6 +67,7 @@ from gxsim.analysis.review.diff_rules.workloads_without_pods import unchecked_wo
 from gxsim.analysis.review.findings import (
     ERROR,
     FINDINGS,
+    WARNING,
     Finding,
     Key,
     check_fail_on,
@@ -83,6 +84,7 @@ from gxsim.analysis.review.source.skipped_input import notes_on_ignored
 from gxsim.analysis.review.suite.acceptance import Acceptance
 from gxsim.analysis.review.suite.change_review import review_suite
 from gxsim.analysis.review.suite.detection import has_policy, is_suite
+from gxsim.analysis.review.suite.exemptions import exemption_findings
 from gxsim.analysis.review.suite.expectation_rules import EXPECTED
 from gxsim.analysis.review.suite.loosening import loosening_findings
 from gxsim.analysis.targets.exceptions import EXCEPTIONS
@@ -152,6 +154,19 @@ class DiffResult(Difference):
             worst_verdict(self.all_findings), derive_verdict(is_uncertain=is_uncertain, has_warnings=is_disruptive)
         )
         return qualify_verdict(verdict, self.beginning.gaps if self.beginning else ())
+
+    @property
+    def worst_finding(self) -> Finding | None:
+        """The first error or warning. If admission causes that outage by rejecting pods, it is the rejection."""
+        findings = [finding for finding in self.all_findings if finding.severity in (ERROR, WARNING)]
+        if not findings:
+            return None
+        first = findings[0]
+        if first.downtime is None or first.cause is None:
+            return first
+        same_cause = (other for other in findings if (other.severity, other.cause) == (first.severity, first.cause))
+        rejections = (finding for finding in same_cause if finding.rule in ("quota", "pod-security"))
+        return min(rejections, key=lambda finding: finding.object != first.object, default=first)
 
     @property
     def fails(self) -> bool:
@@ -450,6 +465,7 @@ def _review(
     notes += reviewed.notes
     if old_suite is not None:
         findings += loosening_findings(sides, old_suite, suite, acceptance.excusing)
+        findings += exemption_findings(change, old_suite, suite)
     has_effect = has_effect or bool(findings)
     summary = _summarise_input(change, [*notes, *_unused_suite_notes(sides.new, suite)], has_effect)
     summary = summary.with_pools(after.state.cluster, comparison.new_nodes, comparison.pool_refusals)

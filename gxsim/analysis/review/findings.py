@@ -171,8 +171,9 @@ CATALOGUE = {
         "Have the owners of the recovery targets approve the change to {name}",
         commands=(DIFF,),
         error="A recovery target no longer matches anything, for example after a rename.",
-        warning="An expectation is weakened or removed, a new target excuses an outage, or an exception is new or "
-        "wider. No exception accepts this.",
+        warning="An expectation is weakened or removed, a new target excuses an outage, an exception is new, wider or "
+        "prolonged, a setting of bench lets more pass, or an annotation, a label or the Model takes an object out of "
+        "its target. No exception accepts this.",
     ),
     DATA_LOSS: Rule(
         "A node failure, a zone failure or a rollout leaves a datastore without its data",

@@ -31,6 +31,8 @@ def describe_failure(finding: MetricComparison) -> str:
         return f"{finding.figure} fails ({finding.detail})"
     if finding.verdict == "gone":
         return "in the baseline, but missing from the suite"
+    if finding.quorum_at_risk:
+        return f"one node failure now loses the quorum of {finding.quorum_at_risk}"
     return f"{metric_title(finding.figure)}: {format_number(finding.before)} → {format_number(finding.now)}"
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.review.bench import WORST_FIRST, BenchResult, MetricComparison, has_failure
+from gxsim.analysis.review.bench import WORST_FIRST, BenchResult, MetricComparison
 from gxsim.analysis.review.bench_measurement import CaseMeasurement
 from gxsim.model.spec.suite import SCORE
 from gxsim.report.ci.bench import describe_failure, format_number, metric_title
@@ -39,7 +39,7 @@ METRIC_HEADINGS = {
 def bench_answer(result: BenchResult) -> Answer:
     """Report what differs from the baseline. If nothing does, show the metrics."""
     findings = result.findings or ()
-    failures = [finding for finding in findings if has_failure([finding])]
+    failures = result.failures
     changes = [finding for finding in findings if finding.verdict != "same"]
     counts = Counter(finding.verdict for finding in findings)
     summary = ", ".join(f"{counts[verdict]} {verdict}" for verdict in WORST_FIRST if counts[verdict])
@@ -68,10 +68,11 @@ def _headline(result: BenchResult, failures: Sequence[MetricComparison]) -> str:
         return _gap_texts(result)[0].problem
     if not failures:
         return f"No regression in {cases}."
-    headline = f"Case {failures[0].case} fails ({describe_failure(failures[0])})."
-    if len(headline) <= MAX_HEADLINE_LENGTH:
+    worst = failures[0]
+    headline = f"Case {worst.case} fails ({describe_failure(worst)})."
+    if len(headline) <= MAX_HEADLINE_LENGTH or worst.quorum_at_risk:
         return headline
-    return f"{counted(len(failures), 'check')} failed, the first in case {failures[0].case}."
+    return f"{counted(len(failures), 'check')} failed, the worst in case {worst.case}."
 
 
 def _describe_broken(failures: Sequence[MetricComparison]) -> Iterator[str]:

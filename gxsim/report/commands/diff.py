@@ -19,7 +19,6 @@ from gxsim.analysis.review.findings import (
     LOOSER_SUITE,
     NOT_JUDGED,
     UNRENDERED,
-    WARNING,
     Finding,
     is_failing,
     qualified_name,
@@ -160,7 +159,7 @@ def _relevant_input(review: DiffResult) -> InputSummary | None:
 
 
 def _headline(review: DiffResult, namespace: str) -> str:
-    worst = _worst_finding(review)
+    worst = review.worst_finding
     if review.changed_unrendered and review.verdict is Verdict.UNKNOWN:
         return f"The change cannot be judged: {name_releases(review.changed_unrendered)} could not be rendered."
     if worst and (
@@ -192,19 +191,6 @@ def _unknown_headline(unchecked: Sequence[str]) -> str:
     summary = "The effect of the change is unknown"
     headlines = (f"{summary}: cannot check {listed(unchecked, 2)}.", f"Cannot check {listed(unchecked, 1)}.")
     return next((text for text in headlines if len(text) <= MAX_HEADLINE_LENGTH), f"{summary}.")
-
-
-def _worst_finding(review: DiffResult) -> Finding | None:
-    """Return the first finding. If admission causes a new outage by rejecting pods, prefer that rejection."""
-    findings = [finding for finding in review.all_findings if finding.severity in (ERROR, WARNING)]
-    if not findings:
-        return None
-    first = findings[0]
-    if first.downtime is None or first.cause is None:
-        return first
-    same_cause = (finding for finding in findings if (finding.severity, finding.cause) == (first.severity, first.cause))
-    rejections = (finding for finding in same_cause if finding.rule in ("quota", "pod-security"))
-    return min(rejections, key=lambda finding: finding.object != first.object, default=first)
 
 
 def _fixes(findings: Sequence[Finding]) -> list[Fix]:
@@ -268,9 +254,9 @@ def _rollout(review: DiffResult) -> str:
 
 def _concerns_rollout(finding: Finding) -> bool:
     """Return True if *finding* already describes the rollout, such as pods that are rejected, unready or recreated."""
-    return (
-        finding.rule in ROLLOUT_RULES or finding.after == RECREATED or (finding.rule, finding.after) in STOPPED_STATES
-    )
+    if finding.is_symptom or finding.rule in ROLLOUT_RULES:
+        return True
+    return finding.after == RECREATED or (finding.rule, finding.after) in STOPPED_STATES
 
 
 def _side_effects(review: DiffResult) -> str:

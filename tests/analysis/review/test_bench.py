@@ -113,6 +113,17 @@ def test_a_figure_may_be_worse_by_what_the_suite_tolerates() -> None:
     assert not has_failure(compare(suite_of(tolerance={"imbalance_percent": 1.0}), before, now))
 
 
+def test_a_quorum_at_risk_and_pending_pods_rank_before_utilisation() -> None:
+    before = {"one": CaseMeasurement(name="one", figures=figures(), quorum={"large": 2, "small": 1})}
+    worse = figures(cpu_percent=11.0, lost_n1=11.0, pending=11.0)
+    findings = compare(
+        suite_of(), before, [CaseMeasurement(name="one", figures=worse, quorum={"large": 1, "small": 0})]
+    )
+    expected = ["quorum small", "quorum large", "pending", "lost_n1", "cpu_percent"]
+    assert [finding.figure for finding in findings[:5]] == expected
+    assert [finding.quorum_at_risk for finding in findings[:2]] == ["small", ""]
+
+
 def test_a_figure_that_the_baseline_lacks_is_new() -> None:
     before = figures()
     del before["headroom"]

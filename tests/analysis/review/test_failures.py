@@ -146,6 +146,18 @@ def test_a_quorum_of_several_workloads_loses_a_member(losses):
 
 
 @pytest.mark.slow
+def test_a_lost_quorum_ranks_before_the_services_that_go_down_with_it():
+    def members(*numbers):
+        return [deployment(f"db{position}", app="db", **on(number)) for position, number in enumerate(numbers)]
+
+    group = {"name": "raft", "namespace": "default", "podSelector": {"app": "db"}}
+    shared = [*nodes(3), service("db"), model(consensusGroups=[group])]
+    result = gxsim.diff([*members(0, 1, 2), *shared], [*members(0, 1, 0), *shared])
+    assert [finding.object for finding in result.all_findings if finding.severity == "error"] == ["raft", "default/db"]
+    assert result.worst_finding.summary == "losing node-0 now breaks the quorum of raft"
+
+
+@pytest.mark.slow
 @pytest.mark.usefixtures("any_size")
 def test_a_pod_of_another_team_has_no_room_after_a_loss(losses):
     pool = [node(number, pool="db") for number in (4, 5)]

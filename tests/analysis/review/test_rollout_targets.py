@@ -60,11 +60,22 @@ def test_a_target_replaces_the_classes_of_downtime():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("tag", "ready_after_s", "severity"), [(2, 5, "warning"), (2, 120, "error"), (1, 5, "error")])
-def test_a_switch_to_recreate_passes_only_if_its_rollout_meets_the_target(tag, ready_after_s, severity):
+@pytest.mark.parametrize(
+    ("tag", "ready_after_s", "rules"), [(2, 5, []), (2, 120, ["expectation"]), (1, 5, ["strategy"])]
+)
+def test_a_switch_to_recreate_passes_only_if_its_rollout_meets_the_target(tag, ready_after_s, rules):
     result = gxsim.diff(wiki(1, ready_after_s), recreated(tag, ready_after_s), suite=suite(TARGET))
-    assert [finding.severity for finding in result.all_findings if finding.rule == "strategy"] == [severity]
-    assert result.fails == (severity == "error")
+    assert [finding.rule for finding in result.all_findings].count("strategy") == 1
+    assert errors(result) == [("shop/wiki", rule) for rule in rules]
+    assert result.fails == bool(rules)
+
+
+@pytest.mark.slow
+def test_a_missed_rollout_target_is_one_error_that_keeps_the_verdict_of_the_outage():
+    result = gxsim.diff(wiki(replicas=2), wiki(2, replicas=2, annotations=HELM_HOOK), suite=suite(TARGET))
+    severities = [(finding.rule, finding.severity) for finding in result.all_findings]
+    assert severities == [("expectation", "error"), ("removed", "warning")]
+    assert (result.verdict, result.fails) == (Verdict.OUTAGE, True)
 
 
 @pytest.mark.slow

@@ -1,6 +1,7 @@
 """Compare the outcomes of node and zone failures on both sides of a change, and report what is new or worse."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import cached_property
 from math import inf
 from typing import NamedTuple
@@ -11,7 +12,7 @@ from gxsim.analysis.core.work_budget import skipped_failure_notes
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S, find_regressions, is_worse
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.impact import Impact, is_election, sort_impacts
 from gxsim.analysis.remediation.causes import NodeOutOfMemory, Preempted, Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.review.base.change import ClusterView
@@ -84,8 +85,15 @@ def failure_findings(scope: ChangeScope, known: Sequence[Finding], suite: Suite)
                 sweep.evaluate(change.new.failures[key])
             else:
                 skipped[key] = rating
-        findings = [*control_plane, *comparison.outage_findings(), *comparison.side_effect_findings(known)]
+        findings = [*control_plane, *_weigh(comparison.outage_findings()), *comparison.side_effect_findings(known)]
     return findings, list(_notes(scope, skipped))
+
+
+def _weigh(findings: Iterable[Finding]) -> Iterator[Finding]:
+    """Yield *findings* with weights that rank them like their impacts, so that a quorum precedes its members."""
+    by_impact = {finding.impacts[0]: finding for finding in findings}
+    for position, impact in enumerate(sort_impacts(by_impact)):
+        yield replace(by_impact[impact], weight=-position)
 
 
 def _notes(scope: ChangeScope, skipped: Mapping[FailureKey, Suspicion]) -> Iterator[Note]:
@@ -260,6 +268,9 @@ class FailureComparison:
         elif details.cause:
             fix = change.new.propose_fix(details.cause)
         message = f"losing {failure} takes it down {duration} ({'new' if is_new else f'was {was}'}): {cause}"
+        outcome = f"takes down {name}"
+        if impact.object.kind == GROUP and not is_election(impact):
+            outcome = f"breaks the quorum of {name}"
         return Finding(
             object=name,
             rule=f"{domain.kind}-loss",
@@ -267,7 +278,7 @@ class FailureComparison:
             before="" if is_new else was,
             after=after,
             message=f"{message}. {PLACEMENT_REMARK}" if is_due_to_scoring else message,
-            summary=f"losing {label} now takes down {name}{' for longer' if before else ''}",
+            summary=f"losing {label} now {outcome}{' for longer' if before else ''}",
             fix=fix,
             failed_node=domain.name if domain.kind == NODE and not change.has_assumed_nodes else "",
             downtime=Downtime(label, None if is_new else before_s, outage.duration_s),

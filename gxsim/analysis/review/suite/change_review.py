@@ -18,7 +18,7 @@ from gxsim.analysis.review.suite.expectation_rules import (
     notes_on_cases,
     with_target_fixes,
 )
-from gxsim.analysis.review.suite.rollout_targets import RolloutJudgement
+from gxsim.analysis.review.suite.rollout_targets import RolloutJudgement, fold_into_missed_targets
 from gxsim.analysis.review.suite.target_changes import AssessedSide, TargetComparison
 from gxsim.analysis.targets.suite import Suite, Target
 from gxsim.loader.case import Case
@@ -83,7 +83,7 @@ def review_suite(
 
     findings = list(_merge([*map(acceptance.apply, findings)], [*map(acceptance.accept_by_name, judged)]))
     return SuiteReview(
-        findings=list(with_target_fixes(findings)),
+        findings=list(with_target_fixes(fold_into_missed_targets(findings))),
         expected=EXPECTED.table(row._asdict() for row in dict.fromkeys(rows)),
         notes=(*(notes_on_cases(suite) if rows else ()), *suite.notes),
         allowed_downtime=allowed,

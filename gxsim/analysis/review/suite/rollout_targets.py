@@ -1,14 +1,15 @@
 """Judge the rollout of a change against the targets that name it, such as ``unavailable(shop/*, rollout) < 10s``."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import is_route
 from gxsim.analysis.review.base.change import Change
+from gxsim.analysis.review.diff_rules.removal import RECREATED
 from gxsim.analysis.review.diff_rules.rollout import propose_for_downtime
-from gxsim.analysis.review.findings import ERROR, INFO, WARNING, Finding, Key
+from gxsim.analysis.review.findings import ERROR, EXPECTATION, INFO, WARNING, Finding, Key
 from gxsim.analysis.review.suite.acceptance import create_judge
 from gxsim.analysis.review.suite.downtimes import Observation, observe_judgement
 from gxsim.analysis.review.suite.expectation_rules import ExpectedRow, expectation_finding, summarise_target
@@ -85,3 +86,39 @@ class RolloutJudgement:
         for target in self.judge.suite.targets:
             if target not in unmatched:
                 yield summarise_target(self.judge, target, observations, misses, is_complete=is_simulated)
+
+
+def fold_into_missed_targets(findings: Sequence[Finding]) -> list[Finding]:
+    """Return *findings* with one error for each missed rollout target.
+
+    That error replaces the one on the same downtime. The edit that causes the downtime becomes a warning.
+    """
+    misses, others = dict[str, Finding](), list[Finding]()
+    for finding in findings:
+        if (finding.rule, finding.severity, finding.failure) == (EXPECTATION, ERROR, Disruption.ROLLOUT):
+            misses[finding.object] = finding
+        else:
+            others.append(finding)
+    kept = []
+    for finding in others:
+        if finding.severity == ERROR and _is_rollout_outage(finding) and finding.object in misses:
+            miss = misses[finding.object]
+            misses[finding.object] = replace(miss, effect=max(miss.effect, finding.effect), is_symptom=True)
+        elif finding.severity == ERROR and (explained := _list_explained(finding, misses.values())):
+            misses |= {miss.object: replace(miss, fix=finding.remediation) for miss in explained}
+            kept.append(replace(finding, severity=WARNING))
+        else:
+            kept.append(finding)
+    return [*kept, *misses.values()]
+
+
+def _is_rollout_outage(finding: Finding) -> bool:
+    return finding.is_symptom and finding.failure is Disruption.ROLLOUT
+
+
+def _list_explained(finding: Finding, misses: Iterable[Finding]) -> list[Finding]:
+    """List the *misses* of a workload that, according to *finding*, now replaces all its pods at once."""
+    is_always_recreated = finding.after == RECREATED and finding.failure is Disruption.ROLLOUT
+    if finding.rule != "strategy" and not is_always_recreated:
+        return []
+    return [miss for miss in misses if finding.cause in miss.workloads]
