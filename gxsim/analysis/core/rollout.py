@@ -21,6 +21,7 @@ from gxsim.analysis.core.service_status import find_unready_services
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, REVISION_LABEL, revision_name
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups
+from gxsim.kube.kubelet.start_evidence import is_start_observed
 from gxsim.kube.state import (
     NO_OWNER,
     PENDING,
@@ -283,6 +284,7 @@ class _CaseBuilder:
             pod_top_owner(state, row), ObservedStartup()
         )
         started_s, ready_s = float(state.pod_started_s[row]), float(state.pod_ready_since_s[row])
+        is_measured = is_start_observed(state, pod_top_owner(state, row))  # a simulated start is no evidence
         if labels:
             template = replace(template, labels={**labels, **template.labels})
         reference = None if owner is None else OwnerReference(kind=owner.kind, name=owner.name)
@@ -299,7 +301,7 @@ class _CaseBuilder:
             created_unix_s=self._to_unix_s(float(state.pod_created_s[row])),
             started_unix_s=self._to_unix_s(started_s),
             ready_since_unix_s=self._to_unix_s(ready_s),
-            start_up_s=ready_s - started_s if state.pod_ready[row] else None,
+            start_up_s=ready_s - started_s if state.pod_ready[row] and is_measured else None,
             init_s=start_up.init_s,
             pull_s=start_up.pull_s,
             restarts=int(state.pod_restarts[row]),

@@ -270,10 +270,9 @@ def _simulate_plan(
             plan = replace(plan, races=races)
         plan = replace(plan, assumed=timings.assumed, is_drawn=bool(timings.sampled))
         initial = initial.with_notes([*timings.notes(), *budget.notes])
-        for build_variant in timings.variants:
-            plan = widen_drain_plan(
-                plan, _simulate_with_timings(build_variant(), order, timeout_s, blocking), is_run=False
-            )
+        for variant in timings.variants:
+            other = _simulate_with_timings(variant.build(), order, timeout_s, blocking)
+            plan = widen_drain_plan(plan, replace(other, assumed=variant.assumed), is_run=False)
         plan = replace(plan, jobs=add_long_running_jobs(plan.jobs, start, replay))
     new_nodes, refusals = pool_tables(drains.run.state) or (None, None)
     return replace(

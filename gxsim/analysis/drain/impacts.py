@@ -18,6 +18,7 @@ from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts, rac
 from gxsim.analysis.outage.impact import CLUSTER, Impact, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.unprobed_starts import find_unprobed_starts
 from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.object_ref import ObjectRef
@@ -49,11 +50,16 @@ SIDE_EFFECTS = {
 
 @dataclass(frozen=True, slots=True)
 class Observations:
-    """The unclassified results of a plan's simulations: the *outages*, and the effects on *pods*."""
+    """The unclassified results of a plan's simulations: *outages*, effects on *pods*, and *unprobed* starts."""
 
     outages: tuple[Impact, ...] = ()
     pods: tuple[Impact, ...] = ()
+    unprobed: tuple[Impact, ...] = ()
     classifier: ImpactClassifier | None = field(default=None, compare=False)  # kept for the first run only
+
+    def hide_from_targets(self) -> "Observations":
+        """Return a copy whose downtime does not count against recovery targets."""
+        return replace(self, outages=tuple(replace(impact, targeted_s=0.0) for impact in self.outages))
 
     def merge(self, other: "Observations", *, is_run: bool) -> "Observations":
         """Add what only *other* shows, which used another seed if *is_run* is set, and otherwise other pod timings."""
@@ -65,7 +71,8 @@ class Observations:
         outages = (replace(impact, effect=Effect.MAY_GO_DOWN) for impact in other.outages if impact.object not in down)
         counterparts = {impact.object: impact for impact in other.outages if is_workload_outage(impact)}
         widened = (_widen_downtime(impact, counterparts.get(impact.object)) for impact in self.outages)
-        direct = {impact.object: impact for impact in other.outages if impact.outage and impact.outage.is_direct}
+        targeted = (impact for impact in other.outages if impact.targeted_s != 0)
+        direct = {impact.object: impact for impact in targeted if impact.outage and impact.outage.is_direct}
         widened = (_widen_own_outage(impact, direct.get(impact.object)) for impact in widened)
         return replace(self, outages=(*widened, *outages), pods=(*self.pods, *pods))
 
@@ -75,7 +82,8 @@ def _widen_downtime(impact: Impact, other: Impact | None) -> Impact:
     if other is None or impact.is_permanent or other.is_permanent:
         return impact
     downtimes_s = (*impact.downtimes_s, *other.downtimes_s)
-    return replace(impact, downtime_range_s=(min(downtimes_s), max(downtimes_s)))
+    targeted_s = max(impact.targeted_s or 0.0, other.targeted_s or 0.0)
+    return replace(impact, downtime_range_s=(min(downtimes_s), max(downtimes_s)), targeted_s=targeted_s)
 
 
 def _widen_own_outage(impact: Impact, other: Impact | None) -> Impact:
@@ -117,7 +125,7 @@ def observe_drains(
     deleted = {impact.name for impact in pods if impact.effect is Effect.POD_DELETED}
     unselected = _workload_outages(start.state, health, [outage for outage in outages if outage.name not in deleted])
     down = with_channel_stalls(outage_impacts(judged, health), health, run.from_s, start.seed)
-    return Observations((*down, *unselected), tuple(pods))
+    return Observations((*down, *unselected), tuple(pods), tuple(find_unprobed_starts(health, run.from_s)))
 
 
 def _workload_outages(start: ClusterState, health: Health, outages: Iterable[Outage]) -> Iterator[Impact]:
@@ -126,7 +134,7 @@ def _workload_outages(start: ClusterState, health: Health, outages: Iterable[Out
     members = workloads_without_service(start) if down else {}
     for impact in outage_impacts((outage for outage in down if outage.name in members), health):
         ready = (pod for pod in members[impact.name] if start.pod_active[pod] and start.pod_ready[pod])
-        yield replace(impact, payload=UnselectedPods(tuple(map(start.pod_key, ready))))
+        yield replace(impact, payload=UnselectedPods(tuple(map(start.pod_key, ready))), targeted_s=impact.downtime_s)
 
 
 def is_workload_outage(impact: Impact) -> bool:
@@ -255,4 +263,5 @@ def _with_downtime(impact: Impact, row: Mapping[str, Any]) -> Impact:
         payload=_outage_payload(row),
         downtime_s=row["away_s"] if row["outages"] and slowest_s < math.inf else slowest_s,
         downtime_range_s=(fastest_s, slowest_s),
+        targeted_s=math.inf if row["targeted_away_s"] is None else row["targeted_away_s"],
     )

@@ -38,6 +38,7 @@ OUTAGE_COLUMNS = (
     Column("away_s", float, "Total downtime, without permanent outages and waits for blocked drains", "Downtime"),
     Column("fastest_away_s", float, "Minimum away_s over all pod timings and seeds; empty: it never recovers"),
     Column("slowest_away_s", float, "Maximum away_s; empty: it may not recover"),
+    Column("targeted_away_s", float, "The same without assumed pod timings, which recovery targets judge"),
     Column("runs_away", int, "Runs that have an outage"),
     Column("outages", int, "Number of outages", "Outages"),
     Column("nodes", tuple, "Nodes being upgraded when the outages start", "While upgrading"),
@@ -170,10 +171,16 @@ def widen_quorums(groups: Table, others: Table, *, is_run: bool) -> Table:
     )
 
 
+def hide_from_targets(outages: Table) -> Table:
+    """Return a table with the ``OUTAGE_COLUMNS`` whose downtime does not count against recovery targets."""
+    schema = QUORUMS if outages.name == QUORUMS.name else SERVICES_AWAY
+    return schema.table(row | {"targeted_away_s": 0.0} for row in outages.typed_rows())
+
+
 def _clear_outages(row: Row) -> Row:
     """Return a copy of *row* with its outage columns set to no outage."""
     no_outage = {"outages": 0, "runs_away": 0, "nodes": (), "all_nodes": (), "blocked_nodes": (), "lasts": False}
-    return row | no_outage | {"away_s": 0.0} | as_range(away_s=0.0)
+    return row | no_outage | {"away_s": 0.0, "targeted_away_s": 0.0} | as_range(away_s=0.0)
 
 
 def _convert_at_risk_row(failing: Row, at_risk: Row) -> Row:
@@ -191,7 +198,10 @@ def _widen_outage_row(row: Row, other: Row, *, is_run: bool) -> Row:
     """
     nodes = tuple(dict.fromkeys((*row["all_nodes"], *other["all_nodes"])))
     runs = row["runs_away"] + (other["runs_away"] if is_run else 0)
-    return row | widen_range(row, other, "away_s") | {"all_nodes": nodes, "runs_away": runs}
+    targeted_s = max_duration_s(row["targeted_away_s"], other["targeted_away_s"])
+    return (
+        row | widen_range(row, other, "away_s") | {"all_nodes": nodes, "runs_away": runs, "targeted_away_s": targeted_s}
+    )
 
 
 def build_quorum_rows(health: Health, turns: Sequence[NodeUpgrade]) -> Iterator[dict[str, Any]]:
@@ -266,6 +276,7 @@ def _summarise_outages(
     return {
         "away_s": downtime_s,
         **as_range(away_s=None if is_permanent else downtime_s),
+        "targeted_away_s": None if is_permanent else downtime_s,
         "runs_away": int(count > 0),
         "outages": count,
         "nodes": names,

@@ -2,14 +2,15 @@
 
 Without configured times, the slowest pod uses its whole grace period and becomes ready just before a probe reaches its
 ``failureThreshold``. Manifests do not bound image pulls or init containers, so those count only if ``podTimings`` sets
-them. The range covers what was simulated and is not a proven bound.
+them. The range covers what was simulated and is not a proven bound. Recovery targets are judged without the
+assumed extremes, as in ``survive``.
 """
 
 from collections.abc import Callable, Iterable, Iterator
 from copy import copy
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -27,15 +28,22 @@ STOP = "stop_s"  # the only PodTiming range that is not part of start-up
 MARGIN_S = 1.0  # the application answers this long before a probe would restart it
 
 
+class TimingVariant(NamedTuple):
+    """An initial state with other pod timings. ``assumed`` names those that no Model gives, which targets ignore."""
+
+    build: Callable[[], SimulationStart]
+    assumed: str = ""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExtremeTimings:
     """Variants of an initial state in which all pods start and stop at their fastest or slowest.
 
-    ``variants`` builds each of them, and is empty if no timing varies. ``stopping`` and ``starting`` name the workloads
+    ``variants`` is empty if no timing varies. ``stopping`` and ``starting`` name the workloads
     whose shutdown or start-up time is assumed. ``sampled`` names those whose timings are configured as ranges.
     """
 
-    variants: tuple[Callable[[], SimulationStart], ...]
+    variants: tuple[TimingVariant, ...]
     stopping: tuple[str, ...]
     starting: tuple[str, ...]
     sampled: tuple[str, ...]
@@ -104,20 +112,28 @@ def find_extreme_timings(
     }
     configured = {name for pod_ranges in ranges.values() for name in pod_ranges}
     stop_varies, start_varies = bool(stopping or STOP in configured), bool(starting or configured - {STOP})
-    is_needed = {  # by (stops slowly, starts slowly)
-        (False, False): bool(configured),  # assumed timings are already at their fastest in every run
-        (True, True): stop_varies or start_varies,
-        (False, True): stop_varies and start_varies and in_turn,
-    }
-    return ExtremeTimings(
-        variants=tuple(partial(_with_extreme_timings, start, *ends) for ends in is_needed if is_needed[ends]),
+    timings = ExtremeTimings(
+        variants=(),
         stopping=tuple(sorted(stopping)),
         starting=tuple(sorted(starting)),
         sampled=tuple(sorted({pod_workload_key(state, pod) for pod in ranges if ranges[pod]})),
     )
+    vary, variants = partial(_with_extreme_timings, start), list[TimingVariant]()
+    if configured:  # assumed timings are already at their fastest in every run
+        variants.append(TimingVariant(partial(vary, stops_slowly=False, starts_slowly=False)))
+    if configured and timings.assumed:
+        variants.append(TimingVariant(partial(vary, stops_slowly=True, starts_slowly=True, only_configured=True)))
+    if stop_varies or start_varies:
+        variants.append(TimingVariant(partial(vary, stops_slowly=True, starts_slowly=True), timings.assumed))
+    if stop_varies and start_varies and in_turn:
+        assumed = "start" if starting else ""
+        variants.append(TimingVariant(partial(vary, stops_slowly=False, starts_slowly=True), assumed))
+    return replace(timings, variants=tuple(variants))
 
 
-def _with_extreme_timings(start: SimulationStart, stops_slowly: bool, starts_slowly: bool) -> SimulationStart:
+def _with_extreme_timings(
+    start: SimulationStart, *, stops_slowly: bool, starts_slowly: bool, only_configured: bool = False
+) -> SimulationStart:
     """Return a copy of *start* in which all pods stop and start at their fastest or slowest."""
 
     def pick_extreme(timing: PodTiming) -> PodTiming:
@@ -127,7 +143,7 @@ def _with_extreme_timings(start: SimulationStart, stops_slowly: bool, starts_slo
         return replace(timing, **ends)
 
     model = replace(start.case.model, pod_timings=tuple(map(pick_extreme, start.case.model.pod_timings)))
-    if starts_slowly:
+    if starts_slowly and not only_configured:
         model = replace(model, pod_timings=_build_slowest_timings(model, start.state, stops_slowly=stops_slowly))
     variant = copy(start)
     variant.case = replace(start.case, model=model)

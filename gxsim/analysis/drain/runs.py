@@ -11,9 +11,17 @@ from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.verdict import Verdict, qualify_verdict
 from gxsim.analysis.drain.impacts import Observations, find_plan_impacts, limit_to_namespace
 from gxsim.analysis.drain.jobs import DRAIN_JOBS, widen_jobs
-from gxsim.analysis.drain.outages import API_SERVER, QUORUMS, has_any_outage, widen_quorums, widen_services
+from gxsim.analysis.drain.outages import (
+    API_SERVER,
+    QUORUMS,
+    has_any_outage,
+    hide_from_targets,
+    widen_quorums,
+    widen_services,
+)
 from gxsim.analysis.drain.pod_timings import merge_assumed
 from gxsim.analysis.drain.ranges import max_duration_s, min_duration_s
+from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge
@@ -56,6 +64,18 @@ class MaintenancePlan(CommandResult):
         return (self.assessment or self.assess(Suite())).root_causes
 
     @property
+    def unprobed_starts(self) -> tuple[Impact, ...]:
+        """The Services and hosts whose requests may reach a replacement pod before it listens."""
+        if not (self.observed.unprobed and self.observed.classifier):
+            return ()
+        return find_impacts(self.observed.unprobed, self.observed.classifier, self.namespace)
+
+    @property
+    def judged_impacts(self) -> tuple[Impact, ...]:
+        """The impacts that recovery targets judge. Without a target, ``unprobed_starts`` change no verdict."""
+        return (*self.impacts, *self.unprobed_starts)
+
+    @property
     def verdict(self) -> Verdict:
         """The worst of ``impacts``, except those that are met or accepted."""
         verdict = self.assessment.verdict if self.assessment else worst_verdict(self.impacts)
@@ -92,7 +112,7 @@ class MaintenancePlan(CommandResult):
         assert self.observed.classifier is not None
         judge = Judge(suite, self.observed.classifier)
         judge.check_targets()
-        judgements = judge.judge(self.impacts, Disruption.DRAIN, is_asked=True)
+        judgements = judge.judge(self.judged_impacts, Disruption.DRAIN, is_asked=True)
         is_blocked = self.done_runs < self.runs
         drain = JudgedFailure("a blocked drain" if is_blocked else "drain", Disruption.DRAIN, judgements, is_blocked)
         return Assessment(judge, (drain,), self.namespace, is_asked=True)
@@ -118,10 +138,14 @@ def widen_shared_fields(
     *other* used another seed if *is_run* is set, and otherwise other pod timings. *services* names the field that holds
     the table of Service downtime, which is merged too. The result maps field names to their new values.
     """
+    observed, other_services, other_quorums = other.observed, getattr(other, services), other.quorums
+    if other.assumed and not is_run:
+        observed = observed.hide_from_targets()
+        other_services, other_quorums = hide_from_targets(other_services), hide_from_targets(other_quorums)
     return {
-        "observed": plan.observed.merge(other.observed, is_run=is_run),
-        services: widen_services(getattr(plan, services), getattr(other, services), is_run=is_run),
-        "quorums": widen_quorums(plan.quorums, other.quorums, is_run=is_run),
+        "observed": plan.observed.merge(observed, is_run=is_run),
+        services: widen_services(getattr(plan, services), other_services, is_run=is_run),
+        "quorums": widen_quorums(plan.quorums, other_quorums, is_run=is_run),
         "jobs": widen_jobs(plan.jobs, other.jobs, is_run=is_run),
         "assumed": merge_assumed(plan.assumed, other.assumed),
         "is_drawn": plan.is_drawn or other.is_drawn,

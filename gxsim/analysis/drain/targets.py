@@ -10,7 +10,7 @@ from gxsim.model.spec.suite import Disruption
 def judge_upgrade(case: Case, judge: Judge, namespace: str = "") -> JudgedFailure:
     """Drain and reboot every node in turn, as ``gxsim drain --all`` does. A blocked drain leaves targets undecided."""
     plan = upgrade(case, advise=False, namespace=namespace, suite=judge.suite)
-    judgements = judge.judge(plan.impacts, Disruption.DRAIN)
+    judgements = judge.judge(plan.judged_impacts, Disruption.DRAIN)
     assert plan.beginning is not None
     name = "drain --all" if plan.done else "drain --all, which is blocked"
     return JudgedFailure(name, Disruption.DRAIN, judgements, is_incomplete=not plan.done or bool(plan.beginning.gaps))

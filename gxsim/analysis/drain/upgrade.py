@@ -289,12 +289,13 @@ def _simulate_plan(
         budget.note_skipped(skipped, "--runs 2 simulates them")
     timings = timings.limit_to(budget, run_work, is_required=not is_decided)
     plan = replace(plan, assumed=timings.assumed, is_drawn=bool(timings.sampled))
-    for number, build_variant in enumerate(timings.variants):
-        extreme_start = build_variant()
+    for number, variant in enumerate(timings.variants):
+        extreme_start = variant.build()
         other = simulate(
             extreme_start, progress=partial(_report_extremes_progress, progress, number, len(timings.variants))
         )
-        plan = widen_upgrade_plan(plan, build_plan(other, other.observe(extreme_start)), is_run=False)
+        extreme_plan = replace(build_plan(other, other.observe(extreme_start)), assumed=variant.assumed)
+        plan = widen_upgrade_plan(plan, extreme_plan, is_run=False)
     if tables := pool_tables(simulated.run.state):
         plan = replace(plan, new_nodes=tables[0], pool_refusals=tables[1])
         initial = initial.with_pools(start.case.cluster, *tables)
@@ -305,7 +306,7 @@ def _simulate_plan(
     notes = [*_build_notes(order, away_s if is_away_assumed else None), *timings.notes(), *budget.notes]
     notes += entry_node_notes(start.case.model, [node.name for node in start.state.nodes if node.ready])
     jobs = add_long_running_jobs(
-        plan.jobs, order.start, lambda variant: simulate(variant, progress=lambda fraction: None).run
+        plan.jobs, order.start, lambda longer: simulate(longer, progress=lambda fraction: None).run
     )
     if build_advice:
         replay = partial(

@@ -21,9 +21,11 @@ from gxsim.analysis.edits.rollouts import (
     REFUSED_UPDATES,
     STILL_WAITING,
     UNREADY_ROLLOUTS,
+    build_interrupted_rows,
     build_still_waiting_rows,
     loses_control_plane,
 )
+from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.placement.cost import COST, cost_table
 from gxsim.analysis.placement.place import NODE_REQUESTS, Placed
 from gxsim.analysis.placement.replacement_admission import REFUSED_REPLACEMENTS, find_newly_rejected_replacements
@@ -98,7 +100,8 @@ class Difference(CommandResult):
     preempted : Table
         Pods that the new pods preempt.
     interrupted_services : Table
-        Services that are down during or after the change.
+        Services that are down during or after the change, or at risk because their new pods have no readiness probe.
+        Only the former count for ``fails``.
     drain_obstacles, drain_gaps : Table
         Blockers and temporary outages of draining the removed nodes. They do not count for ``fails``.
     refused_replacements, still_waiting : Table
@@ -141,6 +144,16 @@ class Difference(CommandResult):
         return [Note(category=ASSUMED, subject=subject, reason=reason, first=True) for subject in subjects]
 
     @property
+    def down_services(self) -> Table:
+        """The rows of ``interrupted_services`` that are certain outages."""
+        return self.interrupted_services.where(lambda row: row["effect"] == Effect.DOWN)
+
+    @property
+    def unprobed_services(self) -> list[str]:
+        """The Services whose requests may reach a new pod before it listens."""
+        return [row["service"] for row in self.interrupted_services.rows() if row["effect"] == Effect.AT_RISK]
+
+    @property
     def newly_pending(self) -> int:
         """The number of pods that are Pending in the new placement but were not in the old one."""
         return count_newly_pending(self.moves)
@@ -148,7 +161,7 @@ class Difference(CommandResult):
     @property
     def fails(self) -> bool:
         """Whether the change is rejected, leaves pods unready, or takes down a Service or the control plane."""
-        problems = (self.refused_updates, self.unready_rollouts, self.interrupted_services)
+        problems = (self.refused_updates, self.unready_rollouts, self.down_services)
         return self.newly_pending > 0 or self.loses_control_plane or any(map(len, problems))
 
     @property
@@ -209,9 +222,7 @@ def compare_placements(
         unready_rollouts=UNREADY_ROLLOUTS.table(change.unready),
         held_rollouts=HELD_ROLLOUTS.table(change.held),
         preempted=PREEMPTED.table(change.preempted),
-        interrupted_services=INTERRUPTED.table(
-            {"service": gap.name, "none_s": gap.observed_s, "for_good": gap.is_permanent} for gap in change.interrupted
-        ),
+        interrupted_services=INTERRUPTED.table(build_interrupted_rows(change)),
         drain_obstacles=DRAIN_OBSTACLES.table(
             {column.name: row[column.name] for column in DRAIN_OBSTACLES.columns} for row in change.drain_obstacles
         ),

@@ -23,11 +23,14 @@ from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
 from gxsim.analysis.drain.node_removal import describe_obstacle
 from gxsim.analysis.edits.rollout_result import Interruption, RolloutResult
 from gxsim.analysis.outage.detectors import detect_run
+from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import outage_impacts
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.analysis.outage.unprobed_starts import find_unprobed_starts
 from gxsim.analysis.placement.place import Placed
 from gxsim.kube.kubelet.image_pulls import Images
+from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S
 from gxsim.kube.state import PENDING, pod_workload_key, top_owner
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
@@ -101,11 +104,13 @@ PREEMPTED = TableSchema(
 )
 INTERRUPTED = TableSchema(
     "interrupted_services",
-    "Services that are down during or after the change: they have no ready endpoint, or a dependency is down",
+    "Services that are down during or after the change: they have no ready endpoint, or a dependency is down. "
+    "Those at risk may send requests to pods that do not listen yet",
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
         Column("none_s", float, "Time without a ready endpoint; empty: permanent, or until a later change", "Downtime"),
         Column("for_good", bool, "Whether the outage is permanent"),
+        Column("effect", str, "down, or at_risk for new pods without a readiness probe; none_s is then assumed"),
     ),
     GIVEN_BY,
 )
@@ -170,7 +175,11 @@ def summarise_rollout(
     *unchanged* returns the start of a baseline run. Outages that also occur there, such as from an eviction that was
     already due, are reported separately.
     """
-    caused, baseline = _simulated_interruptions(run, unchanged) if run and unchanged else ([], [])
+    caused, baseline, unprobed = list[Interruption](), list[Interruption](), list[Impact]()
+    if run and unchanged:
+        health = Health(run.timeline, run.case.model)
+        caused, baseline = _simulated_interruptions(run, health, unchanged)
+        unprobed = [] if run.drains.turns else find_unprobed_starts(health, APPLY_AT_S)
     gaps = {gap.vertex: gap for gap in caused}
     old_services = {service.key for service in before.state.cluster.services}
     down = old_services.intersection(find_unready_services(placed.state))
@@ -207,12 +216,23 @@ def summarise_rollout(
         pool_refusals=tuple(final_refusal_table(run.state).typed_rows()) if run else (),
         interruptions=tuple(sorted(gaps.values(), key=lambda gap: gap.name)),
         baseline_interruptions=tuple(baseline),
+        unprobed=tuple(sorted(impact.name for impact in unprobed)),
         race_finders=(partial(_find_races, run.case, run.start, run.removed_nodes, run.timeline),) if run else (),
         overload_finders=(partial(_find_overloads, run.case, run.timeline),) if run else (),
         impact_finders=(partial(_observe_impacts, run, unchanged),)
         if run and unchanged and not run.drains.turns
         else (),
     )
+
+
+def build_interrupted_rows(change: RolloutResult) -> Iterator[dict[str, Any]]:
+    """Yield the rows of ``INTERRUPTED``. A Service that is down and also at risk has two."""
+    for gap in change.interrupted:
+        yield {"service": gap.name, "none_s": gap.observed_s, "for_good": gap.is_permanent, "effect": Effect.DOWN.value}
+    permanent = {gap.name for gap in change.interrupted if gap.is_permanent}
+    for name in change.unprobed:
+        if name not in permanent:
+            yield {"service": name, "none_s": ASSUMED_START_S, "for_good": False, "effect": Effect.AT_RISK.value}
 
 
 def _observe_impacts(run: Rollout, unchanged: Callable[[], SimulationStart]) -> list[Impact]:
@@ -227,7 +247,7 @@ def _observe_impacts(run: Rollout, unchanged: Callable[[], SimulationStart]) -> 
     observed = ObservedRun(start, Health(run.timeline, model), APPLY_AT_S, observe_baseline)
     health = observed.health
     outages = [outage for outage in observed.new_outages if health.status(outage.vertex).at(0.0) != FAILS]
-    return [*outage_impacts(outages, health), *detect_run(observed)]
+    return [*outage_impacts(outages, health), *detect_run(observed), *find_unprobed_starts(health, APPLY_AT_S)]
 
 
 def _find_overloads(case: Case, timeline: Timeline) -> list[Overload]:
@@ -312,6 +332,7 @@ def combine_steps(steps: Sequence[RolloutResult]) -> RolloutResult:
         pool_refusals=next((step.pool_refusals for step in reversed(steps) if step.start), ()),
         interruptions=tuple(interruptions),
         baseline_interruptions=tuple(baseline),
+        unprobed=tuple(sorted({name for step in steps for name in step.unprobed})),
         removals=tuple(removal for step in steps for removal in step.removals),
         race_finders=tuple(finder for step in steps for finder in step.race_finders),
         overload_finders=tuple(finder for step in steps for finder in step.overload_finders),
@@ -355,7 +376,7 @@ def _find_recovered(placed: Placed, vertices: set[Vertex]) -> set[Vertex]:
 
 
 def _simulated_interruptions(
-    run: Rollout, unchanged: Callable[[], SimulationStart]
+    run: Rollout, health: Health, unchanged: Callable[[], SimulationStart]
 ) -> tuple[list[Interruption], list[Interruption]]:
     """Return the outages that *run* causes, and those that also occur in the *unchanged* cluster.
 
@@ -363,7 +384,6 @@ def _simulated_interruptions(
     state without the change, and is called only if needed.
     """
     model, turns = run.case.model, run.drains.turns
-    health = Health(run.timeline, model)
     baseline = cache(lambda: Health(simulate_rollout_baseline(unchanged(), run.end_s), model))
     kinds = (SERVICE, GROUP) if turns else (SERVICE,)  # a manifest may resize a group, which is no loss of quorum
     candidates = (vertex for vertex in outage_candidates(health) if vertex.kind in kinds)

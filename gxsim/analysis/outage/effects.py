@@ -149,6 +149,12 @@ class Overloaded(NamedTuple):
     was_overloaded: bool = False
 
 
+class UnprobedPods(NamedTuple):
+    """The largest ``share`` of a Service's endpoints that may be starting at once."""
+
+    share: float
+
+
 class StoreLoss(NamedTuple):
     """The data that a store loses with a disk, and its recovery."""
 
@@ -391,6 +397,9 @@ class Effect(StrEnum):
     )
     UNKNOWN_PLACEMENT = "unknown_placement", EffectKind(
         "has pods whose nodes are unknown", Verdict.UNKNOWN, Meaning.POSSIBLE_DOWNTIME
+    )
+    STARTS_UNPROBED = "starts_unprobed", EffectKind(
+        "may get requests too early", Verdict.OK, Meaning.POSSIBLE_DOWNTIME, payload=UnprobedPods
     )
     NO_PODS = "no_pods", EffectKind("selects no pod", Verdict.WARNING)
     READ_ONLY = "read_only", EffectKind("rejects all writes", Verdict.OUTAGE, Meaning.DOWNTIME)

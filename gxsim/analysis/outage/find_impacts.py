@@ -339,6 +339,7 @@ def _route_impact(host: ObjectRef, routes: Sequence[Route], down: Mapping[Vertex
         object=host,
         reason=Reason(code, main.name),
         downtime_s=downtime_s,
+        targeted_s=None if main.targeted_s is None else max(cause.targeted_s or 0.0 for cause in causes),
         dependency=main.object,
         origin=main.origin or main.dependency,
         outage=outage,
@@ -365,4 +366,5 @@ def _merge_outages(host: ObjectRef, outages: Sequence[Outage]) -> Outage | None:
         is_direct=False,
         is_preexisting=all(outage.is_preexisting for outage in outages),
         detection_margin_s=max(outage.detection_margin_s for outage in outages),
+        crash_backoff_s=max(outage.crash_backoff_s for outage in outages),
     )

@@ -55,6 +55,8 @@ class Impact:
         How long the effect lasts: inf if it is permanent, None if that is unknown or does not apply.
     downtime_range_s
         The shortest and the longest downtime over several runs or pod timings; empty if there was only one.
+    targeted_s
+        The downtime that a target judges in a drain, whose range also covers the slowest conceivable pod timings.
     dependency
         The Service, quorum or storage whose outage causes this impact, if any.
     origin
@@ -90,6 +92,7 @@ class Impact:
     payload: Payload | None = field(default=None, hash=False)
     downtime_s: float | None = field(default=None, kw_only=True)
     downtime_range_s: tuple[float, ...] = field(default=(), kw_only=True)
+    targeted_s: float | None = field(default=None, kw_only=True)
     dependency: ObjectRef | None = field(default=None, kw_only=True)
     origin: ObjectRef | None = field(default=None, kw_only=True, compare=False)
     own_outage: Outage | None = field(default=None, kw_only=True, repr=False, compare=False)
@@ -136,6 +139,7 @@ class Impact:
             outage=self.own_outage,
             downtime_s=self.own_outage.downtime_s,
             downtime_range_s=(),
+            targeted_s=None,
             extensions=(),
         )
 

@@ -142,8 +142,8 @@ class DiffResult(Difference):
 
     @property
     def unexcused_interruptions(self) -> Table:
-        """The rows of ``interrupted_services`` that no rollout target allows."""
-        return self.interrupted_services.where(lambda row: row["service"] not in self.allowed_downtime)
+        """The rows of ``down_services`` that no rollout target allows."""
+        return self.down_services.where(lambda row: row["service"] not in self.allowed_downtime)
 
     @property
     def verdict(self) -> Verdict:

@@ -61,6 +61,7 @@ APPLICATIONS = TableSchema(
         Column("cause", str, "Why that component is affected"),
         Column("luck", str, "What a met target rests on: placement, or hpa if it may leave one pod; otherwise empty"),
         Column("unlucky_downtime_s", float, "Downtime without that luck; empty if it is permanent or there is no luck"),
+        Column("start_within_s", float, "How soon a pod must listen to meet the target, if its start time is unknown"),
     ),
     given_by=("gxsim survive", "gxsim lose", "gxsim drain"),
 )
@@ -155,6 +156,15 @@ class Assessment:
     def find_luck(self, application: Application, kind: Disruption | None) -> Luck | None:
         """Return the longest outage that *application* escapes only by luck in failures of a *kind*."""
         return next((luck for luck in self.lucky_applications.get(application, ()) if luck.failure is kind), None)
+
+    @cached_property
+    def unknown_starts(self) -> dict[tuple[Application, Disruption | None], Judgement]:
+        """The judgement that leaves the least time for an unknown start, by application and kind of failure."""
+        judgements = [judgement for judgement in self.judgements if judgement.unknown_start]
+        tightest: dict[tuple[Application, Disruption | None], Judgement] = {}
+        for judgement in sorted(judgements, key=lambda item: item.start_within_s or 0.0):
+            tightest.setdefault((judgement.application, judgement.failure), judgement)
+        return tightest
 
     def counts(self, judgement: Judgement) -> bool:
         """Return True if *judgement* decides the verdict. Zones and drains do so only under a target."""
@@ -301,6 +311,7 @@ class Assessment:
             status = Status.MET if target else Status.UNTARGETED
         if target and not is_complete:
             status = max(status, Status.UNDECIDED)
+        start = self.unknown_starts.get((application, kind))
         row = {
             "application": application.name,
             "namespace": application.namespace,
@@ -316,8 +327,9 @@ class Assessment:
             "target_s": target.limit_s if target else None,
             "status": status,
             "component": outcome.worst.impact.object if outcome else "",
-            "cause": describe_reason(outcome.worst.impact) if outcome else "",
+            "cause": _describe_cause(outcome.worst) if outcome else "",
             **_describe_luck(self.find_luck(application, kind)),
+            "start_within_s": start.start_within_s if start and status is not Status.VIOLATED else None,
         }
         for unseen in self.find_unseen(application):
             if kind in unseen.targets and (status is Status.UNTARGETED or status < unseen.status):
@@ -407,10 +419,16 @@ def _is_harm(judgement: Judgement) -> bool:
         return False
     if judgement.fails or judgement.status is Status.ACCEPTED:
         return True
-    if impact.is_preexisting and not impact.is_incident:
+    if impact.effect is Effect.STARTS_UNPROBED or (impact.is_preexisting and not impact.is_incident):
         return False
     return (
         impact.is_downtime
         or judgement.loses_data
         or (judgement.verdict.is_error and impact.counts_as is not Meaning.LOST_REDUNDANCY)
     )
+
+
+def _describe_cause(judgement: Judgement) -> str:
+    if judgement.unknown_start and judgement.fails:
+        return f"{judgement.unknown_start.workload}: {judgement.unknown_start.cause}"
+    return describe_reason(judgement.impact)

@@ -16,8 +16,10 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Application, Applications, is_comparable
 from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker, takes_down
 from gxsim.analysis.targets.suite import CATCH_ALL, Suite, Target
+from gxsim.analysis.targets.unknown_starts import UnknownStart, UnknownStarts
 from gxsim.errors import raise_all
 from gxsim.kube.datastores.catalog import has_store_files
+from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S
 from gxsim.loader.objects.ingresses import find_backends
 from gxsim.model.base.notes import Gap
 from gxsim.model.base.object_ref import ObjectRef
@@ -49,6 +51,7 @@ class Judgement:
     ``downtime_s`` is what counts against the target: inf if the impact does not end, None if its duration is unknown,
     and 0 if it is no downtime. If it ``is_extended``, the impact is an outage together with its extensions.
     An outage with several causes has a judgement for each of them in ``parts``, and the status of the worst.
+    ``unknown_start`` is set if the downtime is within the target, but leaves out a start time that nothing shows.
     """
 
     impact: Impact
@@ -61,6 +64,14 @@ class Judgement:
     loses_data: bool = False
     is_extended: bool = False
     parts: tuple["Judgement", ...] = field(default=(), repr=False, compare=False)
+    unknown_start: UnknownStart | None = None
+
+    @property
+    def start_within_s(self) -> float | None:
+        """The longest ``unknown_start`` that meets the target."""
+        if self.unknown_start is None or self.target is None:
+            return None
+        return self.target.limit_s - (self.downtime_s or 0.0)
 
     @property
     def is_settled(self) -> bool:
@@ -113,6 +124,8 @@ def count_downtime_s(impact: Impact) -> float | None:
     """Return the worse end of the downtime of *impact*: inf if it is open at the horizon, None if it is unknown."""
     if not impact.is_downtime:
         return 0.0
+    if impact.targeted_s is not None:
+        return impact.targeted_s
     if impact.downtimes_s and impact.outage and impact.outage.is_permanent:
         return math.inf
     return max(impact.downtimes_s, default=None)
@@ -124,6 +137,7 @@ class Judge:
     def __init__(self, suite: Suite, classifier: ImpactClassifier):
         self.suite, self.classifier = suite, classifier
         self.applications, self.exceptions = Applications(classifier), ExceptionTracker(suite)
+        self._starts = UnknownStarts(classifier, self.applications)
         self._targets: dict[ObjectRef, list[Target]] = {}
 
     def judge(
@@ -253,6 +267,17 @@ class Judge:
         unsettled = (part for part in parts if not part.is_settled)
         return replace(next(unsettled, max(parts, key=lambda part: part.status)), parts=tuple(parts))
 
+    def _allow_for_start(self, judgement: Judgement) -> Judgement:
+        """Note the unknown start time on which a met target rests. One below ``ASSUMED_START_S`` is then undecided."""
+        target = judgement.target
+        if judgement.status is not Status.MET or target is None or not target.relaxes:
+            return judgement
+        start = self._starts.find_behind(judgement.impact)
+        if start is None:
+            return judgement
+        status = Status.MET if target.limit_s >= ASSUMED_START_S else Status.UNDECIDED
+        return replace(judgement, status=status, unknown_start=start)
+
     def _compare(self, impact: Impact, failure: Disruption | None, *, is_main: bool) -> Judgement:
         """Compare *impact* with its target. In the failure that *is_main*, objects without one are judged too."""
         if data_target := self._find_data_target(impact):
@@ -264,6 +289,7 @@ class Judge:
         target, downtime_s = next(iter(matches), default), count_downtime_s(impact)
         if self.suite and downtime_s and impact.downtime_s and impact.outage:  # as if the heartbeat were the slowest
             downtime_s = max(downtime_s, impact.downtime_s + impact.outage.detection_margin_s)
+            downtime_s += impact.outage.crash_backoff_s
         is_relaxed = default is not None or any(match.relaxes for match in matches)
         is_named = any(match.pattern not in CATCH_ALL or not match.relaxes for match in matches)
         is_covered = failure is Disruption.NODE or (is_main and self.suite.asks_about(failure))
@@ -285,7 +311,7 @@ class Judge:
             status = Status.MET if is_relaxed else Status.UNTARGETED
         else:
             status = Status.VIOLATED if impact.is_certain else Status.UNDECIDED
-        return Judgement(
+        judgement = Judgement(
             impact=impact,
             application=self.applications.of(self._find_backend(impact) or impact.object),
             failure=failure,
@@ -294,6 +320,7 @@ class Judge:
             downtime_s=downtime_s,
             loses_data=loses_data,
         )
+        return self._allow_for_start(judgement)
 
     def _compare_data(self, impact: Impact, failure: Disruption | None, target: Target) -> Judgement:
         """Compare the writes that a store loses with *target*. Only a declared copy, or its declared lack, decides."""

@@ -94,7 +94,7 @@ def build_pod(obj: Object, decoded: kubernetes.Pod, shared_fields: dict[str, Any
     )
     conditions, containers = _Conditions(status), _ContainerStates(status)
     ready, scheduled, unschedulable = conditions.ready, conditions.scheduled, conditions.unschedulable
-    init_s, restarted = _init_s(status), containers.most_restarted
+    init_s, restarted = _init_s(status, conditions, containers), containers.most_restarted
     owner = owner_reference(metadata)
     deletion_s, grace_s = epoch_s(metadata.deletion_timestamp), metadata.deletion_grace_period_seconds
     ips = [status.pod_ip, *[address.ip for address in status.pod_ips or ()]]
@@ -242,15 +242,40 @@ def _start_up_s(
     return ready_s - started_s
 
 
-def _init_s(status: kubernetes.PodStatus) -> float | None:
-    """Return the total duration of the last run of the finished init containers, or None if it is unknown."""
+def _init_s(status: kubernetes.PodStatus, conditions: _Conditions, states: _ContainerStates) -> float | None:
+    """Return how long the init containers last held back the other containers, or None if it is unknown."""
     if not status.init_container_statuses:
         return 0.0
     ended = [c.state.terminated for c in status.init_container_statuses if c.state and c.state.terminated]
     times_s = [(epoch_s(run.started_at), epoch_s(run.finished_at)) for run in ended]
     if any(None in pair for pair in times_s):
         return None
-    return sum((finished_s or 0.0) - (started_s or 0.0) for started_s, finished_s in times_s)
+    finished_runs_s = sum((finished_s or 0.0) - (started_s or 0.0) for started_s, finished_s in times_s)
+    return finished_runs_s + _sidecars_s(status, conditions, states)
+
+
+def _sidecars_s(status: kubernetes.PodStatus, conditions: _Conditions, states: _ContainerStates) -> float:
+    """Return how long the native sidecars took to start. These are the init containers that run beside the others.
+
+    Each counts until the next init container starts or the pod is Initialized. That condition keeps its time when a
+    node reboots, and the start of the containers then takes its place.
+    """
+    if states.started_s is None:
+        return 0.0
+    initialized_s, total_s = epoch_s(conditions.true_since.get("Initialized")) or 0.0, 0.0
+    next_start_s = states.started_s
+    for container in reversed(status.init_container_statuses or ()):
+        state = container.state or kubernetes.ContainerState()
+        run = state.running or state.terminated
+        started_s = epoch_s(run.started_at) if run else None
+        if started_s is None or started_s > next_start_s:  # it has restarted alone
+            continue
+        if state.running and initialized_s >= started_s:
+            total_s += min(next_start_s, initialized_s) - started_s
+        elif state.running and (states.exited_s or 0.0) <= started_s:  # the containers have not restarted since
+            total_s += next_start_s - started_s
+        next_start_s = started_s
+    return total_s
 
 
 def _pull_s(

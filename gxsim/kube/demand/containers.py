@@ -14,13 +14,15 @@ def long_running_containers(template: PodTemplate, name: str = "") -> list[Conta
     """Return the regular and sidecar containers of *template*, or only the one called *name*."""
     if not (name or template.init_containers):
         return [*template.containers]
+    long_running = [*template.containers, *native_sidecars(template)]
+    return [container for container in long_running if name in ("", container.name)]
+
+
+def native_sidecars(template: PodTemplate) -> list[Container]:
+    """Return the init containers of *template* that keep running, because their restartPolicy is Always."""
     init_containers = template.manifest.get("spec", {}).get("initContainers") or ()
     sidecars = {container.get("name") for container in init_containers if container.get("restartPolicy") == "Always"}
-    long_running = [
-        *template.containers,
-        *(container for container in template.init_containers if container.name in sidecars),
-    ]
-    return [container for container in long_running if name in ("", container.name)]
+    return [container for container in template.init_containers if container.name in sidecars]
 
 
 def is_sidecar(container: Container) -> bool:

@@ -27,6 +27,7 @@ from gxsim.kube.kubelet.probes import (
     NO_FAILURE,
     ContainerRun,
     ProbeFailure,
+    crash_backoff_s,
     liveness_failure,
     readiness_failed_s,
     readiness_passed_s,
@@ -503,7 +504,8 @@ class Kubelet:
             tries_s = seen_s + self.parameters.resync_s + self.parameters.reboot_s
             return self.images.ready_s(state, pod, tries_s, timing.pull_s) + timing.start_s
         if state.details.pod_exits[pod]:
-            restarts_s = float(state.details.pod_exited_s[pod]) + self._backoff_s(int(state.details.pod_exits[pod]))
+            backoff_s = crash_backoff_s(self.parameters, int(state.details.pod_exits[pod]))
+            restarts_s = float(state.details.pod_exited_s[pod]) + backoff_s
             return self.images.ready_s(state, pod, restarts_s, timing.pull_s) + self.parameters.restart_s
         if mounted_s > state.details.pod_seen_s[pod]:  # Otherwise another pod on the node already uses the volumes.
             seen_s = max(seen_s, self._volumes_in_use_s(node, float(state.details.pod_seen_s[pod])))
@@ -518,13 +520,6 @@ class Kubelet:
         pkg/volume/util/operationexecutor/operation_generator.go.
         """
         return float(next_tick_s(self.status_s[node], self.parameters.status_period_s, seen_s))
-
-    def _backoff_s(self, exits: int) -> float:
-        """Return the CrashLoopBackOff delay after *exits* consecutive exits. The first restart is immediate."""
-        if exits <= 1:
-            return 0.0
-        parameters = self.parameters
-        return min(parameters.crash_backoff_cap_s, parameters.crash_backoff_s * 2.0 ** min(exits - 2, 60))
 
     def _recovered_s(self, state: ClusterState, pod: int) -> float:
         """Return when the pod's kubelet last came back, or -inf if it was never down."""

@@ -16,6 +16,7 @@ from typing import Any
 from msgspec import Struct
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor
+from gxsim.kube.demand.containers import native_sidecars
 from gxsim.kube.kubelet.slow_starts import find_response_time_s, find_start_deadline
 from gxsim.kube.state import NO_OWNER, ClusterState, owner_name, pod_top_owner
 from gxsim.kube.state.columns import EXIT_KILLED, EXIT_TERMINATED
@@ -58,7 +59,7 @@ class ObservedStartup:
     """Startup durations observed for a workload's pods in a snapshot. None means unknown."""
 
     pull_s: float | None = 0.0  # To pull the images that the node lacked.
-    init_s: float | None = 0.0  # To run the init containers.
+    init_s: float | None = 0.0  # To run the init containers, and to start the native sidecars.
     ready_s: float | None = 0.0  # From Running to Ready, if probes alone do not explain it.
     shown_s: float | None = None  # From Running to Ready, including short times that mostly reflect probes.
     template: PodTemplate | None = field(default=None, compare=False)  # Of the pod that showed ``ready_s``.
@@ -196,6 +197,8 @@ class PodLifecycles:
                 observed = replace(observed, ready_s=None)
             if self.has_start_time(template):
                 observed = replace(observed, pull_s=None, init_s=None)
+            elif template.init_containers:
+                observed = replace(observed, init_s=max(observed.init_s or 0.0, _sidecar_probes_s(template)))
             run_s = self._run_s(state, pod)
             pod_timing = self._pod_timing(template)
             if pod_timing.start_s is None and self.start_spread_s:
@@ -282,7 +285,7 @@ def _build_timing(
     def probes(name: str) -> tuple[Probe, ...]:
         return tuple(probe for c in template.containers if (probe := getattr(c, name)) is not None)
 
-    shown_s = observed.ready_s or 0.0
+    shown_s = max(observed.ready_s or 0.0, _sidecar_readiness_s(template, observed.init_s or 0.0))
     run_s = run_s if pod_timing.run_s is None else pod_timing.run_s
     return PodLifecycle(
         pull_s=_mean_s(pod_timing.pull_s, parameters.image_pull_s or observed.pull_s or 0.0),
@@ -301,6 +304,22 @@ def _build_timing(
         ranges_s=pod_timing.ranges_s,
         configured=pod_timing,
     )
+
+
+def _sidecar_probes_s(template: PodTemplate) -> float:
+    """Return how long the startup probes of native sidecars hold back the containers, if the sidecars respond at once.
+
+    The kubelet starts the next container only after such a probe has passed (computeInitContainerActions in kubernetes
+    pkg/kubelet/kuberuntime). On average, the probe first runs half a period after its initial delay.
+    """
+    probes = [sidecar.startup_probe for sidecar in native_sidecars(template) if sidecar.startup_probe]
+    return sum(probe.initial_delay_s + probe.period_s / 2 for probe in probes)
+
+
+def _sidecar_readiness_s(template: PodTemplate, init_s: float) -> float:
+    """Return how long the readiness probes of native sidecars keep a pod unready after its *init_s* have passed."""
+    probes = [sidecar.readiness_probe for sidecar in native_sidecars(template) if sidecar.readiness_probe]
+    return max((probe.initial_delay_s - init_s for probe in probes), default=0.0)
 
 
 def _fatal_response_s(template: PodTemplate, observed: ObservedStartup) -> float:

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from msgspec import Struct
 
+from gxsim.model.k8s.control_plane import Kubelet
 from gxsim.model.k8s.pod import Probe
 
 
@@ -83,6 +84,13 @@ def readiness_failed_s(
         (_fails_s(probe, run, _readiness_base_s(probe, run, first_s), silent_s) for probe in readiness),
         default=math.inf,
     )
+
+
+def crash_backoff_s(kubelet: Kubelet, exits: int) -> float:
+    """Return the CrashLoopBackOff delay after *exits* consecutive exits. The first restart is immediate."""
+    if exits <= 1:
+        return 0.0
+    return min(kubelet.crash_backoff_cap_s, kubelet.crash_backoff_s * 2.0 ** min(exits - 2, 60))
 
 
 def _first(failures: Iterable[ProbeFailure]) -> ProbeFailure:

@@ -34,7 +34,9 @@ def find_start_deadline(template: PodTemplate) -> StartDeadline | None:
     if probe is None:
         return None
     earliest_s = probe.initial_delay_s + (probe.failure_threshold - 1) * probe.period_s
-    return StartDeadline(main.name, name, earliest_s, earliest_s + probe.period_s, _endpoint(template, main, name))
+    return StartDeadline(
+        main.name, name, earliest_s, earliest_s + probe.period_s, find_probe_endpoint(template, main, name)
+    )
 
 
 def find_response_time_s(observed: PodTemplate, ready_s: float, template: PodTemplate) -> float | None:
@@ -49,7 +51,8 @@ def find_response_time_s(observed: PodTemplate, ready_s: float, template: PodTem
     if any((c.readiness_probe or c.startup_probe) and c is not main and not is_sidecar(c) for c in observed.containers):
         return None
     gates = {name: probe for name, probe in ((STARTUP, main.startup_probe), (READINESS, main.readiness_probe)) if probe}
-    if {_endpoint(observed, main, name) or _endpoint(template, main, name) for name in gates} != {deadline.endpoint}:
+    called = {find_probe_endpoint(observed, main, name) or find_probe_endpoint(template, main, name) for name in gates}
+    if called != {deadline.endpoint}:
         return None
     response_s = ready_s - STATUS_DELAY_S - sum(probe.period_s * probe.success_threshold for probe in gates.values())
     # If the observed pods had been that slow, their own probe would have killed them: readiness was lost later.
@@ -57,7 +60,8 @@ def find_response_time_s(observed: PodTemplate, ready_s: float, template: PodTem
     return response_s if response_s <= allowed_s else None
 
 
-def _endpoint(template: PodTemplate, container: Container, probe: str) -> Endpoint:
+def find_probe_endpoint(template: PodTemplate, container: Container, probe: str) -> Endpoint:
+    """Return the handler of the *probe* of *container*, such as ``httpGet``, and what it calls."""
     specs = (template.manifest.get("spec") or {}).get("containers") or ()
     spec: dict = next((spec for spec in specs if spec.get("name") == container.name), {})
     numbers = {port["name"]: port.get("containerPort") for port in spec.get("ports") or () if port.get("name")}

@@ -84,9 +84,11 @@ def _effects(difference: Difference) -> Iterator[tuple[str, str, str]]:
     """Yield (object, effect, detail) for each rejection, outage or other disruption that the change meets."""
     for update in difference.refused_updates.rows():
         yield update["object"], "update rejected" if update["exists"] else "creation rejected", update["why"]
-    for outage in difference.interrupted_services.rows():
+    for outage in difference.down_services.rows():
         downtime = approximate_duration(outage["none_s"]) if outage["none_s"] else "until a later change"
         yield outage["service"], "down", "permanently" if outage["for_good"] else downtime
+    for service in difference.unprobed_services:
+        yield service, "at risk", "until new pods without a readiness probe listen"
     for gap in difference.drain_gaps.rows():
         yield gap["service"], "down in the drain", approximate_duration(gap["none_s"])
     for obstacle in difference.drain_obstacles.rows():

@@ -54,6 +54,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.common.proposals import proposal_fix
+from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.sections.node_pools import pool_facts, pool_grids
 from gxsim.report.text.formatting import approximate_duration, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -236,13 +237,15 @@ def _rollout(review: DiffResult) -> str:
         return ""
     if len(review.unready_rollouts):
         return ""
-    if len(review.interrupted_services):
+    if len(review.down_services):
         gaps = [
             f"{gap['service']} ({approximate_duration(inf if gap['none_s'] is None else gap['none_s'])})"
-            for gap in review.interrupted_services.rows()
+            for gap in review.down_services.rows()
         ]
         remark = "as in any restart" if len(review.unexcused_interruptions) else "which the suite allows"
         return f"Rollout: downtime for {listed(gaps, 2)}, {remark}."
+    if review.unprobed_services:
+        return describe_unprobed(review.unprobed_services)
     if not review.has_effect:
         return f"Rollout: restarts {listed(review.replaced, MAX_NAMED)} without downtime." if review.replaced else ""
     if not review.rolled_out:

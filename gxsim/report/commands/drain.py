@@ -35,6 +35,7 @@ from gxsim.report.failures.impacts import background_clause, describe_entry_poin
 from gxsim.report.failures.overloads import overload_clause, overload_facts, overload_fixes
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import with_store_notes
+from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.wrapping import find_commands
@@ -377,6 +378,9 @@ def _caveats(plan: Plan) -> Iterator[str]:
         yield "The snapshot has no pods, so their placement is simulated."
     if plan.done_runs == plan.runs and plan.slowest_duration_s is None:
         yield "With the slowest pod timings, a drain times out."
+    unprobed = [impact.name for impact in plan.unprobed_starts if not (impact.dependency or impact.is_background)]
+    if unprobed and not (plan.verdict.is_error or (plan.assessment and plan.assessment.fails)):
+        yield describe_unprobed(unprobed)
     if isinstance(plan, UpgradePlan):
         if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
             yield f"Not Ready, so not upgraded: {join_nodes(skipped, 60)}."
@@ -384,5 +388,12 @@ def _caveats(plan: Plan) -> Iterator[str]:
             yield "Which pods are preempted may vary; use --runs 24."
         if plan.is_away_assumed:
             yield f"Assumed: {duration(plan.away_s)} per {'new node or reboot' if plan.surge else 'reboot'} (--for)."
-    if plan.assumed:
+    if plan.assumed and plan.assessment and _has_untargeted_downtime(plan):
+        yield f"The longest times assume the slowest pod {plan.assumed}; targets are judged by the usual timings."
+    elif plan.assumed:
         yield f"Pod {plan.assumed} times are assumed."
+
+
+def _has_untargeted_downtime(plan: Plan) -> bool:
+    """Return True if the range of a downtime goes beyond the time that recovery targets judge."""
+    return any(impact.targeted_s is not None and impact.targeted_s < max(impact.downtimes_s) for impact in plan.impacts)

@@ -49,6 +49,7 @@ from gxsim.report.failures.survive import (
     detail_grids,
     main_grid,
 )
+from gxsim.report.failures.unknown_starts import unknown_starts_grid
 from gxsim.report.failures.unseen import list_undecided, unseen_grid, with_unseen
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
@@ -100,6 +101,7 @@ def survive_answer(
         details=lambda: [
             *detail_grids(result, with_causes=with_causes),
             unseen_grid(result.assessment),
+            unknown_starts_grid(result.assessment),
             *score_grids(result.score),
             _notes_grid(result),
         ],

@@ -51,6 +51,7 @@ from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
+from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, duration, listed, plural
@@ -139,7 +140,7 @@ def _headline(result: WhatIf, review: DiffResult, difference: Difference, namesp
     subject = f"In {namespace}, the change" if namespace else "The change"
     harms = list(_harms(difference, result.more_waiting(namespace)))
     clause = race_clause(races_in_namespace(result.races, namespace))
-    if clause and not (len(difference.interrupted_services) or len(difference.drain_gaps)):
+    if clause and not (len(difference.down_services) or len(difference.drain_gaps)):
         harms.append(clause)
     if review.verdict is Verdict.DATA_LOSS or (review.verdict.is_error and not harms):
         return format_headline(review.all_findings[0])
@@ -158,12 +159,10 @@ def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
     """
     if difference.loses_control_plane:
         yield "takes down the control plane"
-    permanent = [outage["service"] for outage in difference.interrupted_services.rows() if outage["for_good"]]
+    permanent = [outage["service"] for outage in difference.down_services.rows() if outage["for_good"]]
     if permanent:
         yield f"takes down {_services_phrase(permanent)} permanently"
-    elif interrupted := len(
-        {*difference.interrupted_services.columns["service"], *difference.drain_gaps.columns["service"]}
-    ):
+    elif interrupted := len({*difference.down_services.columns["service"], *difference.drain_gaps.columns["service"]}):
         yield f"interrupts {counted(interrupted, 'Service')}"
     if rejected := len(difference.refused_updates):
         yield f"is rejected for {counted(rejected, 'object')}"
@@ -213,7 +212,7 @@ def _summary_grid(review: DiffResult, difference: Difference) -> Grid:
 def _rounded_summary(finding: Finding, difference: Difference) -> str:
     """Return the summary of *finding*, with the downtime of its Service rounded."""
     summary = finding.summary
-    for outage in (*difference.drain_gaps.rows(), *difference.interrupted_services.rows()):
+    for outage in (*difference.drain_gaps.rows(), *difference.down_services.rows()):
         if outage["service"] == finding.object and (downtime_s := outage["none_s"]):
             summary = summary.replace(f" {duration(downtime_s)} ", f" {approximate_duration(downtime_s)} ")
     return summary
@@ -237,10 +236,12 @@ def _cause_facts(difference: Difference) -> Iterator[str]:
 
 def _outage_facts(difference: Difference) -> Iterator[str]:
     """Yield a sentence on the Services that are temporarily down while the change is applied, and for how long."""
-    outages = [*difference.drain_gaps.rows(), *difference.interrupted_services.rows()]
+    outages = [*difference.drain_gaps.rows(), *difference.down_services.rows()]
     if temporary := sorted((outage for outage in outages if outage["none_s"]), key=lambda outage: -outage["none_s"]):
         names = join_names([outage["service"] for outage in temporary], 58)
         yield f"Down during the change: {names} ({approximate_range([outage['none_s'] for outage in temporary])})."
+    if unprobed := difference.unprobed_services:
+        yield describe_unprobed(unprobed)
 
 
 def _capacity_facts(result: WhatIf, review: DiffResult) -> Iterator[str]:
@@ -267,7 +268,7 @@ def _fixes(review: DiffResult, difference: Difference) -> Iterator[Fix]:
     """
     obstructed = difference.drain_obstacles.columns["node"]
     removed = [node["node"] for node in difference.nodes.rows() if node["new_pods"] is None]
-    has_outages = len(difference.drain_gaps) or len(difference.interrupted_services)
+    has_outages = len(difference.drain_gaps) or len(difference.down_services)
     covered_rules: tuple[str, ...] = ()
     if removed and (obstructed or has_outages) and not difference.loses_control_plane:
         covered_rules = ("drain", NO_ENDPOINT, NOT_READY, "node-loss", "zone-loss")

@@ -21,6 +21,7 @@ from gxsim.report.failures.impacts import ROUTE_CAUSES, dependency_name, entry_p
 from gxsim.report.failures.lose import short_cause
 from gxsim.report.failures.luck import describe_downtime, describe_luck
 from gxsim.report.failures.stores import describe_open_cause, describe_slow_failover
+from gxsim.report.failures.unknown_starts import describe_unknown_start, unknown_start_facts, unknown_starts_grid
 from gxsim.report.failures.unseen import describe_unseen, unseen_grid, with_unseen
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, headings, row
@@ -180,8 +181,10 @@ def describe_harm(judgement: Judgement) -> str:
         return "data loss"
     if impact.is_preexisting:
         return "maybe down" if impact.effect is Effect.AT_RISK else "down now"
+    if judgement.unknown_start and judgement.fails:
+        return f"{approximate_duration(downtime_s)} plus start-up" if downtime_s else "start-up"
     if downtime_s == 0:
-        return "degraded"
+        return "at risk" if impact.effect is Effect.MAY_GO_DOWN else "degraded"
     if not impact.is_certain:
         return f"maybe {approximate_duration(downtime_s)}" if downtime_s and downtime_s < math.inf else "at risk"
     if downtime_s is None:
@@ -265,6 +268,10 @@ def describe_cause(judgement: Judgement) -> str:
     impact, reason = judgement.impact, judgement.impact.reason
     if impact.recovery:
         return f"disk lost, {reason}"
+    if judgement.unknown_start and judgement.fails:
+        return describe_unknown_start(judgement, judgement.unknown_start)
+    if impact.outage and impact.outage.crash_backoff_s and impact.dependency and not is_route(impact):
+        return f"may depend on {dependency_name(impact.dependency)}, and then back off"
     if judgement.is_extended and impact.is_overload:
         return "down, then too little CPU"
     if is_route(impact) and isinstance(reason, Reason) and reason.code in ROUTE_CAUSES:
@@ -321,7 +328,9 @@ def suite_facts(assessment: Assessment) -> Iterator[str]:
         yield f"{plural(len(names), 'Suite', 'Suites')}: {', '.join(names)}.{remark}"
     if suite.exceptions and assessment.fails and (unmatched := assessment.judge.unmatched_exceptions()):
         yield f"Exceptions that match no object: {listed([*dict.fromkeys(item.object for item in unmatched)], 2)}."
-    doubts = [item.impact for item in assessment.judgements if item.fails and item.impact.effect is Effect.AT_RISK]
+    yield from unknown_start_facts(assessment)
+    undecided = [item.impact for item in assessment.judgements if item.fails and not item.unknown_start]
+    doubts = [impact for impact in undecided if impact.effect is Effect.AT_RISK]
     if not doubts or assessment.applications_with(Status.VIOLATED):
         return
     unseen = [str(impact.dependency) for impact in doubts if is_route(impact) and impact.is_preexisting]
@@ -375,6 +384,7 @@ def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
         details=lambda: [
             applications_grid(assessment),
             unseen_grid(assessment),
+            unknown_starts_grid(assessment),
             exceptions_grid(assessment),
             *answer.details(),
         ],

@@ -13,6 +13,7 @@ from gxsim.kube.state import pod_top_owners
 from gxsim.kube.state.selection import pods_on_unknown_nodes, workloads_without_service
 from gxsim.model.base.table import SOONEST_S
 from gxsim.simulation.dependencies import graph
+from gxsim.simulation.dependencies.crash_backoff import CrashBackoffs
 from gxsim.simulation.dependencies.detection import Detection, find_margin_s, list_detections
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, Vertex, group_vertex
 from gxsim.simulation.dependencies.health import Health, HealthInterval
@@ -57,6 +58,7 @@ class Outage:
     is_preexisting: bool = False  # also down in the baseline
     risk: "Outage | None" = None  # the further time in which it may be down, if that was asked for
     detection_margin_s: float = 0.0  # how much longer it lasts if the failed node is noticed as late as possible
+    crash_backoff_s: float = 0.0  # how much longer an object at risk may stay down, if liveness probes restart its pods
 
     @property
     def kind(self) -> OutageKind:
@@ -141,12 +143,23 @@ def find_outages(
             outages.append(outage)
     if outages and (detections := list_detections(health.timeline)):
         outages = [_with_detection_margin(outage, detections, health) for outage in outages]
+    if outages and include_at_risk:
+        backoffs = CrashBackoffs(health, from_s)
+        outages = [_with_crash_backoff(outage, backoffs) for outage in outages]
     return sorted(outages, key=lambda outage: (not outage.is_certain, -outage.downtime_s, outage.vertex))
 
 
 def _with_detection_margin(outage: Outage, detections: Sequence[Detection], health: Health) -> Outage:
     margin_s = find_margin_s(outage.intervals, detections, health.model.control_plane)
     return replace(outage, detection_margin_s=margin_s)
+
+
+def _with_crash_backoff(outage: Outage, backoffs: CrashBackoffs) -> Outage:
+    if outage.risk:
+        return replace(outage, risk=_with_crash_backoff(outage.risk, backoffs))
+    if outage.is_certain or outage.is_permanent or outage.is_preexisting:
+        return outage
+    return replace(outage, crash_backoff_s=backoffs.find_delay_s(outage.vertex))
 
 
 def outage_candidates(health: Health) -> list[Vertex]:

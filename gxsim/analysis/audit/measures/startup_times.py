@@ -7,7 +7,8 @@ from dataclasses import replace
 from gxsim.analysis.audit.measure import Measurement, is_assumed
 from gxsim.analysis.audit.measures.selection import DesiredPod, matching_pods
 from gxsim.analysis.audit.subject import AuditSubject
-from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups, PodLifecycles
+from gxsim.kube.kubelet.pod_timing import PodLifecycles
+from gxsim.kube.kubelet.start_evidence import StartEvidence, find_start_evidence
 from gxsim.kube.state import pod_top_owner
 from gxsim.util.units import listed
 
@@ -31,11 +32,7 @@ def _assumed_startup_s(subject: AuditSubject, pod: DesiredPod) -> float | None:
     """Return the startup time that is assumed for *pod*, or None if a snapshot or a measured Model value gives it."""
     model, state = subject.case.model, subject.placed.state
     timings = PodLifecycles(model.kubelet, model.pod_timings)
-    if (given_s := timings.configured_ready_s(pod.template)) is not None:
-        return given_s if is_assumed(timings.source_of(pod.template)) else None
-    shown_s = (
-        state.records.get_or_create(ObservedStartups)
-        .by_owner.get(pod_top_owner(state, pod.row), ObservedStartup())
-        .shown_s
-    )
-    return 0.0 if shown_s is None else None
+    evidence = find_start_evidence(state, timings, pod_top_owner(state, pod.row), pod.template)
+    if evidence is StartEvidence.CONFIGURED and is_assumed(timings.source_of(pod.template)):
+        return timings.configured_ready_s(pod.template)
+    return None if evidence.is_known else 0.0

@@ -28,6 +28,7 @@ from gxsim.analysis.targets.assessment import (
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Target
+from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S
 from gxsim.model.spec.suite import WRITES_LOST, Disruption
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import brief_text
@@ -167,6 +168,13 @@ def observe_judgement(judge: Judge, judgement: Judgement, failure: JudgedFailure
         text = f"down for an unknown time {event}"
         return Observation(math.inf, text, workloads, judgement, key, is_known=impact.outage is not None)
     text = f"{format_downtime(downtime_s)} {event}"
+    if judgement.unknown_start and judgement.fails:
+        text = f"{text}, plus its start time" if downtime_s else f"may fail {event}"
+        text = f"{text} ({judgement.unknown_start.cause})"
+        return Observation(downtime_s + ASSUMED_START_S, text, workloads, judgement, key)
+    if judgement.start_within_s is not None:
+        limit = f"if new pods listen within {human_duration(round(judgement.start_within_s))}"
+        text = f"{text}; met {limit}" if downtime_s else f"met {limit}"
     if impact.is_overload:
         return Observation(downtime_s, f"overloaded {text}", workloads, judgement, key)
     guess = _find_guess(impact, failure)

@@ -128,7 +128,7 @@ def summarise_target(
     """
     names = [str(ref) for ref in judge.applications.objects if ref.kind == SERVICE and target.matches([str(ref)])]
     unharmed = NO_OUTAGE.text if target.measure == UNAVAILABLE else "no lost writes"
-    candidates = [(HOLDS, 0.0, min(names, default=target.pattern), unharmed)]
+    candidates = [(HOLDS, -1.0, min(names, default=target.pattern), unharmed)]
     if not is_complete:
         candidates.append((UNDECIDED, 0.0, CLUSTER, "not everything could be simulated"))
     for observation in observations:
@@ -139,6 +139,8 @@ def summarise_target(
             verdict = HOLDS
         elif judgement.exception:
             verdict = ACCEPTED
+        elif judgement.unknown_start:
+            verdict = UNDECIDED
         else:
             verdict = BROKEN if any(observation is other for other in worse) else AS_BEFORE
         candidates.append((verdict, observation.value, judgement.impact.name, observation.text))
@@ -259,6 +261,8 @@ def _propose_fix(
     impact = judgement.impact
     if judgement.loses_data:
         return f"Keep a recent copy of the data of {impact.name} off its node, and declare it in the Model"
+    if judgement.unknown_start:
+        return judgement.unknown_start.fix
     if is_route(impact) and impact.is_preexisting and impact.dependency:
         return f"Make sure that {impact.dependency} exists and serves the route, or correct the route"
     client = guess or impact

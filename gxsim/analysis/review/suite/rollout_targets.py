@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 
+from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import is_route
 from gxsim.analysis.review.base.change import Change
@@ -45,7 +46,10 @@ class RolloutJudgement:
     @cached_property
     def allowed(self) -> frozenset[str]:
         """The names of the objects whose downtime is within its target, or accepted."""
-        settled = {name for name, now in self._observations.items() if now.judgement and now.judgement.is_settled}
+        settled = set()
+        for name, now in self._observations.items():
+            if now.judgement and now.judgement.is_settled and now.judgement.impact.effect is not Effect.STARTS_UNPROBED:
+                settled.add(name)
         gaps = self._change.rollout.interruptions
         return frozenset(settled - {gap.name for gap in gaps if gap.is_permanent})
 

@@ -1,0 +1,42 @@
+"""The sentences and the table on pods whose start time is unknown."""
+
+from collections.abc import Iterator, Sequence
+
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.judge import Judgement, Status
+from gxsim.analysis.targets.unknown_starts import UnknownStart
+from gxsim.report.text.formatting import duration, listed
+from gxsim.report.text.grid import Grid, Heading, row
+
+
+def describe_unprobed(services: Sequence[str]) -> str:
+    """Say that *services* send requests to new pods which may not listen yet."""
+    return f"Requests to {listed(services, 2)} may fail until new pods listen (no readiness probe)."
+
+
+def describe_unknown_start(judgement: Judgement, start: UnknownStart) -> str:
+    """Say in a few words why a start time is unknown, and whose it is if it belongs to a dependency."""
+    return f"{start.workload.name}: {start.cause}" if judgement.impact.dependency else start.cause
+
+
+def unknown_start_facts(assessment: Assessment) -> Iterator[str]:
+    """Yield how to decide the first target that only an unknown start time leaves undecided."""
+    if assessment.applications_with(Status.VIOLATED):
+        return
+    for judgement in assessment.unknown_starts.values():
+        if judgement.fails and judgement.unknown_start:
+            yield f"{judgement.unknown_start.fix}."
+            return
+
+
+def unknown_starts_grid(assessment: Assessment) -> Grid:
+    """Tabulate how soon the pods with an unknown start time must listen for their targets to be met."""
+    rows = []
+    for (application, kind), judgement in assessment.unknown_starts.items():
+        if start := judgement.unknown_start:
+            limit = duration(round(judgement.start_within_s or 0.0))
+            name = assessment.judge.applications.label(application)
+            rows.append(row(name, str(kind or ""), str(start.workload), limit, start.cause))
+    columns = [Heading("Application", keep_if_constant=True), Heading("Failure")]
+    columns += (Heading(title, keep_if_constant=True) for title in ("Workload", "Must listen within", "Why"))
+    return Grid(name="unknown_starts", title="Unknown start times", columns=tuple(columns), rows=tuple(rows))

@@ -1,0 +1,94 @@
+"""How much later than its backend a caller may recover, if its liveness probe checks that backend.
+
+Manifests do not show what a probe checks, so this applies to inferred dependencies. The kubelet simulates the restarts
+for a dependency that a Model declares as ``alive``.
+"""
+
+from gxsim.kube.demand.containers import find_main_container
+from gxsim.kube.kubelet.pod_timing import PodLifecycles
+from gxsim.kube.kubelet.probes import crash_backoff_s
+from gxsim.kube.kubelet.slow_starts import LIVENESS, find_probe_endpoint
+from gxsim.model.k8s.control_plane import Kubelet
+from gxsim.model.k8s.pod import PodTemplate, Probe
+from gxsim.model.spec.dependencies import ANSWER
+from gxsim.simulation.dependencies.graph import INFERRED, SERVICE, Vertex
+from gxsim.simulation.dependencies.health import Health, HealthInterval
+from gxsim.simulation.dependencies.propagation import FAILS
+
+
+class CrashBackoffs:
+    """The CrashLoopBackOff that the outages in *health* from *from_s* on may leave behind in their callers."""
+
+    def __init__(self, health: Health, from_s: float):
+        self._health, self._from_s, self._state = health, from_s, health.timeline.state
+        self._timings = PodLifecycles(health.model.kubelet, health.model.pod_timings)
+        self._by_workload: dict[Vertex, float] = {}
+
+    def find_delay_s(self, vertex: Vertex) -> float:
+        """Return the longest time for which *vertex* may stay down after the backends that it may need are back."""
+        graph = self._health.graph
+        workloads = [needed for needed in graph.serving_closure(vertex) if needed in graph.workloads]
+        for workload in workloads:
+            if workload not in self._by_workload:
+                self._by_workload[workload] = self._find_workload_delay_s(workload)
+        return max((self._by_workload[workload] for workload in workloads), default=0.0)
+
+    def _find_workload_delay_s(self, workload: Vertex) -> float:
+        health, delay_s = self._health, 0.0
+        for edge in health.graph.direct_dependencies(workload):
+            if edge.origin != INFERRED or edge.kind != ANSWER or edge.target.kind != SERVICE:
+                continue
+            for down in health.intervals(edge.target, self._from_s):
+                if down.state == FAILS and down.to_s < health.timeline.horizon_s:
+                    is_running = health.timeline.at("pod_running", down.to_s) > 0
+                    pods = [pod for pod in health.intrinsic.pods(workload) if is_running[pod]]
+                    # The first pod that is Ready again ends the outage.
+                    delay_s = max(delay_s, min((self._find_pod_delay_s(pod, down) for pod in pods), default=0.0))
+        return delay_s
+
+    def _find_pod_delay_s(self, pod: int, down: HealthInterval) -> float:
+        """Return how long *pod* may need to serve again after its backend's outage *down*."""
+        state, kubelet = self._state, self._health.model.kubelet
+        probe = _find_deep_liveness_probe(state.templates[state.pod_template[pod]])
+        if probe is None:
+            return 0.0
+        started_s, window_s = float(state.pod_started_s[pod]), probe.failure_threshold * probe.period_s
+        from_s = max(down.from_s, started_s) if started_s < down.to_s else down.from_s
+        if down.to_s - from_s <= window_s:
+            return 0.0
+        timing = self._timings.for_pod(state, pod)
+        start_s = kubelet.restart_s + max(timing.ready_s, timing.min_ready_s)
+        # The back-off of earlier restarts carries over until the container has run for long enough.
+        is_reset = from_s + window_s - started_s > kubelet.crash_backoff_reset_s
+        unchecked_s = max(probe.initial_delay_s, start_s if timing.startup else 0.0)
+        exits = 0 if is_reset else int(state.pod_restarts[pod])
+        restart_s = _find_latest_restart_s(kubelet, probe, down.to_s - from_s, exits=exits, unchecked_s=unchecked_s)
+        return max(0.0, from_s + restart_s + start_s - down.to_s)
+
+
+def _find_deep_liveness_probe(template: PodTemplate) -> Probe | None:
+    """Return the application's liveness probe, unless it only opens a connection and so cannot check a backend."""
+    if not template.containers:
+        return None
+    main = find_main_container(template)
+    if main.liveness_probe is None or find_probe_endpoint(template, main, LIVENESS)[:1] == ("tcpSocket",):
+        return None
+    return main.liveness_probe
+
+
+def _find_latest_restart_s(kubelet: Kubelet, probe: Probe, outage_s: float, *, exits: int, unchecked_s: float) -> float:
+    """Return the latest time of the last restart, counted from when *probe* begins to fail for *outage_s*.
+
+    The container has exited *exits* times before. After each restart, the probe is skipped for *unchecked_s*. A kill
+    comes up to one period sooner or later, depending on the offset of the probe's timer.
+    """
+    latest_kill_s = probe.failure_threshold * probe.period_s
+    shortest_window_s = latest_kill_s - probe.period_s
+    earliest_kill_s, restart_s = shortest_window_s, 0.0
+    while earliest_kill_s < outage_s:
+        exits += 1
+        backoff_s = crash_backoff_s(kubelet, exits)
+        restart_s = min(latest_kill_s, outage_s) + backoff_s
+        earliest_kill_s += backoff_s + unchecked_s + shortest_window_s
+        latest_kill_s += backoff_s + unchecked_s + shortest_window_s + probe.period_s
+    return restart_s
