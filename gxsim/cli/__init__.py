@@ -17,6 +17,7 @@ from typing import Annotated, Any, get_args, get_origin
 import typer
 from typer.core import TyperGroup
 
+from gxsim.cli.common.edits import COMMANDS_WITH_MODEL_ONLY, with_model_fields
 from gxsim.cli.common.live import with_live_cluster
 from gxsim.cli.common.output import close_output, echo, stopped_code
 from gxsim.cli.common.prometheus import COMMANDS_WITH_CALLS_ONLY, COMMANDS_WITH_USAGE, with_prometheus
@@ -39,7 +40,7 @@ MAX_SKIPPED_FILES = 5  # listed below an input error
 # Characters that appear in tables map to one character, so that columns stay aligned.
 ASCII_FALLBACKS = {"–": "-", "−": "-", "→": ">", "•": "*", "…": "...", "─": "-"}
 # Arguments of the public functions whose CLI parameter has another name.
-PARAMETERS = {"horizon_days": "horizon", "label": "region", "node_shapes": "node_shape", "rates": "rate"}
+PARAMETERS = {"horizon_days": "horizon", "label": "region", "node_shapes": "node_shape", "rates": "rate", "sets": "set"}
 COMMAND_ALIASES = {"optimize": "optimise"}
 # snapshot connects by itself, and init writes a Scenario that must refer to a file.
 WITHOUT_LIVE_OPTIONS = ("snapshot", "init")
@@ -146,6 +147,8 @@ def build_app(names: Iterable[str]) -> typer.Typer:
     for name in names:
         command = load_command(name)
         _reject_empty_paths(command)
+        if "set" in parameters_of(command) or name in COMMANDS_WITH_MODEL_ONLY:
+            command = with_model_fields(command)
         if "filename" in parameters_of(command) and name not in WITHOUT_LIVE_OPTIONS:
             if name in (*COMMANDS_WITH_USAGE, *COMMANDS_WITH_CALLS_ONLY):
                 command = with_prometheus(command, calls_only=name in COMMANDS_WITH_CALLS_ONLY)

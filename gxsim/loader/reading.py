@@ -12,6 +12,7 @@ from gxsim.loader.files.fields import as_list
 from gxsim.loader.render.options import current_render_options
 from gxsim.loader.scenario.bases import load_layers
 from gxsim.loader.scenario.inputs import SCHEDULER, Input, InputDocuments
+from gxsim.loader.scenario.model_changes import with_assignments
 from gxsim.loader.scenario.scenario_files import ScenarioFiles
 
 
@@ -45,6 +46,7 @@ def with_referenced_files(reading: ParsedInput) -> ParsedInput:
     files = ScenarioFiles(inputs, load_layers(scenario, inputs.digests) if scenario else ())
     overlays = files.add_objects()
     model, placement, scheduler = map(files.choose, ("Model", "Placement", SCHEDULER))
+    model = with_assignments(model, current_render_options().model_fields, inputs)
     inputs.digest_rule_files()
     if (values := current_render_options().values) and not inputs.has_charts:
         raise ScenarioError(

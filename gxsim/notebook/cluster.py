@@ -17,7 +17,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import Document, File, InMemoryInputs
-from gxsim.loader.render.options import RenderOptions
+from gxsim.loader.render.options import MODEL_PREFIX, RenderOptions
 from gxsim.loader.render.path_patterns import Exclusions, exclusions_for
 from gxsim.notebook.commands import ClusterCommands, Names, flatten_names, growth_text
 from gxsim.notebook.names import attribute_error
@@ -312,13 +312,13 @@ class Cluster(ClusterCommands):
             replicas = int(replicas)
         return self._changed(f".scale({workload!r}, {replicas})", "scale", f"{workload}={replicas}")
 
-    def set(self, name: str, field: str | Mapping[str, Any] = "", value: Any = None) -> Cluster:
-        """Set fields of an object.
+    def set(self, name: str, field: Any = "", value: Any = None) -> Cluster:
+        """Set fields of an object, or of the Model.
 
         Parameters
         ----------
         name
-            The object. Without *field*, the whole argument of ``gxsim whatif --set``.
+            The object, or ``"model"``. Without *field*, the whole argument of ``gxsim whatif --set``.
         field, value
             A dotted path and its value, or a mapping of several.
 
@@ -328,7 +328,11 @@ class Cluster(ClusterCommands):
         >>> changed = c.set("node/srv1089624", "metadata.labels.rack", "a")
         >>> [node.name for node in changed.case.cluster.nodes if "rack" in node.labels]
         ['srv1089624']
+        >>> c.set("model:kubelet.start", "10s").case.model.kubelet.start_s
+        10.0
         """
+        if name.startswith(MODEL_PREFIX) and "=" not in name:  # a path as sweep takes it, followed by its value
+            return self.set("model", {name.removeprefix(MODEL_PREFIX): field if value is None else value})
         if not field:
             return self._changed(f".set({name!r})", "set", name)
         values = dict(field) if isinstance(field, Mapping) else {field: value}
@@ -443,7 +447,8 @@ class Cluster(ClusterCommands):
         that reproduces it.
         """
         step = Step(python, change, texts)
-        return Cluster(self._source.with_step(step), self._source.apply(self._revision, step))
+        source = self._source.with_step(step)
+        return Cluster(source, source.load() if step.sets_model else self._source.apply(self._revision, step))
 
     def diff(
         self, other: Cluster, *, suite: SuiteInput = None, max_downtime: float | str | None = None

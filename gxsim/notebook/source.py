@@ -13,7 +13,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.files.in_memory import InMemoryInputs
-from gxsim.loader.render.options import RenderOptions, use_render_options
+from gxsim.loader.render.options import MODEL_PREFIX, RenderOptions, use_render_options
 from gxsim.model.k8s.scheduler_policy import Policy
 from gxsim.util.memory_files import MemoryFile, mounted
 from gxsim.util.shell_command import command_words
@@ -28,6 +28,11 @@ class Step(NamedTuple):
     python: str
     change: str
     texts: tuple[str, ...]
+
+    @property
+    def sets_model(self) -> bool:
+        """True if the step sets fields of the Model, which happens while loading."""
+        return self.change == "set" and self.texts[0].startswith(MODEL_PREFIX)
 
 
 class LiveCluster:
@@ -82,6 +87,9 @@ class Source:
         """
         if isinstance(self.inputs, Case) and more_files:
             raise ScenarioError(more_files[0], "cannot be added to a Case; pass the files to gxsim.cluster")
+        model_fields = tuple(text for step in self.steps if step.sets_model for text in step.texts)
+        if isinstance(self.inputs, Case) and model_fields:
+            raise ScenarioError(model_fields[0], "cannot be set in a Case; pass the files to gxsim.cluster")
         snapshots = [self.live.file] if self.live else []
         usage = [self.prometheus.input] if self.prometheus else []
         paths: Case | list[str]
@@ -93,12 +101,13 @@ class Source:
         with (
             mounted(*snapshots, *self.in_memory),
             shared_load_cache(parsed),
-            use_render_options(**self.rendering._asdict()),
+            use_render_options(**self.rendering._replace(model_fields=model_fields)._asdict()),
         ):
             case = load(paths, self.node_shapes, scheduler=scheduler, variables=self.variables, strict=self.strict)
         revision = replace(Revision.first(case, strict=self.strict), read=parsed)
         for step in self.steps:
-            revision = self.apply(revision, step)
+            if not step.sets_model:
+                revision = self.apply(revision, step)
         return revision
 
     def apply(self, revision: Revision, step: Step) -> Revision:
@@ -143,7 +152,7 @@ class Source:
         """
         if isinstance(self.scheduler, Policy):
             return ()
-        order = [[*Changes.__annotations__].index(step.change) for step in self.steps]
+        order = [[*Changes.__annotations__].index(step.change) for step in self.steps if not step.sets_model]
         is_partial = self.live is not None and bool(self.live.namespace)
         if isinstance(self.inputs, Case) or self.in_memory or self.prometheus or is_partial or order != sorted(order):
             return ()

@@ -21,7 +21,7 @@ from gxsim.loader.render.unrendered import unrendered_error
 from gxsim.loader.scenario.kinds import find_scenario
 from gxsim.loader.scenario_apply import with_scenario_manifests
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
-from gxsim.model.base.notes import NoteCode
+from gxsim.model.base.notes import NO_EFFECT, Note, NoteCode
 from gxsim.model.k8s.scheduler_policy import Policy
 from gxsim.util.memory_files import mounted
 from gxsim.util.progress import LOAD, step
@@ -87,6 +87,8 @@ def resolve_case(
             _require_all_read(case)
         if policy:
             case = replace(case, profile=with_policy(case.profile, policy))
+        if scheduler is not None:
+            case = _add_note_on_fixed_pods(case, "the Policy" if policy else "the scheduler configuration")
         case = case if allow_unrendered else _require_workloads(case)
         case = case if autoscaling else without_autoscaling(case)
         return complete_case(case, variables or {}, strict=strict, rolls_out=rolls_out)
@@ -97,6 +99,18 @@ def _diagnose(error: ScenarioError, parsed: ParsedInput, build: Callable[[Parsed
         from gxsim.analysis.core.input_errors import raise_all_load_errors  # deferred for a faster start-up
 
         raise_all_load_errors(error, parsed, build)
+
+
+def _add_note_on_fixed_pods(case: Case, subject: str) -> Case:
+    """Return *case* with a note if the input fixes the nodes of pods, so that the scheduler does not place them."""
+    if case.placement and case.placement.pods:
+        pods = f"the pods that the Placement {case.placement.name} lists"
+    elif any(pod.uid and pod.node_name for pod in case.cluster.pods):
+        pods = "running pods"
+    else:
+        return case
+    reason = f"{pods} keep their nodes; it decides only where new and rescheduled pods go"
+    return replace(case, notes=(*case.notes, Note(category=NO_EFFECT, subject=subject, reason=reason, first=True)))
 
 
 def _require_all_read(case: Case) -> None:

@@ -1,6 +1,5 @@
 """Edit the input's documents: add or remove nodes, scale or grow workloads, set fields and apply files."""
 
-import copy
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -27,17 +26,16 @@ from gxsim.loader.nodes.cloned_nodes import (
     resolve_shape,
 )
 from gxsim.loader.nodes.node_shape import SOURCE, build_nodes
+from gxsim.loader.render.options import MODEL_PREFIX
+from gxsim.loader.scenario.field_paths import FieldPath, parse_field_path, with_field
 from gxsim.loader.scenario.inputs import is_manifest, read_additions
 from gxsim.loader.scenario.strategic_patch import apply_patch
 from gxsim.loader.scenario.targets import ObjectTarget, match_one
 from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.k8s.node import Node
 
-FieldPath = Sequence[tuple[str | None, str | None]]  # each step is (mapping key, None) or (None, text in brackets)
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")  # kinds that a bare name can refer to
-REMOVED = object()  # pass as a value to delete the field
 _GROWTH = re.compile(r"([+-]?\d{1,9}(?:\.\d{1,20})?) ?([%x])")
-_STEP = re.compile(r"([^.\[\]]+)|\[([^\]]+)\]")
 
 
 class Changes(TypedDict, total=False):
@@ -292,6 +290,8 @@ def _attribute_errors_to(text: str) -> Iterator[None]:
 
 def _parse_assignment(text: str, documents: Documents) -> tuple[int, FieldPath, Any]:
     """Parse ``WORKLOAD:PATH=VALUE`` into the index of the document, the field path and the value."""
+    if text.startswith(MODEL_PREFIX):
+        raise ScenarioError(Argument("sets", text), "the Model is set while loading; use gxsim.cluster(...).set(...)")
     target, equals, value = text.partition("=")
     name, colon, path = target.partition(":")
     steps = parse_field_path(path)
@@ -299,11 +299,6 @@ def _parse_assignment(text: str, documents: Documents) -> tuple[int, FieldPath, 
         example = "deploy/web:spec.template.spec.containers[0].resources.requests.cpu=2"
         raise ScenarioError(Argument("sets", text), f"expected WORKLOAD:PATH=VALUE, for example {example}")
     return find_document(documents, name, Argument("sets", text)), steps, _parse_value(value)
-
-
-def parse_field_path(path: str) -> FieldPath:
-    """Parse a field path such as ``spec.containers[web].image``. A key that contains dots also goes in brackets."""
-    return [(field or None, subscript or None) for field, subscript in _STEP.findall(path)]
 
 
 def _parse_value(text: str) -> Any:
@@ -314,53 +309,10 @@ def _parse_value(text: str) -> Any:
         return text
 
 
-def with_field(document: Document, steps: FieldPath, value: Any) -> Document:
-    """Return a copy of *document* with the field at *steps* set to *value*, or deleted if *value* is ``REMOVED``.
-
-    Missing parent mappings are created. Every container along the path is copied, because equal parts, such as the
-    resources of two containers, may be the same object.
-    """
-    changed = document.with_value(copy.copy(document.value))
-    parent, path = changed.value, list[Any]()
-    for field, subscript in steps[:-1]:
-        key = _resolve_step(changed, parent, field, subscript, path)
-        path.append(key)
-        parent[key] = copy.copy(parent[key] if isinstance(parent, list) else parent.get(key, {}))
-        parent = parent[key]
-    key = _resolve_step(changed, parent, *steps[-1], path)
-    parent[key] = value
-    if value is REMOVED:
-        del parent[key]
-    return changed
-
-
 def _with_change(documents: Documents, index: int, changed: Document) -> Documents:
     """Return *documents* with *changed* at *index*. Raises ScenarioError if the API server would reject the update."""
     check_change(documents[index], changed)
     return [*documents[:index], changed, *documents[index + 1 :]]
-
-
-def _resolve_step(document: Document, parent: Any, field: str | None, subscript: str | None, path: list[Any]) -> Any:
-    """Resolve one step of a field path to a key or list index of *parent*.
-
-    A list entry is selected by its ``name``, its ``step`` or its position. *path* leads to *parent*, for errors.
-    """
-    if field is not None and isinstance(parent, dict):
-        return field
-    if subscript is not None and isinstance(parent, dict) and (subscript in parent or "." in subscript):
-        return subscript
-    if subscript is not None and isinstance(parent, list):
-        names = [entry.get("name", entry.get("step")) if isinstance(entry, dict) else None for entry in parent]
-        if subscript in names:
-            return names.index(subscript)
-        if subscript.isdecimal() and int(subscript) < len(parent):
-            return int(subscript)
-        near = nearest_name(subscript, [name for name in names if isinstance(name, str)])
-        hint = f"; did you mean [{near}]?" if near else ""
-        raise document.error(path, f"no item [{subscript}] among {len(parent)}{hint}")
-    raise document.error(
-        path, f"expected a {'mapping' if field else 'list'} to step into by {field or f'[{subscript}]'}"
-    )
 
 
 # ---- lookup ---------------------------------------------------------------------------------------------------------

@@ -29,6 +29,7 @@ from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import HOSTNAME, ZONE_LABELS, Node, labels_for_clone, zone_of
 from gxsim.model.k8s.volume_drivers import ZONE
+from gxsim.model.spec.model import Network
 from gxsim.util.units import counted, human_cpu, listed
 
 DEFAULT_ZONES = ("a", "b", "c")  # assumed if zones matter and the input names none
@@ -159,6 +160,26 @@ def build_pools(
     keys = _topology_keys(cluster)
     pools = [_with_topology(pool, present, keys) for pool in _assign_node_names(pools)]
     return pools, [*notes, *notes_on_types(pool.node for pool in pools)]
+
+
+def assume_regions(pools: Sequence[NodePool], cluster: Cluster, network: Network) -> tuple[list[NodePool], list[Note]]:
+    """Put each of *pools* that names no region of the Model's *network* where most nodes of its zone are today."""
+    label, placed, assumed = network.region_label, list[NodePool](), set[str]()
+    for pool in pools:
+        if not network.regions or label in pool.node.labels:
+            placed.append(pool)
+            continue
+        peers = [node for node in cluster.nodes if pool.zone and zone_of(node) == pool.zone] or cluster.nodes
+        counts = Counter(node.labels[label] for node in peers if label in node.labels)
+        region = max(sorted(counts), key=counts.__getitem__, default=network.regions[0].name)
+        if len(counts) != 1:
+            assumed.add(region)
+        node = replace(pool.node, labels={**pool.node.labels, label: region})
+        placed.append(pool._replace(shape=f"{pool.shape},label:{label}={region}", node=node))
+    if not assumed:
+        return placed, []
+    reason = f"{', '.join(sorted(assumed))}; set label:{label}= in a shape"
+    return placed, [Note(category=ASSUMED, subject="region of new nodes", reason=reason, first=True)]
 
 
 def _topology_keys(cluster: Cluster) -> list[str]:

@@ -21,7 +21,7 @@ from gxsim.analysis.size.limit import LOSS, LimitFinder
 from gxsim.analysis.size.mix_search import MixSearch, MixSearchResult
 from gxsim.analysis.size.node_removal_search import plan_node_removal
 from gxsim.analysis.size.pool_limits import POOL_LIMITS, PoolLimits
-from gxsim.analysis.size.pools import NodePool, NodePools, build_pools, strip_nodes, with_network_disks
+from gxsim.analysis.size.pools import NodePool, NodePools, assume_regions, build_pools, strip_nodes, with_network_disks
 from gxsim.analysis.size.repacking import unbind_movable_pods
 from gxsim.analysis.size.result import (
     MIXES,
@@ -64,6 +64,9 @@ class SizingProblem:
         """Return the sizing that survives *tolerance*, or None if that is a zone failure and there are no zones."""
         case, needs_zones = self._case, tolerance.zone or _has_zone_rules(self._case)
         pools, notes = build_pools(self._shapes, case.cluster, needs_zones=needs_zones, keeps_nodes=not self._new_nodes)
+        if case.model.network:
+            pools, assumed = assume_regions(pools, case.cluster, case.model.network)
+            notes += assumed
         if tolerance.zone and not any(pool.zone for pool in pools):
             return None
         answer = self._search(pools, notes).solve(tolerance)

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from itertools import combinations
 from typing import Any
 
-from gxsim.analysis.edits.edits import find_document, with_field
+from gxsim.analysis.edits.edits import find_document
 from gxsim.analysis.sweep.amounts import INTEGER_NOTATION, Notation, detect_notation
 from gxsim.analysis.sweep.settings import CONFIG_TARGETS, NODE_SHAPE, FieldRef
 from gxsim.analysis.sweep.tables import NUMBER, RESERVED_COLUMNS
@@ -16,6 +16,7 @@ from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import as_list
+from gxsim.loader.scenario.field_paths import with_field
 from gxsim.model.spec.study import GRID, Axis, Study
 
 DEFAULT_STEPS, MAX_INTEGER_STEPS = 5, 10  # for a grid range without ``steps``

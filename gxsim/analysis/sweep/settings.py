@@ -6,13 +6,14 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from gxsim.analysis.edits.edits import REMOVED, FieldPath, find_document, parse_field_path, with_field
+from gxsim.analysis.edits.edits import find_document
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.merge import LAST_APPLIED
 from gxsim.loader.apply.admission import check_change
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.precedence import as_manifest
 from gxsim.loader.reading import ParsedInput
+from gxsim.loader.scenario.field_paths import REMOVED, FieldPath, parse_field_path, with_field
 from gxsim.loader.scenario.kinds import API_VERSION
 
 CONFIG_TARGETS = SCENARIO, MODEL, PLACEMENT, SCHEDULER = (

@@ -1,10 +1,13 @@
 """The options that change the cluster before a command analyses it."""
 
 from collections.abc import Callable, Mapping
+from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from gxsim.cli.common.view import Command, View, option, with_options
+from gxsim.cli.common.view import Command, View, option, parameters_of, set_parameters, with_options
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.render.options import MODEL_PREFIX, use_render_options
 
 if TYPE_CHECKING:
     from gxsim.loader.case import Case
@@ -12,13 +15,18 @@ if TYPE_CHECKING:
 NODES_HELP = "Add nodes: m6i.xlarge,count=2 or cpu=16,memory=64Gi or like=NAME."
 HELP = {
     "apply": "Apply these manifests.",
-    "set": "Set a field, such as deploy/web:spec.template.spec.priorityClassName=high.",
+    "set": "Set a field, such as deploy/web:spec.replicas=3 or model:kubelet.start=10s.",
     "scale": "Scale a workload, such as deploy/web=5.",
     "grow": "Add replicas: 20% (all Deployments outside kube-system), shop=20% or shop/db=2x.",
     "load": "Multiply usage and request rates, and let HPAs follow: 3x, shop=3x or shop/web=+50%.",
     "add_node": NODES_HELP,
     "remove_node": "Drain and delete this node.",
 }
+MODEL_HELP = "Set a field of the Model, such as model:kubelet.start=10s. Repeatable."
+# The commands that read a Model but have none of the other options. A Study has its own ``set``.
+COMMANDS_WITH_MODEL_ONLY = tuple(
+    "advise alerts availability bench check diff forecast graph ledger optimise paths quorum".split()
+)
 
 
 class Edits(NamedTuple):
@@ -62,3 +70,25 @@ def with_edits(command: Command) -> Command:
         for name, text in HELP.items()
     ]
     return with_options(command, options, "edits", lambda **given: Edits({name: given[name] or [] for name in HELP}))
+
+
+def with_model_fields(command: Command) -> Command:
+    """Let ``--set model:PATH=VALUE`` apply to every Model that *command* loads. Other assignments go to *command*."""
+    parameters = parameters_of(command)
+    edits_objects = "set" in parameters
+
+    @wraps(command)
+    def run(**arguments: Any) -> None:
+        assignments = arguments.pop("set") or []
+        others = [text for text in assignments if not text.startswith(MODEL_PREFIX)]
+        if edits_objects:
+            arguments["set"] = others
+        elif others:
+            problem = "expected model:PATH=VALUE; to change an object, edit its manifest or use gxsim whatif"
+            raise ScenarioError(Argument("sets", others[0]), problem)
+        with use_render_options(model_fields=[text for text in assignments if text not in others]):
+            command(**arguments)
+
+    parameters.setdefault("set", option("set", list[str] | None, None, "", MODEL_HELP))
+    set_parameters(run, list(parameters.values()))
+    return run

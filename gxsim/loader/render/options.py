@@ -9,6 +9,8 @@ from typing import Any, NamedTuple
 from gxsim.loader.render.path_patterns import Exclusions
 from gxsim.loader.render.unrendered import Unrendered
 
+MODEL_PREFIX = "model:"  # starts the path of a Model's field in --set
+
 
 class RenderOptions(NamedTuple):
     """Options for rendering the input.
@@ -16,7 +18,7 @@ class RenderOptions(NamedTuple):
     ``values`` and ``releases`` (``[CHART=]NAMESPACE[/NAME]``) apply to the charts among the inputs. ``fetch_charts``
     allows downloads into the chart cache. ``destination`` selects one of the clusters to which Argo CD deploys.
     ``skip`` are gaps on the other side of a diff. The objects that they may hide are left out. The
-    ``excluded`` paths are neither read nor rendered.
+    ``excluded`` paths are neither read nor rendered. ``model_fields`` holds assignments such as ``model:dns.ttl=1m``.
     """
 
     values: tuple[Path, ...] = ()
@@ -25,6 +27,7 @@ class RenderOptions(NamedTuple):
     destination: str = ""
     skip: tuple[Unrendered, ...] = ()
     excluded: Exclusions = Exclusions()
+    model_fields: tuple[str, ...] = ()
 
     @property
     def arguments(self) -> dict[str, Any]:
@@ -44,6 +47,7 @@ class RenderOptions(NamedTuple):
             "--release": [*self.releases],
             "--destination": [self.destination],
             "--exclude": [*self.excluded.globs],
+            "--set": [*self.model_fields],
         }
 
 
@@ -60,6 +64,7 @@ def use_render_options(
     destination: str = "",
     skip: Sequence[Unrendered] = (),
     excluded: Exclusions | None = None,
+    model_fields: Sequence[str] = (),
 ) -> Iterator[None]:
     """Set rendering options within this context. Those that are not given keep their current value."""
     outer = current_render_options()
@@ -71,6 +76,7 @@ def use_render_options(
             destination or outer.destination,
             (*skip, *outer.skip),
             excluded or outer.excluded,
+            tuple(model_fields) or outer.model_fields,
         )
     )
     try:

@@ -253,12 +253,7 @@ class InputDocuments:
             chosen = min(documents, key=lambda document: _rank(document.file))
         for other in documents:
             if other is not chosen:
-                reason = f"{chosen.file} is used instead"
-                files = (other.file, chosen.file)
-                subject = f"{kind} {other.file}"
-                self.notes.append(
-                    Note(category=NO_EFFECT, subject=subject, reason=reason, files=files, first=other.named)
-                )
+                self.notes.append(note_on_replaced(kind, other.file, chosen, is_prominent=other.named))
         return chosen
 
     def _classify(self, document: Document) -> None:
@@ -292,6 +287,15 @@ class InputDocuments:
             reason = f"a {kind} does not describe a cluster"
             files = (document.file,)
             self.notes.append(Note(category=NO_EFFECT, subject=document.file, reason=reason, files=files))
+
+
+def note_on_replaced(kind: str, file: str, chosen: Document, *, is_prominent: bool) -> Note:
+    """Return the note that the document of *kind* in *file* is dropped in favour of *chosen*."""
+    reason = f"{chosen.file} is used instead"
+    if kind == "Model" and is_prominent:
+        reason += "; use extends to merge them"
+    files = (file, chosen.file)
+    return Note(category=NO_EFFECT, subject=f"{kind} {file}", reason=reason, files=files, first=is_prominent)
 
 
 def read_additions(

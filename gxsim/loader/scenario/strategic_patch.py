@@ -1,7 +1,7 @@
 """Apply a patch to a document, and track which file each resulting field came from.
 
 Kubernetes objects follow strategic merge patch, with ``$patch: delete``, ``replace`` and ``merge``. In other kinds,
-including a Model, lists are replaced unless their first item is ``{$patch: merge}``.
+including a Model, lists are replaced unless their first item is ``{$patch: merge}``, or the caller has merge keys.
 """
 
 from collections.abc import Mapping, Sequence
@@ -49,9 +49,12 @@ class PatchedDocument(Document):
         return document.written_at((*there, *path[length:]))
 
 
-def apply_patch(original: Document, patch: Document) -> Document:
-    """Return *original* with *patch* applied. Raises ScenarioError at a patch field that cannot be applied."""
-    merge = _Merge(original, patch, _merge_keys(original))
+def apply_patch(original: Document, patch: Document, keys: Mapping[str, tuple[str, ...]] | None = None) -> Document:
+    """Return *original* with *patch* applied. Raises ScenarioError at a patch field that cannot be applied.
+
+    *keys* replaces the merge keys of the kind's lists. Entries may omit these, as one without a selector does.
+    """
+    merge = _Merge(original, patch, keys or _merge_keys(original), are_keys_optional=keys is not None)
     changes = {name: value for name, value in patch.value.items() if name not in ("apiVersion", "kind")}
     header = {name: original.value[name] for name in ("apiVersion", "kind")}
     return PatchedDocument(header | merge.merge_value(original.value, changes, _MergePaths()), original, merge.places)
@@ -94,6 +97,7 @@ class _Merge(Struct, frozen=True):
     original: Document
     patch: Document
     keys: Mapping[str, tuple[str, ...]]
+    are_keys_optional: bool = False
     places: dict[Path, tuple[Document, Path]] = {}
 
     def merge_value(self, old: Any, new: Any, at: _MergePaths) -> Any:
@@ -161,7 +165,10 @@ class _Merge(Struct, frozen=True):
     def _match(self, old: Sequence[Any], item: Any, keys: tuple[str, ...], path: Path) -> int | None:
         """Return the index in *old* of the item that the patch *item* at *path* refers to, or None if it is new."""
         is_deleted, name = patch_directive(self.patch, item, path) == DELETE, _merge_key_text(item, keys)
-        matches = [index for index, candidate in enumerate(old) if name and _merge_key_text(candidate, keys) == name]
+        is_identified = bool(name) or (self.are_keys_optional and isinstance(item, dict))
+        matches = [
+            index for index, candidate in enumerate(old) if is_identified and _merge_key_text(candidate, keys) == name
+        ]
         if len(matches) > 1 or (matches and "protocol" in item and path[-2] == "ports"):  # TCP and UDP can share a port
             matches = [index for index in matches if old[index].get("protocol", "TCP") == item.get("protocol", "TCP")]
         if len(matches) > 1:
@@ -174,7 +181,7 @@ class _Merge(Struct, frozen=True):
                 f"this list is replaced as a whole; to delete one item, start the list with - {{{DIRECTIVE}: {MERGE}}}"
             )
             raise self.patch.error(path, problem)
-        if not name and (is_deleted or (old and path[-2] in self.keys)):
+        if not is_identified and (is_deleted or (old and path[-2] in self.keys)):
             raise self.patch.error(path, f"the item must include its merge key: {', '.join(keys)}")
         if is_deleted and not matches:
             names = [candidate_name for candidate in old if (candidate_name := _merge_key_text(candidate, keys))]

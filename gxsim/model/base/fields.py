@@ -1,9 +1,9 @@
 """Declare a document field once, with its default, unit, bounds and documentation."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import MISSING, field, fields
+from dataclasses import MISSING, field, fields, is_dataclass
 from functools import cache
-from typing import Any
+from typing import Any, get_args, get_type_hints
 
 INFORMATIONAL = "informational only"  # a reason for no_effect
 
@@ -34,6 +34,7 @@ def spec(
     small: bool = False,
     time_of_day: bool = False,
     endless: bool = False,
+    merge_key: Sequence[str] = (),
 ) -> Any:
     """Declare a dataclass field that can be read from a gxsim document.
 
@@ -61,8 +62,12 @@ def spec(
         Accept a time such as ``14:30`` as a duration since midnight.
     endless
         Accept ``inf``.
+    merge_key
+        The YAML names of the fields that identify an entry of this list when one document extends another.
     """
-    metadata: dict[str, Any] = {"doc": doc, "name": name, "names": names}
+    if merge_key:
+        doc += f". Merge key: {', '.join(f'`{key}`' for key in merge_key)}"
+    metadata: dict[str, Any] = {"doc": doc, "name": name, "names": names, "merge_key": tuple(merge_key)}
     metadata |= {"gt": gt, "ge": ge, "le": le, "choices": choices, "check": check}
     metadata |= {"no_effect": no_effect, "small": small, "time_of_day": time_of_day, "endless": endless}
     if factory is not MISSING:
@@ -94,6 +99,20 @@ def yaml_name(python_name: str, declared: str | None = None) -> str:
 def python_names(cls: type) -> dict[str, str]:
     """Map the YAML names of the fields of the dataclass *cls* to their Python names."""
     return {yaml_name(field.name, field.metadata["name"]): field.name for field in fields(cls)}
+
+
+def merge_keys(cls: type) -> dict[str, tuple[str, ...]]:
+    """Return the merge key of each list in the dataclass *cls* and in its parts, by the list's YAML name."""
+    keys: dict[str, tuple[str, ...]] = {}
+    hints = get_type_hints(cls)
+    for declared in fields(cls):
+        if declared.metadata.get("merge_key"):
+            keys[yaml_name(declared.name, declared.metadata["name"])] = declared.metadata["merge_key"]
+            continue
+        for part in (hints[declared.name], *get_args(hints[declared.name])):
+            if isinstance(part, type) and is_dataclass(part):
+                keys |= merge_keys(part)
+    return keys
 
 
 def unit_of(python_name: str) -> str:

@@ -60,13 +60,13 @@ class Network:
     same_region_delay_s: float = spec(doc="One-way delay between nodes in the same region", ge=0)
     fibre_speed_km_per_s: float = spec(200_000.0, doc="Speed of light in fibre, in km/s", gt=0)
     route_factor: float = spec(1.5, doc="Ratio of cable length to great-circle distance", ge=1)
-    regions: tuple[Region, ...] = spec((), doc="Locations of the regions")
+    regions: tuple[Region, ...] = spec((), doc="Locations of the regions", merge_key=["name"])
     delays: str = spec(
         "links",
         doc="Source of the delays: links uses a listed link where there is one; distance always uses the distance",
         choices=("links", "distance"),
     )
-    links: tuple[Link, ...] = spec((), doc="Measured or documented delays")
+    links: tuple[Link, ...] = spec((), doc="Measured or documented delays", merge_key=["between"])
     source: str = spec("", doc="Source of these values")
 
 
@@ -247,12 +247,12 @@ class Monitoring:
 
     scrape_interval_s: float = spec(60.0, doc="Default scrape interval", gt=0)
     evaluation_interval_s: float = spec(60.0, doc="Evaluation interval of alerting rules", gt=0)
-    jobs: tuple[ScrapeJob, ...] = spec((), doc="Jobs with their own scrape interval")
+    jobs: tuple[ScrapeJob, ...] = spec((), doc="Jobs with their own scrape interval", merge_key=["job"])
     group_by: tuple[str, ...] = spec((), doc="Labels by which alerts are grouped into one notification")
     group_wait_s: float = spec(30.0, doc="Delay between a group's first alert and its first notification", ge=0)
     group_interval_s: float = spec(300.0, doc="Interval between notifications for a group that has changed", gt=0)
     repeat_interval_s: float = spec(14400.0, doc="Interval between notifications for an unchanged group", gt=0)
-    routes: tuple[AlertRoute, ...] = spec((), doc="Alert routes")
+    routes: tuple[AlertRoute, ...] = spec((), doc="Alert routes", merge_key=["labels"])
     store: SampleStore | None = spec(None, doc="Prometheus storage")
     prometheus_version: int | None = spec(
         None,
@@ -270,43 +270,60 @@ class Model:
     """Facts that manifests lack, such as usage, dependencies, traffic and timings. Every field is optional."""
 
     name: str = spec("model", doc="Name of the Model")
+    extends: str = spec("", doc="The name or file of the Model to which this one adds. Lists merge by their merge keys")
     network: Network | None = spec(None, doc="Regions and network delays")
-    usage: tuple[Usage, ...] = spec((), doc="Actual CPU and memory usage of pods")
-    host_usage: tuple[HostUsage, ...] = spec((), doc="Node usage outside pods")
-    node_usage: tuple[NodeUsage, ...] = spec((), doc="Documented total usage of nodes")
-    consensus_groups: tuple[ConsensusGroup, ...] = spec((), doc="Groups that require a quorum")
+    usage: tuple[Usage, ...] = spec((), doc="Actual CPU and memory usage of pods", merge_key=["namespace", "workload"])
+    host_usage: tuple[HostUsage, ...] = spec((), doc="Node usage outside pods", merge_key=["nodeSelector"])
+    node_usage: tuple[NodeUsage, ...] = spec((), doc="Documented total usage of nodes", merge_key=["node"])
+    consensus_groups: tuple[ConsensusGroup, ...] = spec((), doc="Groups that require a quorum", merge_key=["name"])
     needs: tuple[Need, ...] = spec(
-        (), doc="Dependencies of workloads. A Model that contains only these extends another Model"
+        (),
+        doc="Dependencies of workloads. A Model that contains only these extends another Model",
+        merge_key=["namespace", "from", "to"],
     )
-    impact_classes: tuple[ClassOverride, ...] = spec((), doc="Impact classes that replace the detected ones")
-    software: tuple[DeclaredSoftware, ...] = spec((), doc="Catalogue entries for your own software")
+    impact_classes: tuple[ClassOverride, ...] = spec(
+        (), doc="Impact classes that replace the detected ones", merge_key=["namespace", "name"]
+    )
+    software: tuple[DeclaredSoftware, ...] = spec((), doc="Catalogue entries for your own software", merge_key=["name"])
     planned_services: PlannedServices | None = spec(None, doc="Services that have no workload on purpose")
     dns: Dns | None = spec(None, doc="Public DNS name")
-    edges: tuple[Edge, ...] = spec((), doc="Reverse proxies outside Kubernetes")
-    populations: tuple[Population, ...] = spec((), doc="Users by region")
-    paths: tuple[Path, ...] = spec((), doc="Request paths")
+    edges: tuple[Edge, ...] = spec((), doc="Reverse proxies outside Kubernetes", merge_key=["name"])
+    populations: tuple[Population, ...] = spec((), doc="Users by region", merge_key=["name"])
+    paths: tuple[Path, ...] = spec((), doc="Request paths", merge_key=["name"])
     stations: tuple[Station, ...] = spec(
-        (), doc="Service time and capacity of each step. The first matching entry applies"
+        (), doc="Service time and capacity of each step. The first matching entry applies", merge_key=["step"]
     )
     callers: Callers = spec(doc="Delays until callers learn of endpoint changes", factory=Callers)
-    ledgers: tuple[Ledger, ...] = spec((), doc="Hyperledger Fabric channels and their write pipelines")
-    growth: tuple[Growth, ...] = spec((), doc="Volume growth")
+    ledgers: tuple[Ledger, ...] = spec(
+        (), doc="Hyperledger Fabric channels and their write pipelines", merge_key=["name"]
+    )
+    growth: tuple[Growth, ...] = spec((), doc="Volume growth", merge_key=["name", "namespace", "workload"])
     mean_writes: MeanWrites | None = spec(
         None, doc="Mean write rate for growth per write. Defaults to the write rate of the populations"
     )
-    host_growth: tuple[HostGrowth, ...] = spec((), doc="Node disk usage outside volumes")
-    backups: tuple[Backup, ...] = spec((), doc="Backups and restore times")
-    stores: tuple[Store, ...] = spec((), doc="Durability and replication of datastores")
-    storage_statements: tuple[StorageStatement, ...] = spec((), doc="Documented storage values to verify")
-    local_images: tuple[LocalImage, ...] = spec((), doc="Images that exist only on nodes, not in a registry")
-    node_pools: tuple[DeclaredPool, ...] = spec((), doc="Node pools, or their limits and start times")
+    host_growth: tuple[HostGrowth, ...] = spec(
+        (), doc="Node disk usage outside volumes", merge_key=["name", "nodeSelector"]
+    )
+    backups: tuple[Backup, ...] = spec((), doc="Backups and restore times", merge_key=["name", "namespace", "workload"])
+    stores: tuple[Store, ...] = spec(
+        (), doc="Durability and replication of datastores", merge_key=["name", "namespace", "workload"]
+    )
+    storage_statements: tuple[StorageStatement, ...] = spec(
+        (), doc="Documented storage values to verify", merge_key=["text"]
+    )
+    local_images: tuple[LocalImage, ...] = spec(
+        (), doc="Images that exist only on nodes, not in a registry", merge_key=["image"]
+    )
+    node_pools: tuple[DeclaredPool, ...] = spec(
+        (), doc="Node pools, or their limits and start times", merge_key=["name"]
+    )
     autoscaling: bool = spec(
         True, doc="Whether node pools add and replace nodes. If false, the cluster has a fixed size"
     )
-    failure_domains: tuple[FailureDomain, ...] = spec((), doc="Nodes that fail together")
-    failure_rates: tuple[FailureRate, ...] = spec((), doc="Failure rates and repair times")
+    failure_domains: tuple[FailureDomain, ...] = spec((), doc="Nodes that fail together", merge_key=["name"])
+    failure_rates: tuple[FailureRate, ...] = spec((), doc="Failure rates and repair times", merge_key=["target"])
     monitoring: Monitoring | None = spec(None, doc="Prometheus and Alertmanager settings")
-    alerts: tuple[AlertRule, ...] = spec((), doc="Alerting rules")
+    alerts: tuple[AlertRule, ...] = spec((), doc="Alerting rules", merge_key=["alert"])
     kubernetes: str = spec(
         "",
         doc="Kubernetes version that supplies the defaults, such as v1.33.5+k3s1. Defaults to the nodes' version",
@@ -314,7 +331,9 @@ class Model:
     )
     control_plane: ControlPlane = spec(doc="Control-plane settings and timings", factory=ControlPlane)
     kubelet: Kubelet = spec(doc="Kubelet settings and timings", factory=Kubelet)
-    pod_timings: tuple[PodTiming, ...] = spec((), doc="Startup, run and shutdown times of pods")
+    pod_timings: tuple[PodTiming, ...] = spec(
+        (), doc="Startup, run and shutdown times of pods", merge_key=["namespaces", "labels", "annotations"]
+    )
 
     def find_station(self, step: str) -> Station | None:
         """Return the first entry of ``stations`` whose pattern matches the request path's *step*, or None."""

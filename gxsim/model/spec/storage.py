@@ -299,7 +299,7 @@ class SampleStore:
     sample_size_bytes: tuple[float, float] = spec(
         (1.0, 2.0), doc="Minimum and maximum size of a stored sample", gt=0, small=True
     )
-    series: tuple[Series, ...] = spec(doc="Stored series")
+    series: tuple[Series, ...] = spec(doc="Stored series", merge_key=["job", "each"])
     source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:

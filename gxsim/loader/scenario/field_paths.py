@@ -1,0 +1,96 @@
+"""Set a field of a document by its path, such as ``spec.containers[web].image``."""
+
+import copy
+import re
+from collections.abc import Sequence
+from fnmatch import fnmatchcase
+from typing import Any
+
+from gxsim.loader.files.documents import Document
+from gxsim.loader.files.fields import Path, nearest_name
+
+FieldPath = Sequence[tuple[str | None, str | None]]  # each step is (mapping key, None) or (None, text in brackets)
+REMOVED = object()  # pass as a value to delete the field
+NAME_FIELDS = ("name", "step", "workload", "node", "target", "alert", "job", "image")  # the first one names an entry
+_STEP = re.compile(r"([^.\[\]]+)|\[([^\]]+)\]")
+
+
+def parse_field_path(path: str) -> FieldPath:
+    """Parse a field path such as ``spec.containers[web].image``. A key that contains dots also goes in brackets."""
+    return [(field or None, subscript or None) for field, subscript in _STEP.findall(path)]
+
+
+def with_field(document: Document, steps: FieldPath, value: Any) -> Document:
+    """Return a copy of *document* with each field that *steps* match set to *value*, or deleted for ``REMOVED``.
+
+    Missing parent mappings are created. Raises ScenarioError if a step matches no entry of a list.
+    """
+    changed = document.value
+    for path in reversed(find_fields(document, steps)):  # backwards, because deleting an entry moves the later ones
+        changed = _with_value_at(changed, path, value)
+    return document.with_value(changed)
+
+
+def find_fields(document: Document, steps: FieldPath) -> list[Path]:
+    """Return the keys and indices that lead to each field that *steps* match. The fields need not exist yet."""
+    matches: list[tuple[Path, Any]] = [((), document.value)]
+    for field, subscript in steps:
+        parents, matches = matches, []
+        for path, parent in parents:
+            for key in _resolve_step(document, parent, field, subscript, path):
+                child = parent[key] if isinstance(parent, list) else parent.get(key, {})
+                matches.append(((*path, key), child))
+    return [path for path, _ in matches]
+
+
+def _with_value_at(parent: Any, path: Path, value: Any) -> Any:
+    """Copy each container along *path*, because equal parts, such as two containers' resources, may be one object."""
+    key, changed = path[0], copy.copy(parent)
+    if len(path) > 1:
+        child = parent[key] if isinstance(parent, list) else parent.get(key, {})
+        changed[key] = _with_value_at(child, path[1:], value)
+        return changed
+    changed[key] = value
+    if value is REMOVED:
+        del changed[key]
+    return changed
+
+
+def _resolve_step(
+    document: Document, parent: Any, field: str | None, subscript: str | None, path: Path
+) -> Sequence[str | int]:
+    """Resolve one step to keys or list indices of *parent*. *path* leads to *parent*, for errors."""
+    if field is not None and isinstance(parent, dict):
+        return [field]
+    if subscript is not None and isinstance(parent, dict) and (subscript in parent or "." in subscript):
+        return [subscript]
+    if subscript is not None and isinstance(parent, list):
+        return _select_entries(document, parent, subscript, path)
+    if subscript is not None and parent == {}:
+        raise document.error(path, f"no item [{subscript}], because the list is not set")
+    raise document.error(
+        path, f"expected a {'mapping' if field else 'list'} to step into by {field or f'[{subscript}]'}"
+    )
+
+
+def _select_entries(document: Document, entries: list[Any], subscript: str, path: Path) -> list[int]:
+    """Return the indices of the *entries* that *subscript* selects: by name, else by position, else as a pattern."""
+    names = [_name_of(entry) for entry in entries]
+    if subscript in names:
+        return [index for index, name in enumerate(names) if name == subscript]
+    if subscript.isdecimal() and int(subscript) < len(entries):
+        return [int(subscript)]
+    matching = [index for index, name in enumerate(names) if fnmatchcase(name, subscript)]
+    if matching:
+        return matching
+    near = nearest_name(subscript, list(filter(None, names)))
+    hint = f"; did you mean [{near}]?" if near else ""
+    raise document.error(path, f"no item [{subscript}] among {len(entries)}{hint}")
+
+
+def _name_of(entry: Any) -> str:
+    if isinstance(entry, dict):
+        for field in NAME_FIELDS:
+            if field in entry:
+                return str(entry[field])
+    return ""

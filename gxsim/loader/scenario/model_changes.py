@@ -1,0 +1,157 @@
+"""Change a Model without copying it: by another Model that extends it, or by one assignment at a time."""
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.files.documents import Document
+from gxsim.loader.files.files import nearest_file
+from gxsim.loader.files.reader import read_one
+from gxsim.loader.render.options import MODEL_PREFIX
+from gxsim.loader.scenario.field_paths import REMOVED, FieldPath, find_fields, parse_field_path, with_field
+from gxsim.loader.scenario.inputs import InputDocuments
+from gxsim.loader.scenario.kinds import API_VERSION, attribute_errors_to, check_header, read_kind
+from gxsim.loader.scenario.strategic_patch import PatchedDocument, apply_patch
+from gxsim.model.base.fields import merge_keys
+from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.spec.model import Model
+from gxsim.util.units import counted, listed
+
+EXTENDS = ("spec", "extends")
+
+
+def choose_layers(named: Sequence[Document], others: Sequence[Document], digests: dict[str, str]) -> list[Document]:
+    """Return the Models to merge, root first: the last of *named*, its bases, and other *named* extensions of those.
+
+    A base may also be one of the *others*. Raises ScenarioError.
+    """
+    models = [*others, *named]
+    last = named[-1]
+    for model in named:  # the order of a Model and its extension does not matter
+        if is_extension(model) and _find_base(model, models) is last:
+            last = model
+    layers = list_layers(last, models, digests)
+    for model in named:
+        if is_extension(model) and model not in layers:
+            *bases, _ = list_layers(model, models, digests)
+            if _location_of(bases[0]) == _location_of(layers[0]):
+                layers.insert(-1, model)
+    return layers
+
+
+def is_extension(document: Document) -> bool:
+    """Return True if the Model in *document* declares that it extends another."""
+    spec = document.value.get("spec")
+    return document.kind == "Model" and isinstance(spec, dict) and bool(spec.get("extends"))
+
+
+def _find_base(extension: Document, models: Sequence[Document]) -> Document | None:
+    """Return the last of *models* that *extension* refers to by its name or its file, or None."""
+    reference = str(extension.value["spec"]["extends"])
+    file = os.path.realpath(Path(extension.file).parent / reference)
+    for model in reversed(models):
+        if model is not extension and (_name_of(model) == reference or os.path.realpath(model.file) == file):
+            return model
+    return None
+
+
+def list_layers(document: Document, models: Sequence[Document], digests: dict[str, str]) -> list[Document]:
+    """Return the Model in *document* and those that it extends, root first. Each is one of *models*, or a file.
+
+    Raises ScenarioError.
+    """
+    layers = [document]
+    while is_extension(layers[0]):
+        base = _find_base(layers[0], models) or _read_base(layers[0], models, digests)
+        if _location_of(base) in map(_location_of, layers):
+            raise layers[0].error(EXTENDS, "a Model cannot extend itself, directly or through others")
+        layers.insert(0, base)
+    return layers
+
+
+def merge_models(layers: Sequence[Document]) -> Document:
+    """Merge each of *layers* into the Models before it. Raises ScenarioError."""
+    merged, *extensions = layers
+    for extension in extensions:
+        check_header(merged, "Model")
+        check_header(extension, "Model")
+        changes = with_field(extension, [(key, None) for key in EXTENDS], REMOVED)
+        merged = apply_patch(merged, changes, merge_keys(Model))
+    return merged
+
+
+def _read_base(extension: Document, models: Sequence[Document], digests: dict[str, str]) -> Document:
+    reference = str(extension.value["spec"]["extends"])
+    file = Path(extension.file).parent / reference
+    if not file.is_file():
+        names = [_name_of(model) for model in models if model is not extension]
+        known = f"; the input has {listed(names, 3)}" if names else nearest_file(file)
+        raise extension.error(EXTENDS, f"no Model is named {reference!r}, and there is no such file{known}")
+    with attribute_errors_to(extension, "extends"):
+        return read_one(file, digests)
+
+
+def _location_of(model: Document) -> tuple[str, int]:
+    return os.path.realpath(model.file), model.line
+
+
+def _name_of(model: Document) -> str:
+    metadata = model.value.get("metadata")
+    name = metadata.get("name") if isinstance(metadata, dict) else None
+    return str(name or Path(model.file).stem)
+
+
+def with_assignments(document: Document | None, assignments: Sequence[str], inputs: InputDocuments) -> Document | None:
+    """Apply *assignments* such as ``model:growth[ledger].perDay=[1G,2G]`` to the Model, creating one if needed.
+
+    Each is recorded in the notes of *inputs*. Raises ScenarioError.
+    """
+    if not assignments:
+        return document
+    if document is None:
+        empty = {"apiVersion": API_VERSION, "kind": "Model", "metadata": {"name": "model"}, "spec": {}}
+        document = inputs.needs[0] if inputs.needs else Document(empty, "--set")
+    check_header(document, "Model")
+    for assignment in assignments:
+        steps, value = _parse_assignment(assignment)
+        try:
+            paths = find_fields(document, steps)
+        except ScenarioError as error:
+            raise ScenarioError(Argument("sets", assignment), error.problem) from None
+        source = Document(None, f"--set {assignment}")
+        places = {path: (source, path) for path in paths if value is not REMOVED}
+        document = PatchedDocument(with_field(document, steps, value).value, document, {(): (document, ()), **places})
+        field, _, text = assignment.removeprefix(MODEL_PREFIX).partition("=")
+        reason = f"set to {text}" + (f" in {counted(len(paths), 'place')}" if len(paths) > 1 else "")
+        inputs.notes.append(Note(category=ASSUMED, subject=f"{field} of the Model", reason=reason))
+    _reject_invalid_values(document, assignments)
+    return document
+
+
+def _reject_invalid_values(document: Document, assignments: Sequence[str]) -> None:
+    """Raise the Model's errors, and attribute those in assigned fields to their assignment."""
+    try:
+        read_kind(document, "Model")
+    except ScenarioError as error:
+        for assignment in assignments:
+            if error.errors[0].path.startswith(f"--set {assignment}:"):
+                raise ScenarioError(Argument("sets", assignment), error.errors[0].problem) from None
+        raise
+
+
+def _parse_assignment(assignment: str) -> tuple[FieldPath, Any]:
+    """Parse ``model:PATH=VALUE``. The value is YAML, and ``null`` removes the field."""
+    from gxsim.loader.files.yaml_values import YamlError, yaml_documents  # start-up time
+
+    path, _, text = assignment.removeprefix(MODEL_PREFIX).partition("=")
+    steps = list(parse_field_path(path.strip().removeprefix("spec.")))
+    if not steps or not text.strip():
+        example = "model:kubelet.start=10s"
+        raise ScenarioError(Argument("sets", assignment), f"expected model:PATH=VALUE, for example {example}")
+    try:
+        value = yaml_documents(f"value: {text}".encode())[0].value["value"]
+    except YamlError:
+        value = text  # such as a pattern that starts with *
+    return [("spec", None), *steps], REMOVED if value is None else value

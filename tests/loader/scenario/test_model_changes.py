@@ -1,0 +1,146 @@
+"""A Model changes by assignments, or by another Model that extends it."""
+
+from dataclasses import fields, is_dataclass
+from pathlib import Path
+from typing import get_args, get_origin, get_type_hints
+
+import pytest
+
+import gxsim
+from gxsim.errors import ScenarioError
+from gxsim.loader.render.options import use_render_options
+from gxsim.model.spec.model import Model
+from tests.support import builders
+
+CLUSTER = [builders.node("node-1"), builders.workload("Deployment", "shop/web"), builders.service("shop/web")]
+GROWTH = [
+    {"name": "ledger", "namespace": "shop", "workload": "web", "perDay": ["1M", "2M"]},
+    {"name": "ledger", "namespace": "shop", "workload": "peer", "perDay": ["1M", "2M"]},
+    {"name": "logs", "namespace": "shop", "workload": "web", "perDay": ["3M", "4M"]},
+]
+USAGE = [{"namespace": "shop", "workload": "web", "cpu": "900m", "memory": "1Gi"}]
+
+
+@pytest.fixture(autouse=True)
+def site(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    builders.write_yaml("cluster.yaml", CLUSTER)
+    write_model("model.yaml", "main", growth=GROWTH, usage=USAGE, hostUsage=[{"cpu": "1", "memory": "1Gi"}])
+    builders.write_yaml("site.yaml", [builders.document("Scenario", manifests=["cluster.yaml"], model="model.yaml")])
+
+
+def write_model(file, name=None, **spec):
+    builders.write_yaml(file, [builders.document("Model", name, **spec)])
+
+
+def load(*files, sets=()):
+    with use_render_options(model_fields=sets):
+        return gxsim.load(list(files))
+
+
+def daily_growth_mb(case):
+    return {(entry.name, entry.workload): entry.per_day_bytes[0] / 1e6 for entry in case.model.growth}
+
+
+@pytest.mark.parametrize(
+    ("selector", "expected"), [("ledger", [9, 9, 3]), ("l*", [9, 9, 9]), ("1", [1, 9, 3]), ("logs", [1, 1, 9])]
+)
+def test_an_assignment_sets_every_matching_entry(selector, expected):
+    case = load("site.yaml", sets=[f"model:growth[{selector}].perDay=[9M, 10M]"])
+    assert list(daily_growth_mb(case).values()) == expected
+
+
+def test_null_removes_every_matching_entry():
+    assert list(daily_growth_mb(load("site.yaml", sets=["model:growth[ledger]=null"]))) == [("logs", "web")]
+
+
+def test_an_assignment_needs_no_model_file():
+    assert load("cluster.yaml", sets=["model:kubelet.start=17s"]).model.kubelet.start_s == 17
+
+
+@pytest.mark.parametrize(
+    ("assignment", "problem"),
+    [
+        ("model:growth[leger].perDay=[1M, 2M]", r"did you mean \[ledger\]"),
+        ("model:backups[daily].keep=3", "the list is not set"),
+        ("model:kubelet.strat=1s", "unknown field"),
+        ("model:growth[logs].perDay=fast", "expected a list"),
+        ("model:kubelet.start", "expected model:PATH=VALUE"),
+    ],
+)
+def test_an_invalid_assignment_is_named_in_the_error(assignment, problem):
+    with pytest.raises(ScenarioError, match=problem) as caught:
+        load("site.yaml", sets=[assignment])
+    assert assignment in str(caught.value)
+
+
+def test_a_notebook_keeps_earlier_edits_when_it_sets_the_model():
+    scaled = gxsim.cluster("site.yaml").scale("shop/web", 2)
+    changed = scaled.set("model:growth[ledger].perDay", ["9M", "10M"])
+    assert list(daily_growth_mb(changed.case).values()) == [9, 9, 3]
+    assert len(changed.pods) == 2
+    assert list(daily_growth_mb(scaled.case).values()) == [1, 1, 3]
+
+
+@pytest.mark.parametrize(
+    ("base", "files"),
+    [
+        ("main", ["site.yaml", "extra.yaml"]),
+        ("model.yaml", ["site.yaml", "extra.yaml"]),
+        ("model.yaml", ["cluster.yaml", "extra.yaml"]),
+        ("main", ["cluster.yaml", "extra.yaml", "model.yaml"]),
+    ],
+)
+def test_an_extension_merges_lists_by_their_keys(base, files):
+    changed = {"name": "ledger", "namespace": "shop", "workload": "peer", "perDay": ["9M", "10M"]}
+    write_model("extra.yaml", extends=base, growth=[changed], hostUsage=[{"cpu": "2"}])
+    case = load(*files)
+    assert list(daily_growth_mb(case).values()) == [1, 9, 3]
+    assert [usage.cpu_milli for usage in case.model.usage] == [900]
+    assert [(usage.cpu_milli, usage.memory_bytes) for usage in case.model.host_usage] == [(2000, 2**30)]
+    assert not [note for note in case.notes if note.subject.startswith("Model ")]
+
+
+def test_two_extensions_of_one_model_both_apply():
+    write_model("slow.yaml", extends="main", kubelet={"start": "17s"})
+    write_model("fixed.yaml", extends="main", autoscaling=False)
+    model = load("site.yaml", "slow.yaml", "fixed.yaml").model
+    assert (model.kubelet.start_s, model.autoscaling, len(model.growth)) == (17, False, 3)
+
+
+def test_a_model_that_replaces_another_names_the_dropped_file():
+    write_model("extra.yaml", kubelet={"start": "17s"})
+    case = load("site.yaml", "extra.yaml")
+    assert not case.model.usage
+    assert [Path(note.files[0]).name for note in case.notes if note.first and note.files] == ["model.yaml"]
+
+
+@pytest.mark.parametrize(("base", "problem"), [("extra.yaml", "cannot extend itself"), ("mian", "the input has main")])
+def test_an_invalid_base_is_reported_with_file_and_line(base, problem):
+    write_model("extra.yaml", extends=base)
+    with pytest.raises(ScenarioError, match=rf"extra.yaml:\d+: spec.extends: .*{problem}"):
+        load("site.yaml", "extra.yaml")
+
+
+def lists_without_merge_key(cls):
+    hints = get_type_hints(cls)
+    for field in fields(cls):
+        hint = hints[field.name]
+        for part in filter(is_dataclass, (hint, *get_args(hint))):
+            if get_origin(hint) is not tuple:
+                yield from lists_without_merge_key(part)
+            elif not field.metadata["merge_key"]:
+                yield field.name
+
+
+def test_every_list_of_entries_in_a_model_has_a_merge_key():
+    assert list(lists_without_merge_key(Model)) == []
+
+
+def test_a_policy_is_said_not_to_move_running_pods():
+    running = builders.running(builders.workload("Deployment", "shop/web"), on=["node-1"])
+    builders.write_list("snapshot.json", [*builders.snapshot(builders.node("node-1")), *running])
+    policy = gxsim.Policy(score=lambda pod, nodes: 0)
+    for file, is_noted in (("snapshot.json", True), ("cluster.yaml", False)):
+        notes = gxsim.load(file, scheduler=policy).notes
+        assert any(note.subject == "the Policy" and note.first for note in notes) == is_noted
