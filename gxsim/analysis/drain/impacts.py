@@ -9,7 +9,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain import blockers
 from gxsim.analysis.drain.blockers import Obstacle
 from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON
-from gxsim.analysis.drain.outages import API_SERVER, has_any_outage, is_data_lost
+from gxsim.analysis.drain.outages import API_SERVER, has_any_outage, is_data_lost, summarise_outages
 from gxsim.analysis.drain.upgrade_run import FORCED, LOST_VOLUME
 from gxsim.analysis.outage.channel_stalls import with_channel_stalls
 from gxsim.analysis.outage.detectors import detect_run
@@ -28,6 +28,7 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons import Cause
+from gxsim.simulation.upgrade import NodeUpgrade
 
 TRAFFIC_KINDS = (PATH, CHANNEL, DNS.kind)
 # Obstacles with any other cause leave a pod without a running replacement.
@@ -95,9 +96,10 @@ def _widen_own_outage(impact: Impact, other: Impact | None) -> Impact:
 
 
 def observe_drains(
-    run: ObservedRun, obstacles: Sequence[Obstacle], evictions: Table, *, is_upgrade: bool = False
+    run: ObservedRun, obstacles: Sequence[Obstacle], evictions: Table, turns: Sequence[NodeUpgrade] | None = None
 ) -> Observations:
-    """Collect the impacts of one simulated drain or upgrade."""
+    """Collect the impacts of one simulated drain, or of an upgrade with these *turns*."""
+    is_upgrade = turns is not None
     start, health, outages = run.start, run.health, run.new_outages
     kinds = (SERVICE,) if is_upgrade else (SERVICE, *TRAFFIC_KINDS)
     judged = (outage for outage in outages if outage.vertex.kind in kinds)
@@ -124,6 +126,7 @@ def observe_drains(
     pods += detect_run(run)
     deleted = {impact.name for impact in pods if impact.effect is Effect.POD_DELETED}
     unselected = _workload_outages(start.state, health, [outage for outage in outages if outage.name not in deleted])
+    unselected = (_without_blocked_time(impact, health, turns or ()) for impact in unselected)
     down = with_channel_stalls(outage_impacts(judged, health), health, run.from_s, start.seed)
     return Observations((*down, *unselected), tuple(pods), tuple(find_unprobed_starts(health, run.from_s)))
 
@@ -135,6 +138,16 @@ def _workload_outages(start: ClusterState, health: Health, outages: Iterable[Out
     for impact in outage_impacts((outage for outage in down if outage.name in members), health):
         ready = (pod for pod in members[impact.name] if start.pod_active[pod] and start.pod_ready[pod])
         yield replace(impact, payload=UnselectedPods(tuple(map(start.pod_key, ready))), targeted_s=impact.downtime_s)
+
+
+def _without_blocked_time(impact: Impact, health: Health, turns: Sequence[NodeUpgrade]) -> Impact:
+    """Return the outage of a workload without the waits for blocked drains, which that of a Service omits too."""
+    assert impact.outage is not None
+    row = summarise_outages(health.timeline, impact.outage.intervals, turns)
+    if impact.is_permanent or not row["blocked_nodes"]:
+        return impact
+    payload = impact.payload_as(UnselectedPods)._replace(blocked_nodes=row["blocked_nodes"])
+    return replace(impact, downtime_s=row["away_s"], payload=payload)
 
 
 def is_workload_outage(impact: Impact) -> bool:

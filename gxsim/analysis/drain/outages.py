@@ -115,8 +115,8 @@ def build_service_rows(health: Health, outages: Iterable[Outage], turns: Sequenc
             {
                 "service": outage.name,
                 **{name: failing[name] for name in ("state", "needs", "why", "first_cause")},
-                **_summarise_outages(health.timeline, outage.intervals, turns),
-                "may_fail_s": _summarise_outages(health.timeline, at_risk, turns)["slowest_away_s"],
+                **summarise_outages(health.timeline, outage.intervals, turns),
+                "may_fail_s": summarise_outages(health.timeline, at_risk, turns)["slowest_away_s"],
             }
         )
     return sorted(rows, key=_worst_first)
@@ -219,7 +219,7 @@ def build_quorum_rows(health: Health, turns: Sequence[NodeUpgrade]) -> Iterator[
             "needed": needed,
             "fewest_up": fewest,
             "lowest_up": fewest,
-            **_summarise_outages(timeline, _find_downtime_intervals(health, group_vertex(name)), turns),
+            **summarise_outages(timeline, _find_downtime_intervals(health, group_vertex(name)), turns),
             "never_had_majority": bool(up.max() < needed),
         }
     if downtime := _find_downtime_intervals(health, CONTROL_PLANE):
@@ -227,7 +227,7 @@ def build_quorum_rows(health: Health, turns: Sequence[NodeUpgrade]) -> Iterator[
         yield {
             "group": API_SERVER,
             **counts,
-            **_summarise_outages(timeline, downtime, turns),
+            **summarise_outages(timeline, downtime, turns),
             "never_had_majority": False,
         }
 
@@ -254,7 +254,7 @@ def find_missing_safeguards(health: Health) -> dict[str, tuple[str, ...]]:
     return missing
 
 
-def _summarise_outages(
+def summarise_outages(
     timeline: Timeline, intervals: Iterable[HealthInterval], turns: Sequence[NodeUpgrade]
 ) -> dict[str, Any]:
     """Summarise the outage *intervals* as the ``OUTAGE_COLUMNS`` of one row. *turns* are the node upgrades, if any.

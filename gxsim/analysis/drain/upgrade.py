@@ -268,7 +268,7 @@ def _simulate_plan(
             seed=run.start.seed,
             beginning=initial,
         )
-        observed = observe_drains(run, obstacles, pods, is_upgrade=True)
+        observed = observe_drains(run, obstacles, pods, simulated.turns)
         return replace(plan, observed=observed, done_runs=int(plan.done), **as_range(duration_s=plan.duration_s))
 
     drained = workloads_on_nodes(start.state, (turn.node for turn in simulated.turns))

@@ -86,9 +86,10 @@ class DrainOutage(NamedTuple):
 
 
 class UnselectedPods(NamedTuple):
-    """The pods of a workload without a Service that were Ready before a drain."""
+    """The pods of a workload without a Service that were Ready before a drain. See also ``DrainOutage``."""
 
     ready_pods: tuple[str, ...]
+    blocked_nodes: tuple[str, ...] = ()
 
 
 class OomKill(NamedTuple):

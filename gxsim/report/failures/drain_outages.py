@@ -150,7 +150,7 @@ def describe_drain_effect(plan: Plan, impact: Impact) -> str:
         effect = f"{effect} {_until(plan, impact)}"
         if min(impact.downtimes_s) < math.inf:
             effect += " in some runs"
-    is_prolonged = isinstance(impact.payload, DrainOutage) and impact.payload.blocked_nodes
+    is_prolonged = isinstance(impact.payload, DrainOutage | UnselectedPods) and impact.payload.blocked_nodes
     return f"{effect} while blocked +" if is_prolonged else effect
 
 

@@ -62,6 +62,16 @@ def test_all_blocked_nodes_are_named_and_no_time_depends_on_the_time_out(tmp_pat
     assert short.nodes.columns["ends_s"] == pytest.approx(long.nodes.columns["ends_s"], abs=10)
 
 
+@pytest.mark.slow
+def test_the_downtime_of_a_workload_without_a_service_omits_the_wait_for_a_blocked_drain(tmp_path: Path) -> None:
+    worker = [obj for obj in workload("worker", 1, local=True) if obj["kind"] != "Service"]
+    objects = (*workload("web", 2), pdb("web", minAvailable=2), *worker)
+    plan = upgrade(written(tmp_path, *workers(2), *objects), timeout_s="10m", advise=False)
+    [outage] = [impact for impact in plan.impacts if impact.is_down and impact.object.name == "worker"]
+    assert outage.downtime_s == pytest.approx(300, abs=60)  # one reboot
+    assert len(outage.payload.blocked_nodes) == 1
+
+
 def test_a_surge_gives_the_room_that_a_budget_waits_for(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(4), *workload("web", 4), pdb("web", maxUnavailable=1))
     plan = upgrade(path, surge=2)

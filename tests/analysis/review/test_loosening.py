@@ -60,6 +60,8 @@ LOOSER = [
     (accepting(maxDowntime="2m"), accepting(maxDowntime="5m"), "maxDowntime 2m → 5m"),
     (accepting(maxDowntime="2m"), accepting(), "maxDowntime 2m → no limit"),
     (accepting(indirect=True), accepting(), "indirect true → false"),
+    (accepting(takesDown=["shop/a"]), accepting(takesDown=["shop/a", "shop/b"]), "takesDown gains shop/b"),
+    (accepting(takesDown=["shop/a"]), accepting(takesDown=["shop/*"]), "takesDown gains shop/*"),
     (accepting(lastDay="2998-01-01"), accepting(), "lastDay 2998-01-01 → 2999-01-01"),
     (suite(), suite(failOn="outcomes"), "failOn regressions → outcomes"),
     (suite(), suite(speedPercent=200), "speedPercent 100 → 200"),

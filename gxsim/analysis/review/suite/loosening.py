@@ -17,10 +17,11 @@ from gxsim.model.spec.suite import (
     UNAVAILABLE,
     Accepted,
     Disruption,
+    matches_name,
     read_expectation,
     with_current_names,
 )
-from gxsim.util.units import human_duration
+from gxsim.util.units import human_duration, listed
 
 
 class Loosening(NamedTuple):
@@ -136,9 +137,17 @@ def _implies(expectation: Expectation, other: Expectation) -> bool:
 # ---- exceptions -----------------------------------------------------------------------------------------------------
 
 
+def _includes_name(pattern: str, other: str) -> bool:
+    return pattern == other or (_is_decidable(pattern, other) and matches_name(pattern, other))
+
+
 def _widen_object(old: Accepted, new: Accepted) -> str:
-    is_included = old.object == new.object or (_is_decidable(old.object, new.object) and old.names(new.object))
-    return "" if is_included else f"object {old.object} → {new.object}"
+    return "" if _includes_name(old.object, new.object) else f"object {old.object} → {new.object}"
+
+
+def _widen_dependants(old: Accepted, new: Accepted) -> str:
+    added = [name for name in new.takes_down if not any(_includes_name(pattern, name) for pattern in old.takes_down)]
+    return f"takesDown gains {listed(added, 3)}" if added else ""
 
 
 def _widen_rule(old: Accepted, new: Accepted) -> str:
@@ -174,6 +183,7 @@ EXCEPTION_FIELDS: Mapping[str, Callable[[Accepted, Accepted], str]] = {
     "failure": _widen_failure,
     "max_downtime_s": _widen_downtime,
     "indirect": _widen_indirect,
+    "takes_down": _widen_dependants,
     "last_day": _prolong,
 }
 
