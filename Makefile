@@ -12,7 +12,7 @@ PYTEST := $(BIN)/python -m pytest -n auto --dist worksteal
 # Without cached bytecode every process compiles gxsim and its dependencies again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test test-slow test-all check e2e bench bench-parts bench-scheduler docs site screenshots notebooks history validate fit swarm fuzz clean
+.PHONY: demo test test-slow test-all check e2e e2e-clients bench bench-parts bench-scheduler docs site screenshots notebooks history validate fit swarm fuzz clean
 
 demo: $(RUNTIME)  ## the bundled GX cluster misses its recovery targets (exit code 1), and its redesign meets them
 	@echo "gx is a ledger and its API on four K3s nodes. Its targets: under 2m of downtime and 1m of lost writes."
@@ -40,6 +40,10 @@ check: $(READY)  ## lint, format, import layers, types
 e2e: $(READY)  ## random trials against a real control plane; or SEEDS=0-39 JOBS=3 LOAD=1
 	$(BIN)/python -m tests.e2e run --seeds $(or $(SEEDS),0-9) --jobs $(or $(JOBS),2) $(if $(LOAD),--load)
 	$(if $(SEEDS)$(LOAD),,$(BIN)/python -m tests.e2e plan)
+
+e2e-clients: $(READY)  ## real kubelets and clients, as root, in 15 minutes; or SEED=7 APPLICATIONS=4 MINUTES=20
+	$(BIN)/python -m tests.e2e.clients $(if $(SEED),--seed $(SEED)) \
+		$(if $(APPLICATIONS),--applications $(APPLICATIONS)) $(if $(MINUTES),--minutes $(MINUTES))
 
 bench: $(READY)  ## the table of docs/development/benchmarks.md; or NODES=10,100, or ONLY=place
 	@$(BIN)/python -m benchmarks.table $(if $(NODES),--nodes $(NODES)) $(if $(ONLY),--only '$(ONLY)')

@@ -16,6 +16,7 @@ from tests.e2e.devices import compare_device_placement, run_device_trials
 from tests.e2e.helm_plan import OWN_CHART, PlanTrial
 from tests.e2e.load import USAGE
 from tests.e2e.scoring import find_errors, summarise
+from tests.e2e.terminal import interrupt_on_stop_signals, say
 from tests.e2e.trial import (
     INVALID_ATTEMPTS,
     RECORD,
@@ -28,13 +29,7 @@ from tests.e2e.trial import (
     run_trial,
 )
 
-STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 MAX_ATTEMPTS = 3  # per seed; only an invalid attempt is repeated, and its outcome is never scored
-
-
-def say(line):
-    sys.stdout.write(f"{line}\n")
-    sys.stdout.flush()
 
 
 def run_trials(options):
@@ -151,13 +146,6 @@ def parse_numbers(text):
     return list(dict.fromkeys(number for ends in bounds for number in range(int(ends[0]), int(ends[-1]) + 1)))
 
 
-def interrupt_once(*_):
-    """Raise KeyboardInterrupt, and ignore further signals, which would abort the cleanup."""
-    for number in STOP_SIGNALS:
-        signal.signal(number, signal.SIG_IGN)
-    raise KeyboardInterrupt
-
-
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.e2e", description=__doc__)
     commands = parser.add_subparsers(required=True)
@@ -186,8 +174,7 @@ def main():
     devices.add_argument("--seeds", type=parse_numbers, required=True, help="such as 0-19")
     devices.set_defaults(command=compare_devices)
     options = parser.parse_args()
-    for number in STOP_SIGNALS:
-        signal.signal(number, interrupt_once)
+    interrupt_on_stop_signals()
     try:
         return options.command(options)
     except (HarnessError, APIError) as error:

@@ -38,16 +38,20 @@ class HarnessError(Exception):
     """The harness failed, so the trial says nothing about gxsim."""
 
 
-def find_or_install_programs():
-    """Make sure that the programs are on PATH. If one is missing, install conda-forge's builds in ``.venv``."""
-    if all(map(shutil.which, PROGRAMS)):
+def find_or_install_programs(programs=PROGRAMS):
+    """Make sure that *programs* are on PATH. If one is missing, install conda-forge's builds in ``.venv``."""
+    if all(map(shutil.which, programs)):
         return
-    if not all((CONDA_PREFIX / "bin" / program).exists() for program in PROGRAMS):
+    if not all((CONDA_PREFIX / "bin" / program).exists() for program in programs):
         if not shutil.which("micromamba"):
-            sys.exit(f"Put {', '.join(PROGRAMS)} on PATH, or install micromamba, which can fetch them.")
-        command = ["micromamba", "create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge"]
-        subprocess.run([*command, "--prefix", CONDA_PREFIX, *CONDA_PACKAGES], check=True)
+            sys.exit(f"Put {', '.join(programs)} on PATH, or install micromamba, which can fetch them.")
+        install_from_conda_forge(CONDA_PREFIX, CONDA_PACKAGES)
     os.environ["PATH"] = f"{CONDA_PREFIX / 'bin'}{os.pathsep}{os.environ['PATH']}"
+
+
+def install_from_conda_forge(prefix, packages):
+    command = ["micromamba", "create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge"]
+    subprocess.run([*command, "--prefix", prefix, *packages], check=True)
 
 
 def find_free_ports(count):
