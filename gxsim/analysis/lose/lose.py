@@ -27,6 +27,7 @@ from gxsim.analysis.lose.immediate_impact import ImmediateImpact, find_immediate
 from gxsim.analysis.lose.result import LossAnswer, extract_failure_metrics
 from gxsim.analysis.lose.result_builder import ResultBuilder
 from gxsim.analysis.lose.targets import with_assessment
+from gxsim.analysis.outage.connection_errors import ErrorTolerance
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure, build_target_faults, failure_horizon_s
@@ -144,7 +145,14 @@ def lose(
     if selector:
         targets = [*as_list(targets), *(f"node/{name}" for name in select_nodes(fixed_case.cluster.nodes, selector))]
 
-    simulate = partial(_simulate_failure, targets=targets, duration_s=failure_s, at=at, namespace=namespace)
+    simulate = partial(
+        _simulate_failure,
+        targets=targets,
+        duration_s=failure_s,
+        at=at,
+        namespace=namespace,
+        tolerance=suite.error_tolerance,
+    )
     with start_extra_runs(partial(_measure_seed, simulate, fixed_case), case.scenario.seed, runs) as extra_runs:
         builder = simulate(start if start and start.case is fixed_case else fixed_case)
         failure, result = builder.failure, builder.build()
@@ -209,7 +217,13 @@ def _measure_seed(simulate: Callable[[Case], ResultBuilder], case: Case, seed: i
 
 
 def _simulate_failure(
-    case: Case | SimulationStart, *, targets: str | Sequence[str], duration_s: float | None, at: str, namespace: str
+    case: Case | SimulationStart,
+    *,
+    targets: str | Sequence[str],
+    duration_s: float | None,
+    at: str,
+    namespace: str,
+    tolerance: ErrorTolerance,
 ) -> ResultBuilder:
     """Resolve the names in *targets* and simulate their failure. Raise ScenarioError if nothing can fail."""
     start = case if isinstance(case, SimulationStart) else SimulationStart(case)
@@ -226,7 +240,7 @@ def _simulate_failure(
     if not resolved:
         raise ScenarioError("lose", "name a node, a zone, a workload or a Service, or select nodes with -l")
     sweep = FailureSweep(start, namespace=namespace, at_s=failure_start_s(case, at), duration_s=duration_s)
-    return ResultBuilder(sweep.inspect_targets(resolved), sweep.classifier)
+    return ResultBuilder(sweep.inspect_targets(resolved), sweep.classifier, tolerance)
 
 
 def failure_start_s(case: Case, at: str) -> float:

@@ -18,6 +18,7 @@ from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preemp
 from gxsim.analysis.core.races import pending_at_end_table
 from gxsim.analysis.lose.impacts import with_impacts
 from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, WORKLOADS_WITHOUT_SERVICE, LossAnswer
+from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, find_error_impacts
 from gxsim.analysis.outage.data_recovery import DiskContents
 from gxsim.analysis.outage.detectors import detect_impacts, find_new_denials
 from gxsim.analysis.outage.effects import Effect
@@ -103,8 +104,8 @@ class ResultBuilder:
     Several methods take a mapping from the name of a Service or workload to the rows of its pods.
     """
 
-    def __init__(self, failure: SimulatedFailure, classifier: ImpactClassifier):
-        self.classifier = classifier
+    def __init__(self, failure: SimulatedFailure, classifier: ImpactClassifier, tolerance: ErrorTolerance = NO_TARGETS):
+        self.classifier, self._tolerance = classifier, tolerance
         self.failure, self.state, self.timeline = failure, failure.state, failure.timeline
         self.data_loss = LostData(failure)
         self.new_outages = failure.new_outages
@@ -128,7 +129,8 @@ class ResultBuilder:
         """The detected impacts, except for outages that rest on unknown nodes, and what was down already."""
         failure, unconfirmed = self.failure, set(self.new_outages).difference(self._known_outages)
         preexisting = outage_impacts((outage for outage in failure.outages if outage.is_preexisting), failure.health)
-        return [*(impact for impact in detect_impacts(failure) if impact.outage not in unconfirmed), *preexisting]
+        detected = [impact for impact in detect_impacts(failure) if impact.outage not in unconfirmed]
+        return [*detected, *find_error_impacts(failure, detected, self.classifier, self._tolerance), *preexisting]
 
     def _explain(self, vertex: Vertex, pods: Sequence[int], row: Mapping[str, Any]) -> Reason | str:
         """Return the cause of the downtime in *row*, even if it is no outage."""

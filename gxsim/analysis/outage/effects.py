@@ -5,6 +5,7 @@ Commands, pages and targets read these declarations and keep no lists of effects
 
 from __future__ import annotations
 
+import math
 from dataclasses import KW_ONLY, dataclass
 from enum import Enum, IntEnum, StrEnum, auto
 from types import UnionType
@@ -14,6 +15,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.kube.datastores.availability import Timeout
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.catalogue.store_rules import Setting
+from gxsim.simulation.dependencies.error_series import ErrorSeries, total_s
 from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.overloads import Overload
 from gxsim.simulation.storage.surviving_copies import Recovery
@@ -244,6 +246,39 @@ class FailedRequests(NamedTuple):
     is_measured: bool = False
 
 
+class ErrorCause(Enum):
+    """The reason why some new connections fail while their target is up."""
+
+    DEAD_ENDPOINTS = auto()  # until the failure is detected
+    KEPT_ENDPOINTS = auto()  # nothing removes them at the detection, or nothing detects the failure
+    CLUSTER_DNS = auto()  # only cluster DNS has dead endpoints
+    DNS_CACHE = auto()  # users still resolve the public name to a failed node
+    PARTITION = auto()
+
+
+class FailedConnections(NamedTuple):
+    """The *series* of the share of new connections that fail, in a run that ends at *horizon_s*.
+
+    *sources* are the Services with dead endpoints. The errors last *margin_s* longer if detection is at its slowest.
+    """
+
+    series: ErrorSeries
+    cause: ErrorCause
+    sources: tuple[ObjectRef, ...]
+    margin_s: float
+    horizon_s: float
+
+    def duration_s(self, share: float) -> float:
+        """Return for how long at least *share* of the connections fail; inf if they still do when the run ends."""
+        windows = self.series.windows(share)
+        return math.inf if len(windows) and windows[-1, 1] >= self.horizon_s else total_s(windows)
+
+    def count_s(self, share: float) -> float:
+        """Return the time that counts against a recovery target, which assumes the slowest detection."""
+        duration_s = self.duration_s(share)
+        return round(duration_s + self.margin_s, 6) if duration_s else 0.0
+
+
 class Slowdown(NamedTuple):
     """The p99 latency before the faults, and at its worst."""
 
@@ -410,6 +445,9 @@ class Effect(StrEnum):
         payload=Pauses,
         detector="failovers:detect_failovers",
         may_occur=_HIDDEN_OUTAGES,
+    )
+    CONNECTIONS_FAIL = "connections_fail", EffectKind(  # from ``connection_errors.py``, which needs the other impacts
+        "fails new connections", Verdict.OK, Meaning.DOWNTIME, payload=FailedConnections
     )
     HANGS = "hangs", EffectKind(
         "hangs on its volume", Verdict.DEGRADED,

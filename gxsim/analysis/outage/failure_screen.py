@@ -29,6 +29,7 @@ from gxsim.kube.state.roles import current_leader
 from gxsim.kube.state.selection import one_off_pods, pods_on_unknown_nodes
 from gxsim.kube.state.usage import host_usage, max_pod_memory
 from gxsim.loader.case import Case
+from gxsim.simulation.dependencies.dead_endpoints import ErrorExposure
 from gxsim.simulation.dependencies.graph import (
     CONTROL_PLANE,
     GROUP,
@@ -347,6 +348,11 @@ class FailureScreen:
     def _nodes_with_work(self) -> set[int]:
         pods = np.flatnonzero(self._state.pod_active & ~self._state.pod_static).tolist()
         return {self._pod_nodes[pod] for pod in pods if self._has_work(pod)}
+
+    @cached_property
+    def error_exposure(self) -> ErrorExposure:
+        """The nodes whose failure can make new connections fail."""
+        return ErrorExposure(self._baseline)
 
     @cached_property
     def _overloads(self) -> OverloadScreen:

@@ -21,6 +21,7 @@ from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, s
 from gxsim.analysis.core.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, count_work
 from gxsim.analysis.outage import simulated_failure
 from gxsim.analysis.outage.channel_stalls import predict_channel_stalls
+from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, find_error_impacts, may_hide_errors
 from gxsim.analysis.outage.damage import Damage, EvaluationMethod
 from gxsim.analysis.outage.detectors import detect_impacts, may_hide_effects
 from gxsim.analysis.outage.effects import Effect
@@ -69,6 +70,8 @@ class FailureSweep:
         If pods start or stop by themselves before this time, failures begin then. Otherwise they begin at *at_s*.
     jobs
         Worker processes for ``map``. With 0, workers start only if they save time.
+    tolerance
+        Which errors of new connections may miss a recovery target: ``Suite.error_tolerance``.
     measure
         Computes ``Damage.metrics`` while the run is at hand. The function and its result must be picklable.
     progress
@@ -85,10 +88,12 @@ class FailureSweep:
         horizon_s: float | None = None,
         warm_up_s: float = BEGIN_S,
         jobs: int = 1,
+        tolerance: ErrorTolerance = NO_TARGETS,
         measure: Callable[[SimulatedFailure], Mapping[str, Any]] | None = None,
         progress: Callable[[int, int], None] | None = None,
     ):
         self.start, self.duration_s, self.jobs = start, duration_s, jobs
+        self.tolerance = tolerance
         self.namespace, self._measure, self._progress = namespace, measure, progress
         self._at_s, self._horizon_s, self._warm_up_s = at_s, horizon_s, max(warm_up_s, at_s)
         self.executor: Executor | None = None  # replaces the local workers of ``evaluate_all``
@@ -160,9 +165,26 @@ class FailureSweep:
     def prove(self, failure: Failure) -> Damage:
         """Like ``predict``, but mark the outcome as proven if a simulation would find no more."""
         damage = self.predict(failure)
-        if damage.is_unknown and not may_hide_effects(self.screen, failure.nodes):
+        if damage.is_unknown and not (may_hide_effects(self.screen, failure.nodes) or self.may_hide_errors(failure)):
             return replace(damage, method=EvaluationMethod.SCREENED)
         return damage
+
+    def may_hide_errors(self, failure: Failure) -> bool:
+        """Return True if only a run shows whether the errors of new connections matter. No target covers node pairs."""
+        return failure.kind != FailureKind.NODES and may_hide_errors(self.screen, failure.nodes, self.tolerance)
+
+    def set_tolerance(self, tolerance: ErrorTolerance) -> None:
+        """Use *tolerance* from now on, and forget the outcomes that it may change."""
+        if tolerance == self.tolerance:
+            return
+        detection_s = self.screen.error_exposure.detection_s
+        changes_all = tolerance.share != self.tolerance.share or not tolerance.is_within(detection_s)
+        for failure, damage in list(self.simulated.items()):
+            shortfalls_s = (tolerance.limit_s - impact.observed_s for impact in damage.impacts)
+            if changes_all or any(0 <= shortfall_s <= detection_s for shortfall_s in shortfalls_s):
+                del self.simulated[failure]
+                self._runs.pop(self.run_key(failure), None)
+        self.tolerance = tolerance
 
     def _run_locally(self, failures: Sequence[Failure], on_result: Callable[[Damage], None]) -> None:
         with closing(self.map(FailureSweep._simulate_damage, failures)) as damages:
@@ -176,7 +198,8 @@ class FailureSweep:
 
     def _simulate_damage(self, failure: Failure) -> Damage:
         run = self.inspect(failure)
-        caused = (impact for impact in detect_impacts(run) if not impact.is_preexisting)
+        caused = [impact for impact in detect_impacts(run) if not impact.is_preexisting]
+        caused += find_error_impacts(run, caused, self.classifier, self.tolerance)
         return Damage(
             failure=failure,
             nodes=self._node_names(failure),

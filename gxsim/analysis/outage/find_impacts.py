@@ -227,7 +227,8 @@ def _judge_as_groups(impacts: Sequence[Impact], classifier: ImpactClassifier) ->
 def _route_impacts(impacts: Sequence[Impact], classifier: ImpactClassifier) -> list[Impact]:
     """Return the worst impact on each host whose proxy or backend is down or may be."""
     by_host = dict[ObjectRef, Impact]()
-    downtimes = [impact for impact in impacts if impact.is_downtime and impact.effect is not Effect.IN_OTHER_RUNS]
+    not_inherited = (Effect.IN_OTHER_RUNS, Effect.CONNECTIONS_FAIL)  # a host has an error series of its own
+    downtimes = [impact for impact in impacts if impact.is_downtime and impact.effect not in not_inherited]
     for effect in sorted({impact.effect for impact in downtimes}, key=list(Effect).index):
         down = dict[Vertex, Impact]()
         for impact in downtimes:

@@ -122,6 +122,11 @@ class ImpactClassifier:
         return frozenset(route.proxy for routes in self.routes_by_host.values() for route in routes if route.proxy)
 
     @cached_property
+    def routed_services(self) -> frozenset[Vertex]:
+        """The proxies and backends of all hosts."""
+        return frozenset(filter(None, self._hosts_by_service))
+
+    @cached_property
     def _hosts_by_service(self) -> dict[Vertex | None, list[tuple[int, ObjectRef]]]:
         """The hosts whose proxy or backend each Service is, with their positions in ``routes_by_host``."""
         hosts: dict[Vertex | None, list[tuple[int, ObjectRef]]] = {}

@@ -59,7 +59,8 @@ class Outcomes:
     ):
         self.start, self.suite, self._before = start, suite or Suite(), before
         self.most, state = most or count_affordable_nodes(start), start.state
-        self.sweep, self._failures = FailureSweep(start, measure=self._keep_run), failures_by_key(state)
+        self.sweep = FailureSweep(start, tolerance=self.suite.error_tolerance, measure=self._keep_run)
+        self._failures = failures_by_key(state)
         self.judge = Judge(self.suite, self.sweep.classifier)
         is_ready = state.node_exists & (state.node_ready == READY)
         self.nodes = [node for node, ready in zip(state.nodes, is_ready, strict=True) if ready]
@@ -106,7 +107,9 @@ class Outcomes:
     def _predict(self, failure: Failure) -> Damage:
         damage = self.sweep.predict(failure)
         judgements = self.judge.judge(damage.impacts, disruption_of(failure.kind)) if self.suite else ()
-        return self.sweep.evaluate(failure) if any(judgement.fails for judgement in judgements) else damage
+        may_fail = any(judgement.fails for judgement in judgements)
+        may_fail = may_fail or (self.suite.relaxes and self.sweep.may_hide_errors(failure))
+        return self.sweep.evaluate(failure) if may_fail else damage
 
     def impacts(self, kind: str) -> dict[Vertex, list[tuple[Impact, Failure]]]:
         """Return the outages and overloads of each object in failures of one *kind*."""

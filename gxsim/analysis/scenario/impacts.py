@@ -10,6 +10,7 @@ from gxsim.analysis.core.result import tables_by_name
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.connection_errors import find_error_impacts
 from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.effects import Denial, Effect, FailedJob, FailedRequests, OomKill
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE, find_impacts, judge_preexisting, outage_impacts
@@ -40,7 +41,9 @@ def with_impacts(result: Result) -> Result:
     observed = list(judge_preexisting(outages.find(), outages.statuses, result.case.cluster, SOONEST_S))
     observed += [*detected, *find_side_effects(result, detected, outages.explained_workloads)]
     observed = with_measured_outages(observed, result, run.health)
-    impacts = find_impacts(observed, ImpactClassifier(result.case, result.state), result.namespace)
+    classifier = ImpactClassifier(result.case, result.state)
+    observed += find_error_impacts(run, detected, classifier)
+    impacts = find_impacts(observed, classifier, result.namespace)
     return replace(result, impacts=impacts, tables={**result.tables, **tables_by_name(impacts_table(impacts))})
 
 

@@ -190,7 +190,7 @@ class CheckedCluster:
 
     @cached_property
     def _sweep(self) -> FailureSweep:
-        return FailureSweep(self.peak, warm_up_s=MAX_WARM_UP_S)
+        return FailureSweep(self.peak, warm_up_s=MAX_WARM_UP_S, tolerance=self._suite.error_tolerance)
 
     @cached_property
     def judge(self) -> Judge:

@@ -142,6 +142,7 @@ def assess(case: Case, suite: Suite, options: AssessOptions) -> AssessedCluster:
         horizon_s=options.horizon_s,
         warm_up_s=min(WARM_UP_S, options.horizon_s / 2),
         jobs=options.jobs,
+        tolerance=suite.error_tolerance,
         namespace=namespace,
         measure=measure_failure,
         progress=options.progress,

@@ -10,7 +10,7 @@ from functools import cached_property
 from gxsim.analysis.core.failures import FailureKind
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.data_recovery import DiskContents
-from gxsim.analysis.outage.effects import Effect, Meaning, StoreLoss
+from gxsim.analysis.outage.effects import Effect, FailedConnections, Meaning, StoreLoss
 from gxsim.analysis.outage.impact import CLUSTER, Impact, is_behind_proxy, is_route
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Application, Applications, is_comparable
@@ -290,6 +290,8 @@ class Judge:
         if self.suite and downtime_s and impact.downtime_s and impact.outage:  # as if the heartbeat were the slowest
             downtime_s = max(downtime_s, impact.downtime_s + impact.outage.detection_margin_s)
             downtime_s += impact.outage.crash_backoff_s
+        if target and isinstance(impact.payload, FailedConnections):
+            target, downtime_s = _count_errors(impact.payload, matches or [target])
         is_relaxed = default is not None or any(match.relaxes for match in matches)
         is_named = any(match.pattern not in CATCH_ALL or not match.relaxes for match in matches)
         is_covered = failure is Disruption.NODE or (is_main and self.suite.asks_about(failure))
@@ -413,6 +415,15 @@ class Judge:
             return False
         matches = self.exceptions.match([str(ref), *self.applications.names(ref)], [gap.reason.value], None)
         return self.exceptions.use(match for match in matches if match.rule == gap.reason.value) is not None
+
+
+def _count_errors(errors: FailedConnections, targets: Sequence[Target]) -> tuple[Target, float]:
+    """Return the first of *targets* that *errors* miss, or else the first, and the time that counts against it.
+
+    Each target has its own share, so the tightest need not be the one that is missed.
+    """
+    counted = [(target, errors.count_s(target.error_share)) for target in targets]
+    return next(((target, time_s) for target, time_s in counted if not target.allows(time_s)), counted[0])
 
 
 def _list_rules(judgement: Judgement) -> list[str]:

@@ -11,6 +11,7 @@ from typing import Any
 
 from gxsim.analysis.core.arguments import parse_seconds
 from gxsim.analysis.core.initial_state import build_unscheduled_state
+from gxsim.analysis.outage.connection_errors import ErrorTolerance
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Applications, is_comparable
 from gxsim.errors import Argument, ErrorCollector, ScenarioError, raise_all
@@ -24,7 +25,16 @@ from gxsim.loader.scenario.inputs import resolve_input_path
 from gxsim.loader.scenario.suites import SuiteFile, parse_suite
 from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Note
 from gxsim.model.spec.expectation import Expectation
-from gxsim.model.spec.suite import BENCH_SUITE, SUITE, UNAVAILABLE, WRITES_LOST, Accepted, Disruption, is_target
+from gxsim.model.spec.suite import (
+    BENCH_SUITE,
+    DEFAULT_ERROR_SHARE,
+    SUITE,
+    UNAVAILABLE,
+    WRITES_LOST,
+    Accepted,
+    Disruption,
+    is_target,
+)
 from gxsim.util.git_commit import find_commit
 from gxsim.util.memory_files import LIVE_FILE, is_live, mounted
 from gxsim.util.units import human_duration
@@ -36,7 +46,8 @@ CATCH_ALL = ("*", "*/*")
 class Target:
     """An upper bound on a *measure* of the objects that match *pattern*, in one kind of *failure*.
 
-    It is entry number *position* of ``expect`` in *document*. ``--max-downtime`` has no document.
+    It is entry number *position* of ``expect`` in *document*. ``--max-downtime`` has no document. Time counts as
+    downtime while at least *error_share* of the new connections fail.
     """
 
     text: str
@@ -46,6 +57,7 @@ class Target:
     pattern: str = "*"
     failure: Disruption = Disruption.NODE
     relaxes: bool = True
+    error_share: float = DEFAULT_ERROR_SHARE
     document: Document | None = field(default=None, repr=False, compare=False)
     position: int = field(default=0, repr=False, compare=False)
 
@@ -123,6 +135,20 @@ class Suite:
         """True if any target comes from a Suite or ``--max-downtime``, and not from a BenchSuite."""
         return self.default is not None or any(target.relaxes for target in self.targets)
 
+    @property
+    def error_tolerance(self) -> ErrorTolerance:
+        """The bounds within which errors of new connections miss no target. A BenchSuite does not count them."""
+        targets = [target for target in (*self.targets, self.default) if target and target.relaxes]
+        targets = [
+            target for target in targets if target.measure == UNAVAILABLE and target.failure is not Disruption.DRAIN
+        ]
+        counting = [target for target in targets if target.error_share < 1] or targets
+        if not counting:
+            return ErrorTolerance()
+        return ErrorTolerance(
+            min(target.error_share for target in counting), min(target.limit_s for target in counting)
+        )
+
     def asks_about(self, failure: Disruption | None) -> bool:
         """Return True if a target bounds the downtime in this kind of *failure*."""
         targets = (*self.targets, *filter(None, [self.default]))
@@ -198,11 +224,12 @@ def merge_suites(
             notes.append(Note(category=ASSUMED, subject="exceptions", reason=reason))
     targets = [target for file in files for target in _list_targets(file)]
     targets.sort(key=lambda target: (target.limit_s, target.is_inclusive))
+    share = min((file.suite.error_share_fraction for file in files if file.relaxes), default=DEFAULT_ERROR_SHARE)
     return Suite(
         files=tuple(files),
         targets=tuple(target for target in targets if target.failure is not Disruption.ROLLOUT),
         rollout_targets=tuple(target for target in targets if target.failure is Disruption.ROLLOUT),
-        default=None if max_downtime is None else _parse_default(max_downtime),
+        default=None if max_downtime is None else replace(_parse_default(max_downtime), error_share=share),
         exceptions=tuple(exception for file in files for exception in file.suite.exceptions),
         day=day,
         notes=tuple(notes),
@@ -233,6 +260,7 @@ def _list_targets(file: SuiteFile) -> Iterator[Target]:
                 pattern=expectation.argument,
                 failure=Disruption(expectation.failure or Disruption.NODE),
                 relaxes=file.relaxes,
+                error_share=file.suite.error_share_fraction,
                 document=file.document,
                 position=position,
             )

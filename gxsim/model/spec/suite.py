@@ -17,6 +17,7 @@ SUITE, BENCH_SUITE = "Suite", "BenchSuite"
 
 UNAVAILABLE, TOLERATES = "unavailable", "tolerates_nodes"
 WRITES_LOST = "writes_lost"
+DEFAULT_ERROR_SHARE = 0.1
 SCORE, SERVICE_SCORE = "score", "service_score"
 SERVICE_METRICS = (UNAVAILABLE, SERVICE_SCORE)
 EXPECTATION_METRICS = {
@@ -143,6 +144,13 @@ class BenchSuite:
     speed_percent: float = spec(100.0, doc="Allowed slowdown of a case, relative to the calibration loop", ge=0)
     tolerance: Mapping[str, float] = spec(doc="Allowed regression per metric, for all cases", ge=0, factory=dict)
     expect: tuple[str, ...] = spec((), doc="Targets and other expectations, such as unavailable(shop/*) < 2m")
+    error_share_fraction: float = spec(
+        DEFAULT_ERROR_SHARE,
+        doc="Percentage of new connections that must fail for the time to count against the targets of a Suite. Use "
+        "100% if clients retry",
+        gt=0,
+        le=1,
+    )
     exceptions: tuple[Accepted, ...] = spec((), doc="Outages and findings that are accepted")
 
     @property

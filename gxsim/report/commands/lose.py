@@ -19,6 +19,7 @@ from gxsim.report.common.caveats import export_hint
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import why_data_is_unknown
 from gxsim.report.failures.applications import with_assessment
+from gxsim.report.failures.connection_errors import error_fixes
 from gxsim.report.failures.data_recovery import describe_copy, describe_loss, disk_loss_facts
 from gxsim.report.failures.impacts import background_clause, describe_entry_points, full_title, list_entry_points
 from gxsim.report.failures.lose import (
@@ -100,6 +101,7 @@ def loss_fixes(result: LossAnswer, command: Sequence[str] = ()) -> list[Fix]:
         *pool_fixes(result.pool_refusals),
         *advice_fixes(result.advice, command),
         *overload_fixes(result.impacts),
+        *error_fixes(result.assessment),
         *_pod_fixes(result),
         *race_fixes(result.races),
     ]

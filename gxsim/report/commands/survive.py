@@ -35,6 +35,7 @@ from gxsim.report.failures.applications import (
     targets_sentence,
     with_accepted_risks,
 )
+from gxsim.report.failures.connection_errors import error_fixes
 from gxsim.report.failures.drift import drift_caveats
 from gxsim.report.failures.effects import NAMES, describe_effect
 from gxsim.report.failures.impacts import background_names, describe_entry_points, list_entry_points
@@ -85,6 +86,7 @@ def survive_answer(
     fixes = _fixes(loss, command) if loss else overload_fixes(_overloads(result) if with_fixes else ())
     if result.verdict is not Verdict.OK and (spot := propose_for_spot(result.single_points(SPOT_POOLS), result.judge)):
         fixes.insert(1, proposal_fix(spot))
+    fixes += (fix for fix in error_fixes(result.assessment) if fix not in fixes)
     if not result.verdict.is_error:
         fixes += luck_fixes(result.assessment.lucky)
     if loss:

@@ -16,6 +16,7 @@ from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target
 from gxsim.report.common.answer import Answer
+from gxsim.report.failures.connection_errors import describe_share
 from gxsim.report.failures.data_recovery import describe_loss
 from gxsim.report.failures.impacts import ROUTE_CAUSES, dependency_name, entry_point_name, route_cause
 from gxsim.report.failures.lose import short_cause
@@ -26,7 +27,7 @@ from gxsim.report.failures.unseen import describe_unseen, unseen_grid, with_unse
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, Wrapping, headings, row
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, ENTRY, GROUP
-from gxsim.simulation.reasons import Reason
+from gxsim.simulation.reasons import Reason, brief_text
 
 MAX_PINNED_ROWS = 12  # applications that stay down or miss a target are shown even if the screen is full
 FULL_TABLE_WIDTH = 120  # below this, failures without a target may be hidden
@@ -193,8 +194,8 @@ def describe_harm(judgement: Judgement) -> str:
         return "overloaded"
     text = approximate_duration(downtime_s, "stays down" if judgement.failure is Disruption.DRAIN else UNTIL_REPAIR)
     if target and text == approximate_duration(target.limit_s):  # rounding would hide on which side it is
-        return duration(downtime_s)
-    return text
+        text = duration(downtime_s)
+    return f"{text} ({describe_share(impact)} errors)" if impact.effect is Effect.CONNECTIONS_FAIL else text
 
 
 def _target_cell(assessment: Assessment, worst: Judgement) -> Cell:
@@ -272,6 +273,8 @@ def describe_cause(judgement: Judgement) -> str:
         return describe_unknown_start(judgement, judgement.unknown_start)
     if impact.outage and impact.outage.crash_backoff_s and impact.dependency and not is_route(impact):
         return f"may depend on {dependency_name(impact.dependency)}, and then back off"
+    if impact.effect is Effect.CONNECTIONS_FAIL:
+        return brief_text(reason)
     if judgement.is_extended and impact.is_overload:
         return "down, then too little CPU"
     if is_route(impact) and isinstance(reason, Reason) and reason.code in ROUTE_CAUSES:

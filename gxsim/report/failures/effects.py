@@ -13,11 +13,13 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.model.k8s.names import name_in
+from gxsim.report.failures.connection_errors import describe_share, propose_for_errors
 from gxsim.report.failures.data_recovery import FIXES, describe_copy, describe_loss, loses_recent_writes
 from gxsim.report.failures.impacts import OTHER_RUN_TEXTS
 from gxsim.report.failures.overloads import overload_cause, overload_length
 from gxsim.report.failures.stores import describe_open_cause
 from gxsim.report.text.formatting import approximate_duration, counted, duration, latency, percent
+from gxsim.simulation.dependencies.graph import ENTRY
 from gxsim.simulation.reasons import brief_text
 
 NAMES = "{names}"  # stands for the affected objects in a clause
@@ -116,6 +118,14 @@ def _fails_over(impact: Impact) -> Wording:
         return Wording("may be down", cause, clause, summary=clause, is_timed=True, has_own_sentence=True)
     cause = "" if impact.dependency else "may have to elect a new leader"  # the row of a client names the store
     return Wording("fails over", cause, is_timed=True, has_own_sentence=True)
+
+
+def _connections_fail(impact: Impact) -> Wording:
+    share, verb = describe_share(impact), "fail" if impact.is_certain else "may fail"
+    lasts = UNTIL_THE_END if impact.is_permanent else f"for {approximate_duration(impact.downtime_s or 0.0)}"
+    clause = f"{share} of new connections {'from' if impact.object.kind == ENTRY else 'to'} {NAMES} {verb} {lasts}"
+    effect = f"{share} errors" if impact.is_certain else "may see errors"
+    return Wording(effect, clause=clause, fix=propose_for_errors(impact), summary=clause, is_timed=True)
 
 
 def _loses_member(impact: Impact) -> Wording:
@@ -366,6 +376,7 @@ WORDINGS: dict[Effect, Wording | Callable[[Impact], Wording]] = {
     Effect.READ_ONLY: Wording("read-only", "its database has reached its quota", "etcd rejects all writes"),
     Effect.STALLS: _stalls,
     Effect.FAILS_OVER: _fails_over,
+    Effect.CONNECTIONS_FAIL: _connections_fail,
     Effect.HANGS: Wording("hangs", "its storage has lost quorum", f"{NAMES} hangs"),
     Effect.OVERLOADED: _overloaded,
     # The scenario

@@ -139,7 +139,7 @@ class EntryNodes:
         The entry is degraded while only some DNS caches still point to a failed node.
         """
         users = self.populations[entry.name]
-        if users.edge not in self.state.node_index or not self._states[:, self.state.node_index[users.edge]].any():
+        if not self.has_entry(users) or not self._states[:, self.state.node_index[users.edge]].any():
             return WORKING
         from_s, nodes, until_s = self._routing(users)
         times_s = np.unique(np.concatenate([self._times_s, from_s, until_s]))
@@ -156,6 +156,43 @@ class EntryNodes:
         used = nodes[(from_s <= time_s) & (time_s < until_s)]
         states = self._states[np.searchsorted(self._times_s, time_s, side="right") - 1, used]
         return Vertex(NODE, "", self.state.nodes[used[states.argmax()]].name)
+
+    def has_entry(self, users: Population) -> bool:
+        """Return True if *users* enter through a node of the cluster."""
+        return users.edge in self.state.node_index
+
+    def list_changes_s(self, users: Population) -> NDArray:
+        """Return the times between which the share of *users* at each working node changes at a constant rate."""
+        from_s = self._routing(users)[0]
+        return np.concatenate([self._times_s, from_s, *(from_s + cached_s for cached_s, _ in self._list_caches(users))])
+
+    def weigh_nodes(self, users: Population, edges_s: NDArray) -> tuple[NDArray, NDArray, NDArray]:
+        """Return the nodes to which *users* are sent, and the share of them that arrives at each.
+
+        The shares are (nodes, periods) arrays for the start and the end of the periods between *edges_s*. Each client
+        refreshes its DNS answer once per TTL, at its own phase, as in ``traffic.topology.dns``.
+        """
+        from_s, nodes, _ = self._routing(users)
+        from_s, to_s = from_s[:, None], np.append(from_s[1:], np.inf)[:, None]
+        at_start, at_end = np.zeros((2, len(nodes), len(edges_s) - 1))
+        for cached_s, clients in self._list_caches(users):
+            if cached_s:
+                shares = (np.minimum(to_s, edges_s) - np.maximum(from_s, edges_s - cached_s)).clip(min=0) / cached_s
+                at_start += clients * shares[:, :-1]
+                at_end += clients * shares[:, 1:]
+            else:
+                is_current = (from_s <= edges_s[:-1]) & (edges_s[:-1] < to_s)
+                at_start += clients * is_current
+                at_end += clients * is_current
+        is_up = ~self._unreachable[np.searchsorted(self._times_s, edges_s[:-1], side="right") - 1][:, nodes].T
+        return nodes, at_start * is_up, at_end * is_up
+
+    def _list_caches(self, users: Population) -> list[tuple[float, float]]:
+        """List for how long the clients of *users* keep an answer, each time with the share of those clients."""
+        dns, longest_s = self.model.dns, max_cached_s(self.model, self.state.cluster, users)
+        if dns is None or not longest_s:
+            return [(0.0, 1.0)]
+        return [(dns.ttl_s, 1 - dns.overstaying), (longest_s, dns.overstaying)]
 
     def _routing(self, users: Population) -> tuple[NDArray, NDArray, NDArray]:
         """Return where DNS or the load balancer sends *users*, as three arrays with one entry per routing decision.

@@ -68,6 +68,7 @@ class Downtimes:
             self._judged[kind] = (judge_upgrade(self._side.sweep.start.case, Judge(suite, self._judge.classifier)),)
         elif kind not in self._judged:
             sweep, needs_time = self._side.sweep, partial(needs_run, self._judge)
+            sweep.set_tolerance(self._judge.suite.error_tolerance)
             failures = [failure for key, failure in self._side.failures.items() if key.kind == kind]
             damages = sweep.cover(failures, self._budget, needs_time, decides_verdict=False)
             judged = judge_damages(self._judge, damages)

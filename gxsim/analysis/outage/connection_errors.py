@@ -1,0 +1,238 @@
+"""Turn the errors of new connections into impacts, where they add to what is down anyway.
+
+Nearly every node failure causes errors until the node is NotReady. These become impacts only if a recovery target is
+short enough to be missed. Errors that outlast the detection always do.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property, partial
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.analysis.core.parallel import Nodes
+from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections, Pauses
+from gxsim.analysis.outage.failure_screen import FailureScreen
+from gxsim.analysis.outage.impact import HOST, Impact
+from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
+from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.spec.suite import DEFAULT_ERROR_SHARE
+from gxsim.simulation.dependencies.connection_errors import ConnectionErrors, Errors
+from gxsim.simulation.dependencies.detection import find_margin_s, list_detections, slowest_detection_s
+from gxsim.simulation.dependencies.entry_nodes import active_populations, max_cached_s
+from gxsim.simulation.dependencies.error_series import total_s
+from gxsim.simulation.dependencies.graph import DNS, ENTRY, SERVICE, Vertex
+from gxsim.simulation.dependencies.health import HealthInterval
+from gxsim.simulation.dependencies.propagation import WORKING
+from gxsim.simulation.reasons import Reason, ReasonCode
+from gxsim.util.kernels.uptime import NEVER, Windows, intersect_windows, subtract_windows, union_windows
+
+MIN_ADDED_S = 1.0  # assumed: endpoints reach kube-proxy within a second, so less than this is no finding
+REASONS = {
+    ErrorCause.DEAD_ENDPOINTS: ReasonCode.DEAD_ENDPOINTS,
+    ErrorCause.KEPT_ENDPOINTS: ReasonCode.KEPT_ENDPOINTS,
+    ErrorCause.CLUSTER_DNS: ReasonCode.DEAD_DNS_ENDPOINTS,
+    ErrorCause.DNS_CACHE: ReasonCode.STALE_DNS_ANSWERS,
+    ErrorCause.PARTITION: ReasonCode.CALLS_CROSS_PARTITION,
+}
+
+
+class ErrorTolerance(NamedTuple):
+    """The lowest *share* of failed connections that any recovery target counts, and the shortest of the targets."""
+
+    share: float = DEFAULT_ERROR_SHARE
+    limit_s: float = math.inf
+
+    def is_within(self, duration_s: float) -> bool:
+        """Return True if errors that last *duration_s* cannot miss any target."""
+        return self.share >= 1 or duration_s < self.limit_s
+
+
+NO_TARGETS = ErrorTolerance()
+
+
+def measure_errors(run: ObservedRun, impacts: Iterable[Impact], classifier: ImpactClassifier) -> ConnectionErrors:
+    """Return the error series of *run*. They include the failovers among its *impacts*."""
+    pauses = defaultdict[Vertex, list[Windows]](list)
+    for impact in impacts:
+        if isinstance(impact.payload, Pauses) and impact.is_certain and impact.downtime_s:
+            for start_s in impact.payload.starts_s:
+                pauses[impact.vertex].append(np.array([[start_s, start_s + impact.downtime_s]]))
+    windows = {vertex: union_windows(periods) for vertex, periods in pauses.items()}
+    return ConnectionErrors(run.health, run.from_s, windows, classifier.routed_services)
+
+
+def find_error_impacts(
+    run: ObservedRun, impacts: Sequence[Impact], classifier: ImpactClassifier, tolerance: ErrorTolerance = NO_TARGETS
+) -> list[Impact]:
+    """Return an impact for each Service, host and population whose errors add to its downtime in *impacts*."""
+    finder = _ErrorImpacts(run, measure_errors(run, impacts, classifier), classifier, tolerance)
+    return list(finder.find())
+
+
+def may_hide_errors(screen: FailureScreen, nodes: Nodes, tolerance: ErrorTolerance) -> bool:
+    """Return False if the failure of *nodes* certainly gives no error impact on an object that stays up."""
+    exposure = screen.error_exposure
+    if not exposure.entry_nodes.isdisjoint(nodes):
+        return True
+    if tolerance.limit_s == math.inf or tolerance.share >= 1:
+        return False
+    is_short = not tolerance.is_within(exposure.detection_s)
+    return not (exposure.endpoint_nodes if is_short else exposure.kept_endpoint_nodes).isdisjoint(nodes)
+
+
+class _ErrorImpacts:
+    """Finds the error impacts of one run."""
+
+    def __init__(
+        self, run: ObservedRun, errors: ConnectionErrors, classifier: ImpactClassifier, tolerance: ErrorTolerance
+    ):
+        self._run, self._errors, self._classifier, self._tolerance = run, errors, classifier, tolerance
+        self._model, self._detections = run.case.model, list_detections(run.timeline)
+        self._detection_s = slowest_detection_s(self._model.control_plane)
+        self._outages = {outage.vertex: outage for outage in run.outages}
+
+    def find(self) -> Iterator[Impact]:
+        services = self._select_services()
+        for service in services:
+            yield from self._examine(ObjectRef(*service), [service], partial(self._errors.of_services, service))
+        for host in self._classifier.hosts_behind(services) if services else ():
+            yield from self._examine_host(host, self._classifier.routes_by_host[host])
+        for users in active_populations(self._model):
+            entry = Vertex(ENTRY, "", users.name)
+            if services or (users.edge and self._run.health.intrinsic(entry) is not WORKING):
+                yield from self._examine(
+                    ObjectRef(*entry), [entry], partial(self._errors.of_users, users, has_outages=False)
+                )
+
+    def _select_services(self) -> list[Vertex]:
+        """List the Services whose errors may matter. For most failures and targets there are none."""
+        disturbed = self._errors.disturbed
+        if not len(disturbed):
+            return []
+        if self._is_lasting(disturbed) or not self._tolerance.is_within(self._count_s(disturbed)):
+            return list(self._errors.services)
+        selected = []
+        for vertex in self._outages if self._tolerance.limit_s < math.inf else ():
+            down = self._find_downtime([vertex], is_possible=True)
+            adds_s = total_s(subtract_windows(disturbed, [down]))
+            is_near_limit = adds_s >= MIN_ADDED_S and not self._tolerance.is_within(total_s(down) + self._detection_s)
+            if vertex.kind == SERVICE and is_near_limit and vertex in self._errors.services:
+                selected.append(vertex)
+        return selected
+
+    def _examine_host(self, host: ObjectRef, routes: Sequence[Route]) -> Iterator[Impact]:
+        """Yield the errors of *host* by the name under which its outage would be reported."""
+        worst: dict[tuple[ObjectRef, bool], Impact] = {}
+        for route in routes:
+            services = [service for service in (route.proxy, route.backend) if service]
+            for impact in self._examine(host, services, partial(self._errors.of_services, *services)):
+                sources = impact.payload_as(FailedConnections).sources
+                is_of_proxy = route.proxy is not None and sources == (ObjectRef(*route.proxy),)
+                is_whole = is_of_proxy or len(routes) == 1 or host.kind != HOST or route.path in ("", "/")
+                name = host if is_whole else replace(host, name=host.name + route.path)
+                on_host = replace(
+                    impact,
+                    object=name,
+                    dependency=sources[0] if is_of_proxy else ObjectRef(*route.backend),
+                    impact_class=route.impact_class,
+                    is_entry_point=True,
+                )
+                key = name, impact.is_inferred
+                worst[key] = max(worst.get(key, on_host), on_host, key=_rank)
+        yield from worst.values()
+
+    def _examine(self, ref: ObjectRef, parts: Sequence[Vertex], measure: Callable[..., Errors]) -> Iterator[Impact]:
+        """Yield the certain errors of *ref*, and the possible ones if they last longer. It is down with its *parts*."""
+        if any(part in self._outages and self._outages[part].is_preexisting for part in parts):
+            return
+        certain = NEVER
+        for is_possible in (False, True):
+            errors = measure(is_possible=is_possible)
+            failing = errors.series.windows(self._tolerance.share)
+            if not len(failing):
+                continue
+            added = subtract_windows(failing, [certain, self._find_downtime(parts, is_possible=is_possible)])
+            certain = failing
+            if total_s(added) < MIN_ADDED_S:
+                continue
+            cause = self._find_cause(ref, errors, added)
+            is_reported = cause is ErrorCause.DNS_CACHE or self._is_lasting(added)
+            if is_reported or not self._tolerance.is_within(self._count_s(failing)):
+                yield self._build_impact(ref, errors, added, cause, is_possible=is_possible)
+
+    def _find_downtime(self, parts: Sequence[Vertex], *, is_possible: bool) -> Windows:
+        """Return the periods in which other impacts say that one of *parts* is down, or else that it may be."""
+        periods = [self._errors.pauses[part] for part in parts if part in self._errors.pauses]
+        for outage in (self._outages[part] for part in parts if part in self._outages):
+            for known in (outage, outage.risk):
+                if known and (is_possible or known.is_certain):
+                    periods.append(np.array([interval[:2] for interval in known.intervals]))
+        return union_windows(periods) if periods else NEVER
+
+    def _is_lasting(self, windows: Windows) -> bool:
+        """Return True if one of *windows* is longer than the control plane may take to notice a failed node."""
+        return bool((windows[:, 1] - windows[:, 0]).max() > self._detection_s + MIN_ADDED_S)
+
+    def _find_margin_s(self, windows: Windows) -> float:
+        """Return how much longer the errors in *windows* last if a failed node is noticed as late as possible."""
+        noticed_s = np.array([detection.noticed_s for detection in self._detections])
+        intervals = [HealthInterval(from_s, to_s, 0) for from_s, to_s in windows.tolist()]
+        waiting = [interval for interval in intervals if (abs(noticed_s - interval.to_s) <= MIN_ADDED_S).any()]
+        return find_margin_s(waiting, self._detections, self._model.control_plane)
+
+    def _count_s(self, windows: Windows) -> float:
+        return total_s(windows) + self._find_margin_s(windows)
+
+    def _find_cause(self, ref: ObjectRef, errors: Errors, added: Windows) -> ErrorCause:
+        """Return what keeps connections failing in the periods *added*."""
+        if any(cut.is_active_at(added.mean(axis=1)).any() for cut in self._errors.partitions):
+            return ErrorCause.PARTITION
+        dead = union_windows([self._errors.dead.windows[source] for source in errors.sources])
+        if ref.kind == ENTRY and self._has_stale_answers(ref.name, added, dead):
+            return ErrorCause.DNS_CACHE
+        if len(dead) and self._is_lasting(dead):
+            return ErrorCause.KEPT_ENDPOINTS
+        is_dns = ref.kind != SERVICE or Vertex(SERVICE, ref.namespace, ref.name) not in self._dns_services
+        return ErrorCause.CLUSTER_DNS if is_dns and errors.sources <= self._dns_services else ErrorCause.DEAD_ENDPOINTS
+
+    def _has_stale_answers(self, name: str, added: Windows, dead: Windows) -> bool:
+        """Return True if the errors of the population *name* outlast the *dead* endpoints, because of DNS caches."""
+        users = next(users for users in self._model.populations if users.name == name)
+        outlasts = not len(dead) or added[-1, 1] > dead[-1, 1]
+        return bool(outlasts and users.edge and max_cached_s(self._model, self._run.state.cluster, users))
+
+    @cached_property
+    def _dns_services(self) -> set[Vertex]:
+        return {edge.target for edge in self._run.health.graph.direct_dependencies(DNS)}
+
+    def _build_impact(
+        self, ref: ObjectRef, errors: Errors, added: Windows, cause: ErrorCause, *, is_possible: bool
+    ) -> Impact:
+        failing = errors.series.windows(self._tolerance.share)
+        dead = self._errors.dead.windows
+        active = (source for source in errors.sources if len(intersect_windows(dead[source], added)))
+        sources = sorted(ObjectRef(*source) for source in active)
+        if cause in (ErrorCause.DNS_CACHE, ErrorCause.PARTITION):
+            sources = []
+        payload = FailedConnections(
+            errors.series, cause, tuple(sources), self._find_margin_s(failing), self._run.timeline.horizon_s
+        )
+        names = f"{len(sources)} Services" if len(sources) > 1 else "".join(source.name for source in sources)
+        return Impact(
+            ref,
+            Effect.CONNECTIONS_FAIL,
+            Reason(REASONS[cause], names),
+            payload,
+            downtime_s=payload.duration_s(self._tolerance.share),
+            dependency=sources[0] if sources and ref not in sources else None,
+            is_inferred=is_possible,
+        )
+
+
+def _rank(impact: Impact) -> tuple[float, float]:
+    return impact.downtime_s or 0.0, impact.payload_as(FailedConnections).series.peak
