@@ -19,8 +19,10 @@ from gxsim.analysis.targets.root_causes import RootCause, root_causes_table
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
+from gxsim.simulation.dependencies.error_series import ErrorSeries
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage
@@ -164,6 +166,8 @@ class LossAnswer(CommandResult):
         The number of pods that lose emptyDir data.
     control_plane_down
         Whether the control plane has an outage, including one that also occurs in the baseline.
+    errors
+        The share of new connections that fail over time, by user population, host and Service.
     failing
         The (dead, total) endpoints of each Service until the failure is detected.
     anyway
@@ -257,6 +261,7 @@ class LossAnswer(CommandResult):
     emptied: int
     control_plane_down: bool
     failing: Mapping[str, tuple[int, int]]
+    errors: Mapping[ObjectRef, ErrorSeries] = field(default_factory=dict, repr=False)
     anyway: tuple[str, ...]
     pending: Table = field(default_factory=lambda: PENDING_AT_END.table(()))
     races: Table = field(default_factory=lambda: RACES.table(()))

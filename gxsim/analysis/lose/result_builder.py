@@ -18,7 +18,7 @@ from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preemp
 from gxsim.analysis.core.races import pending_at_end_table
 from gxsim.analysis.lose.impacts import with_impacts
 from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, WORKLOADS_WITHOUT_SERVICE, LossAnswer
-from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, find_error_impacts
+from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors
 from gxsim.analysis.outage.data_recovery import DiskContents
 from gxsim.analysis.outage.detectors import detect_impacts, find_new_denials
 from gxsim.analysis.outage.effects import Effect
@@ -125,12 +125,21 @@ class ResultBuilder:
         return replace(result, outages=tuple(outage for outage in result.outages if outage.vertex not in members))
 
     @cached_property
+    def _detected(self) -> list[Impact]:
+        """The detected impacts, except for outages that rest on unknown nodes."""
+        unconfirmed = set(self.new_outages).difference(self._known_outages)
+        return [impact for impact in detect_impacts(self.failure) if impact.outage not in unconfirmed]
+
+    @cached_property
+    def _errors(self) -> RunErrors:
+        return RunErrors(self.failure, self._detected, self.classifier, self._tolerance)
+
+    @cached_property
     def _observed(self) -> list[Impact]:
-        """The detected impacts, except for outages that rest on unknown nodes, and what was down already."""
-        failure, unconfirmed = self.failure, set(self.new_outages).difference(self._known_outages)
+        """The detected impacts, the errors of new connections, and what was down already."""
+        failure = self.failure
         preexisting = outage_impacts((outage for outage in failure.outages if outage.is_preexisting), failure.health)
-        detected = [impact for impact in detect_impacts(failure) if impact.outage not in unconfirmed]
-        return [*detected, *find_error_impacts(failure, detected, self.classifier, self._tolerance), *preexisting]
+        return [*self._detected, *self._errors.find_impacts(), *preexisting]
 
     def _explain(self, vertex: Vertex, pods: Sequence[int], row: Mapping[str, Any]) -> Reason | str:
         """Return the cause of the downtime in *row*, even if it is no outage."""
@@ -236,6 +245,7 @@ class ResultBuilder:
                 for series in service_series
                 if series.name not in fixed_or_headless and series.answering.min() > 0
             },
+            errors=self._errors.collect_series(self.failure.namespace),
             anyway=down_in_baseline,
             failing_objects=failing,
             callers_of_groups=find_group_clients(self.failure.health),

@@ -24,7 +24,7 @@ from gxsim.model.spec.suite import DEFAULT_ERROR_SHARE
 from gxsim.simulation.dependencies.connection_errors import ConnectionErrors, Errors
 from gxsim.simulation.dependencies.detection import find_margin_s, list_detections, slowest_detection_s
 from gxsim.simulation.dependencies.entry_nodes import active_populations, max_cached_s
-from gxsim.simulation.dependencies.error_series import total_s
+from gxsim.simulation.dependencies.error_series import ErrorSeries, total_s
 from gxsim.simulation.dependencies.graph import DNS, ENTRY, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import HealthInterval
 from gxsim.simulation.dependencies.propagation import WORKING
@@ -55,25 +55,6 @@ class ErrorTolerance(NamedTuple):
 NO_TARGETS = ErrorTolerance()
 
 
-def measure_errors(run: ObservedRun, impacts: Iterable[Impact], classifier: ImpactClassifier) -> ConnectionErrors:
-    """Return the error series of *run*. They include the failovers among its *impacts*."""
-    pauses = defaultdict[Vertex, list[Windows]](list)
-    for impact in impacts:
-        if isinstance(impact.payload, Pauses) and impact.is_certain and impact.downtime_s:
-            for start_s in impact.payload.starts_s:
-                pauses[impact.vertex].append(np.array([[start_s, start_s + impact.downtime_s]]))
-    windows = {vertex: union_windows(periods) for vertex, periods in pauses.items()}
-    return ConnectionErrors(run.health, run.from_s, windows, classifier.routed_services)
-
-
-def find_error_impacts(
-    run: ObservedRun, impacts: Sequence[Impact], classifier: ImpactClassifier, tolerance: ErrorTolerance = NO_TARGETS
-) -> list[Impact]:
-    """Return an impact for each Service, host and population whose errors add to its downtime in *impacts*."""
-    finder = _ErrorImpacts(run, measure_errors(run, impacts, classifier), classifier, tolerance)
-    return list(finder.find())
-
-
 def may_hide_errors(screen: FailureScreen, nodes: Nodes, tolerance: ErrorTolerance) -> bool:
     """Return False if the failure of *nodes* certainly gives no error impact on an object that stays up."""
     exposure = screen.error_exposure
@@ -85,18 +66,46 @@ def may_hide_errors(screen: FailureScreen, nodes: Nodes, tolerance: ErrorToleran
     return not (exposure.endpoint_nodes if is_short else exposure.kept_endpoint_nodes).isdisjoint(nodes)
 
 
-class _ErrorImpacts:
-    """Finds the error impacts of one run."""
+class RunErrors:
+    """The errors of new connections in *run*. Its *detected* impacts supply the failovers."""
 
     def __init__(
-        self, run: ObservedRun, errors: ConnectionErrors, classifier: ImpactClassifier, tolerance: ErrorTolerance
+        self,
+        run: ObservedRun,
+        detected: Iterable[Impact],
+        classifier: ImpactClassifier,
+        tolerance: ErrorTolerance = NO_TARGETS,
     ):
-        self._run, self._errors, self._classifier, self._tolerance = run, errors, classifier, tolerance
-        self._model, self._detections = run.case.model, list_detections(run.timeline)
+        self._run, self._classifier, self._tolerance, self._model = run, classifier, tolerance, run.case.model
+        self._errors = ConnectionErrors(run.health, run.from_s, _find_pauses(detected), classifier.routed_services)
+        self._detections = list_detections(run.timeline)
         self._detection_s = slowest_detection_s(self._model.control_plane)
         self._outages = {outage.vertex: outage for outage in run.outages}
 
-    def find(self) -> Iterator[Impact]:
+    def collect_series(self, namespace: str = "") -> dict[ObjectRef, ErrorSeries]:
+        """Return the series of the users, hosts and Services that have errors, in this order and then worst first.
+
+        A Service or host that is only ever up or down is left out. A host has the series of its worst route.
+        """
+        errors, everything = self._errors, dict[ObjectRef, ErrorSeries]()
+        for users in active_populations(self._model):
+            everything[ObjectRef(ENTRY, "", users.name)] = errors.of_users(users).series
+        for host in self._classifier.hosts_behind(errors.services) if errors.services else ():
+            routes = self._classifier.routes_by_host[host]
+            by_route = (errors.of_services(*_list_services(route)).series for route in routes)
+            everything[host] = max(by_route, key=_weigh)
+        for service in errors.services:
+            everything[ObjectRef(*service)] = errors.of_services(service).series
+        kept = [
+            (ref, series)
+            for ref, series in everything.items()
+            if (series if ref.kind == ENTRY else series.is_partial and namespace in ("", ref.namespace))
+        ]
+        kept.sort(key=lambda pair: (pair[0].kind != ENTRY, pair[0].kind == SERVICE, -_weigh(pair[1]), pair[0]))
+        return dict(kept)
+
+    def find_impacts(self) -> Iterator[Impact]:
+        """Yield an impact for each Service, host and population whose errors add to its downtime."""
         services = self._select_services()
         for service in services:
             yield from self._examine(ObjectRef(*service), [service], partial(self._errors.of_services, service))
@@ -129,7 +138,7 @@ class _ErrorImpacts:
         """Yield the errors of *host* by the name under which its outage would be reported."""
         worst: dict[tuple[ObjectRef, bool], Impact] = {}
         for route in routes:
-            services = [service for service in (route.proxy, route.backend) if service]
+            services = _list_services(route)
             for impact in self._examine(host, services, partial(self._errors.of_services, *services)):
                 sources = impact.payload_as(FailedConnections).sources
                 is_of_proxy = route.proxy is not None and sources == (ObjectRef(*route.proxy),)
@@ -139,6 +148,7 @@ class _ErrorImpacts:
                     impact,
                     object=name,
                     dependency=sources[0] if is_of_proxy else ObjectRef(*route.backend),
+                    origin=impact.dependency,
                     impact_class=route.impact_class,
                     is_entry_point=True,
                 )
@@ -236,3 +246,21 @@ class _ErrorImpacts:
 
 def _rank(impact: Impact) -> tuple[float, float]:
     return impact.downtime_s or 0.0, impact.payload_as(FailedConnections).series.peak
+
+
+def _weigh(series: ErrorSeries) -> float:
+    return round(series.failed_s, 6)
+
+
+def _list_services(route: Route) -> list[Vertex]:
+    return [service for service in (route.proxy, route.backend) if service]
+
+
+def _find_pauses(impacts: Iterable[Impact]) -> dict[Vertex, Windows]:
+    """Return the periods in which each object certainly fails over."""
+    pauses = defaultdict[Vertex, list[Windows]](list)
+    for impact in impacts:
+        if isinstance(impact.payload, Pauses) and impact.is_certain and impact.downtime_s:
+            for start_s in impact.payload.starts_s:
+                pauses[impact.vertex].append(np.array([[start_s, start_s + impact.downtime_s]]))
+    return {vertex: union_windows(periods) for vertex, periods in pauses.items()}

@@ -21,7 +21,7 @@ from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, s
 from gxsim.analysis.core.work_budget import WORK_PER_DISPLACED_POD, WorkBudget, count_work
 from gxsim.analysis.outage import simulated_failure
 from gxsim.analysis.outage.channel_stalls import predict_channel_stalls
-from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, find_error_impacts, may_hide_errors
+from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors, may_hide_errors
 from gxsim.analysis.outage.damage import Damage, EvaluationMethod
 from gxsim.analysis.outage.detectors import detect_impacts, may_hide_effects
 from gxsim.analysis.outage.effects import Effect
@@ -199,7 +199,7 @@ class FailureSweep:
     def _simulate_damage(self, failure: Failure) -> Damage:
         run = self.inspect(failure)
         caused = [impact for impact in detect_impacts(run) if not impact.is_preexisting]
-        caused += find_error_impacts(run, caused, self.classifier, self.tolerance)
+        caused += RunErrors(run, caused, self.classifier, self.tolerance).find_impacts()
         return Damage(
             failure=failure,
             nodes=self._node_names(failure),

@@ -10,7 +10,7 @@ from gxsim.analysis.core.result import tables_by_name
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.connection_errors import find_error_impacts
+from gxsim.analysis.outage.connection_errors import RunErrors
 from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.effects import Denial, Effect, FailedJob, FailedRequests, OomKill
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE, find_impacts, judge_preexisting, outage_impacts
@@ -23,7 +23,7 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import find_side_effects, optional_rows
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.table import SOONEST_S
-from gxsim.simulation.dependencies.graph import PATH, SERVICE, Vertex
+from gxsim.simulation.dependencies.graph import ENTRY, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
@@ -42,9 +42,14 @@ def with_impacts(result: Result) -> Result:
     observed += [*detected, *find_side_effects(result, detected, outages.explained_workloads)]
     observed = with_measured_outages(observed, result, run.health)
     classifier = ImpactClassifier(result.case, result.state)
-    observed += find_error_impacts(run, detected, classifier)
+    errors = RunErrors(run, detected, classifier)
+    measured = {
+        impact.object for impact in observed if result.traffic and impact.is_down and impact.object.kind == ENTRY
+    }
+    observed += (impact for impact in errors.find_impacts() if impact.object not in measured)
     impacts = find_impacts(observed, classifier, result.namespace)
-    return replace(result, impacts=impacts, tables={**result.tables, **tables_by_name(impacts_table(impacts))})
+    tables = {**result.tables, **tables_by_name(impacts_table(impacts))}
+    return replace(result, impacts=impacts, errors=errors.collect_series(result.namespace), tables=tables)
 
 
 def _judge_without_baseline(result: Result, detected: Sequence[Impact]) -> Iterator[Impact]:

@@ -20,8 +20,10 @@ if TYPE_CHECKING:
     from gxsim.kube.state import ClusterState
     from gxsim.kube.state.timeline import Timeline
     from gxsim.loader.case import Case
+    from gxsim.model.base.object_ref import ObjectRef
     from gxsim.model.base.table import Table
     from gxsim.simulation.dependencies.endpoints import ServiceSeries
+    from gxsim.simulation.dependencies.error_series import ErrorSeries
     from gxsim.simulation.raft.history import LeaderHistory
     from gxsim.simulation.results.quorum import QuorumSeries
     from gxsim.traffic.run import Traffic
@@ -37,6 +39,8 @@ class Result(CommandResult):
         The result tables by name. ``table(name)`` returns one as a DataFrame.
     verdict, impacts
         The worst effect, whether or not the Scenario expects it, and all effects, as in the table ``impacts``.
+    errors : mapping
+        The share of new connections that fail over time, by user population, host and Service.
     verdicts : tuple
         The outcome of each expectation. With a ``namespace``, they cover its objects and cluster-wide ones.
     passed : bool
@@ -76,6 +80,7 @@ class Result(CommandResult):
     verdicts: tuple[ExpectationResult, ...]
     assumptions: tuple[str, ...]
     impacts: tuple[Impact, ...] = ()
+    errors: Mapping[ObjectRef, ErrorSeries] = field(default_factory=dict, repr=False)
     provenance: Mapping[str, Any] = field(default_factory=dict)
     beginning: InputSummary | None = None
     runs: int = 1

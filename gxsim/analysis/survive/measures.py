@@ -12,6 +12,7 @@ from gxsim.analysis.outage.service_impact import ServiceImpact
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.names import is_in_namespace
+from gxsim.simulation.dependencies.detection import list_detections
 from gxsim.simulation.dependencies.endpoints import series_since
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, evaluated_groups
@@ -73,7 +74,20 @@ def _endpoint_metrics(failure: SimulatedFailure, caused: Sequence[Outage]) -> di
             dict.fromkeys(webhook.name for webhook in state.cluster.webhooks_calling(without_endpoint))
         ),
         "undetected_s": max(undetected_s, default=0.0),
+        "detection_s": max((item.noticed_s - item.failed_s for item in list_detections(health.timeline)), default=0.0),
+        "misdirected_percent": {
+            row["service"]: row["misdirected_percent"]
+            for row in rows
+            if row["undetected_s"] and not row["none_s"] and _is_balanced(health, row["service"], namespace)
+        },
     }
+
+
+def _is_balanced(health: Health, service: str, namespace: str) -> bool:
+    """Return True if *service* is in *namespace*, and kube-proxy spreads its connections over all endpoints."""
+    definition = health.intrinsic.services[service]
+    is_spread = not definition.headless and definition.internal_traffic_policy != "Local"
+    return is_spread and is_in_namespace(service, namespace)
 
 
 def _pod_metrics(failure: SimulatedFailure) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from gxsim.report.common.caveats import export_hint
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import why_data_is_unknown
 from gxsim.report.failures.applications import with_assessment
-from gxsim.report.failures.connection_errors import error_fixes
+from gxsim.report.failures.connection_errors import error_clause, error_fixes
 from gxsim.report.failures.data_recovery import describe_copy, describe_loss, disk_loss_facts
 from gxsim.report.failures.impacts import background_clause, describe_entry_points, full_title, list_entry_points
 from gxsim.report.failures.lose import (
@@ -37,7 +37,7 @@ from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, SERVICE
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
 from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.simulation.results.ranges import DURATION
@@ -277,6 +277,8 @@ def _lesser_clause(result: LossAnswer, rows: Sequence[ImpactRow]) -> str:
         if not result.certainly_missing:
             return f"causes no outage, but {counted(missing, 'pod')} may not be replaced"
         return f"causes no outage, but {counted(missing, 'pod')} {plural(missing, 'is', 'are')} not replaced"
+    if worst_verdict(caused) is Verdict.OK and (clause := error_clause(caused, until_the_end(result))):
+        return f"causes no outage, but {clause}"
     if counts.keys() == {Effect.LOSES_MEMBER}:
         return "causes no outage, but redundancy is lost"
     if count := counts.total() - counts[Effect.AT_RISK]:
@@ -374,7 +376,9 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
 
 def _connection_facts(result: LossAnswer) -> Iterator[str]:
     """Yield a sentence on the share of Service connections that go to dead endpoints until the failure is detected."""
-    shares = {name: dead / endpoints for name, (dead, endpoints) in result.failing.items() if dead}
+    with_rows = {impact.object for impact in result.impacts if impact.is_downtime and impact.is_certain}
+    services = (ref for ref in result.errors if ref.kind == SERVICE and ref not in with_rows)
+    shares = {str(service): result.errors[service].peak for service in services}
     if not shares:
         return
     names = sorted(shares, key=shares.__getitem__, reverse=True)

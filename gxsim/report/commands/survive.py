@@ -35,7 +35,7 @@ from gxsim.report.failures.applications import (
     targets_sentence,
     with_accepted_risks,
 )
-from gxsim.report.failures.connection_errors import error_fixes
+from gxsim.report.failures.connection_errors import detection_facts, error_fixes
 from gxsim.report.failures.drift import drift_caveats
 from gxsim.report.failures.effects import NAMES, describe_effect
 from gxsim.report.failures.impacts import background_names, describe_entry_points, list_entry_points
@@ -294,6 +294,8 @@ def _facts(result: Survival) -> Iterator[str]:
     elif not (result.assessment.outcomes or result.judge.suite.relaxes):
         yield from _resilience(result)
     yield from overload_facts(_overloads(result))
+    if not (result.judge.suite.relaxes or result.verdict.is_error):
+        yield from detection_facts(damage for damage in result.damages if damage.kind == ONE_NODE)
     if not has_assumed_nodes(result.beginning):
         yield from _unsafe_pairs(result)
     missed = {judgement.impact.object for judgement in result.assessment.judgements if judgement.fails}
@@ -399,6 +401,7 @@ def _next_command(result: Survival, options: Sequence[str], *, has_patches: bool
     if result.already_down:
         return ["check"]
     missed = (item for item in result.assessment.judgements if item.status is Status.VIOLATED)
+    missed = (item for item in missed if item.impact.effect is not Effect.CONNECTIONS_FAIL)  # no plan shortens these
     if has_patches or (result.planning and any(item.failure is not Disruption.DRAIN for item in missed)):
         return ["survive", *options, "--out", "plan"]
     if result.planning and result.assessment.lucky and not result.assessment.fails:

@@ -1,11 +1,14 @@
 """The words for the errors of new connections, and for what shortens them. No replica does."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.targets.assessment import Assessment
+from gxsim.model.k8s.names import name_in
 from gxsim.report.common.answer import Fix
+from gxsim.report.text.formatting import approximate_duration, listed
 
 RETRY = "Have clients retry, and set errorShare: 100% in the Suite. Or lower node-monitor-grace-period."
 FIXES = {
@@ -17,8 +20,37 @@ FIXES = {
 
 
 def describe_share(impact: Impact) -> str:
-    """Return the highest share of new connections that fail, such as "50%"."""
-    return f"{impact.payload_as(FailedConnections).series.peak:.0%}"
+    """Return the highest share of new connections that fail, such as "50%" or "up to 100%"."""
+    series = impact.payload_as(FailedConnections).series
+    return f"{series.peak:.0%}" if series.is_constant else f"up to {series.peak:.0%}"
+
+
+def error_clause(impacts: Iterable[Impact], permanent: str) -> str:
+    """Sum up the errors among *impacts*, as in "50% of new connections fail for ~50s". Return "" if there are none."""
+    failing = [impact for impact in impacts if impact.effect is Effect.CONNECTIONS_FAIL]
+    failing = [impact for impact in failing if impact.is_certain] or failing
+    if not failing:
+        return ""
+    worst = max(failing, key=lambda impact: (impact.downtime_s, impact.payload_as(FailedConnections).series.peak))
+    share = describe_share(worst)
+    if len(set(map(describe_share, failing))) > 1:
+        share = f"up to {share.removeprefix('up to ')}"
+    lasts = permanent if worst.is_permanent else f"for {approximate_duration(worst.downtime_s or 0.0)}"
+    return f"{share} of new connections {'fail' if worst.is_certain else 'may fail'} {lasts}"
+
+
+def detection_facts(damages: Iterable[Damage]) -> Iterator[str]:
+    """Yield a sentence on the Services that send most connections to a failed node until it is detected."""
+    percents, longest_s = dict[str, float](), 0.0
+    for damage in damages:
+        for service, percent in damage.metrics.get("misdirected_percent", {}).items():
+            percents[service] = max(percents.get(service, 0.0), percent)
+            longest_s = max(longest_s, damage.metrics["detection_s"])
+    if longest_s:
+        worst = max(percents.values())
+        names = sorted({name_in(service) for service, percent in percents.items() if percent == worst})
+        when = f"Until a node failure is detected ({approximate_duration(longest_s)})"
+        yield f"{when}, {worst:.0f}% or more of connections to {listed(names, 2)} fail."
 
 
 def propose_for_errors(impact: Impact) -> str:

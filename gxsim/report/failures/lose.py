@@ -446,6 +446,8 @@ def _lesser_row(result: LossAnswer, impact: Impact) -> ImpactRow | None:
         name, namespace = entry_point_name(impact), ""
     elif subject.kind == GROUP:
         name = f"{name} quorum"
+    elif subject.kind == ENTRY and impact.effect is Effect.CONNECTIONS_FAIL:
+        name = f"users in {name}"
     elif impact.effect is Effect.STALLS:
         name = f"channel {name}"
     elif impact.effect is Effect.AT_RISK and not namespace:
@@ -467,7 +469,8 @@ def _describe_lesser(result: LossAnswer, impact: Impact) -> tuple[str, str, str]
         is_typed = isinstance(impact.reason, Reason)
         cause = short_cause(impact.reason, failed_place(result)) if is_typed else impact.payload.cause
         return wording.effect, cause, wording.detail
-    if impact.downtime_s and impact.is_downtime and impact.counts_as is not Meaning.DEGRADATION:
+    is_partial = impact.counts_as is Meaning.DEGRADATION or impact.effect is Effect.CONNECTIONS_FAIL
+    if impact.downtime_s and impact.is_downtime and not is_partial:
         return "", wording.cause, wording.detail  # the column shows the downtime
     return effect_with_duration(impact, until_the_end(result)), wording.cause, wording.detail
 

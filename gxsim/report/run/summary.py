@@ -12,6 +12,7 @@ from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, is_route, worst_
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import FAULT, REQUESTS
 from gxsim.report.common.answer import verdict_tone
+from gxsim.report.failures.connection_errors import error_clause
 from gxsim.report.failures.effects import NAMES, UNTIL_THE_END, Wording, describe_effect, effect_with_duration
 from gxsim.report.failures.impacts import (
     BACKGROUND_CAUSE,
@@ -168,6 +169,8 @@ class RunSummary:
 
     def _all_clear(self) -> str:
         """Return the headline for a run in which nothing goes down."""
+        if clause := error_clause(self.caused, UNTIL_THE_END):
+            return f"Nothing goes down, but {clause}."
         if degraded := sum(impact.effect is Effect.FEWER_ENDPOINTS for impact in self.caused):
             return (
                 f"Nothing goes down, but {counted(degraded, 'Service')} {plural(degraded, 'loses', 'lose')} endpoints."
@@ -212,7 +215,10 @@ class RunSummary:
             yield f"{listed(names)} {plural(len(names), 'is', 'are')} down {_lasts(entry_points)}"
         failing_effects = (Effect.CUT_OFF, Effect.SOME_REQUESTS_FAIL, Effect.REQUESTS_FAIL)
         failing = [impact for impact in self.caused if impact.effect in failing_effects]
-        if paths := self._outages_of(graph.PATH):
+        paths = self._outages_of(graph.PATH)
+        if users := self._find_failing_users(longer_than=paths):
+            yield self._clause(users)
+        elif paths:
             yield self._request_clause(paths)
         elif failing and self.outages:
             yield self.wording(failing[0]).clause
@@ -220,6 +226,13 @@ class RunSummary:
             yield from (
                 f"users in {users.name} are cut off {_lasts([users])}" for users in self._outages_of(graph.ENTRY)
             )
+
+    def _find_failing_users(self, longer_than: Sequence[Impact]) -> Impact | None:
+        """Return the longest errors of any population, if they outlast the outages *longer_than*."""
+        errors = (impact for impact in self.caused if impact.effect is Effect.CONNECTIONS_FAIL and impact.is_certain)
+        of_users = [impact for impact in errors if impact.object.kind == graph.ENTRY]
+        longest = max([*longer_than, *of_users], key=lambda impact: impact.downtime_s or 0.0, default=None)
+        return longest if longest in of_users else None
 
     def _request_clause(self, paths: Sequence[Impact]) -> str:
         """State the share and the duration that together account for the most failed requests."""

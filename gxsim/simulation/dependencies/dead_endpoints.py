@@ -14,8 +14,8 @@ from gxsim.simulation.dependencies.entry_nodes import active_populations
 from gxsim.simulation.dependencies.graph import DNS, GROUP, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.quorum_stores import find_replicated_stores
-from gxsim.util.kernels.intervals import at
-from gxsim.util.kernels.uptime import NEVER, Windows, intersect_windows, union_windows, windows_from_steps
+from gxsim.util.kernels.intervals import at, runs
+from gxsim.util.kernels.uptime import NEVER, Windows, intersect_windows, union_windows
 
 
 class DeadEndpoints:
@@ -27,7 +27,7 @@ class DeadEndpoints:
     def __init__(self, health: Health, from_s: float, routed: Container[Vertex] = ()):
         self._health, self._graph, self._routed = health, health.graph, routed
         self._services, self._state = health.intrinsic.services, health.timeline.state
-        self._period = np.array([[from_s, health.timeline.horizon_s]])
+        self._from_s, self._horizon_s = from_s, health.timeline.horizon_s
 
     @cached_property
     def windows(self) -> dict[Vertex, Windows]:
@@ -70,7 +70,9 @@ class DeadEndpoints:
         is_node_local = service.internal_traffic_policy == "Local" and service.type == "ClusterIP"
         if is_node_local or vertex in self._graph.internal or self.picks_member(vertex):
             return NEVER
-        windows = intersect_windows(windows_from_steps(series.times_s, is_mixed), self._period)
+        edges_s = np.append(series.times_s, self._horizon_s).clip(min=self._from_s)
+        windows = edges_s[np.column_stack(runs(is_mixed))]
+        windows = windows[windows[:, 0] < windows[:, 1]]
         return intersect_windows(windows, self._undetected) if self._is_for_peers(vertex, service) else windows
 
     def _is_for_peers(self, vertex: Vertex, service: Service) -> bool:

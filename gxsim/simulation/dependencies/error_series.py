@@ -55,6 +55,21 @@ class ErrorSeries:
         """The highest share."""
         return max((max(segment.first, segment.last) for segment in self.segments), default=0.0)
 
+    @property
+    def is_partial(self) -> bool:
+        """True if some connections fail while others succeed."""
+        return any(min(segment.first, segment.last) < 1 for segment in self.segments)
+
+    @property
+    def is_constant(self) -> bool:
+        """True if the same share fails whenever any does."""
+        return len({share for segment in self.segments for share in (segment.first, segment.last)}) < 2
+
+    @property
+    def failed_s(self) -> float:
+        """The length of a total outage that would fail as many connections."""
+        return sum((to_s - from_s) * (first + last) / 2 for from_s, to_s, first, last in self.segments)
+
     def windows(self, share: float) -> Windows:
         """Return the periods in which at least *share* of the connections fail."""
         periods: list[list[float]] = []
