@@ -22,6 +22,7 @@ from gxsim.analysis.scenario.measured_outages import with_measured_outages
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import find_side_effects, optional_rows
 from gxsim.kube.state.selection import workloads_without_service
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import SOONEST_S
 from gxsim.simulation.dependencies.graph import ENTRY, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health
@@ -43,9 +44,9 @@ def with_impacts(result: Result) -> Result:
     observed = with_measured_outages(observed, result, run.health)
     classifier = ImpactClassifier(result.case, result.state)
     errors = RunErrors(run, detected, classifier)
-    measured = {
-        impact.object for impact in observed if result.traffic and impact.is_down and impact.object.kind == ENTRY
-    }
+    measured = set[ObjectRef]()  # the simulated requests have extended these outages already
+    if result.traffic:
+        measured = {impact.object for impact in observed if impact.is_down and impact.object.kind == ENTRY}
     observed += (impact for impact in errors.find_impacts() if impact.object not in measured)
     impacts = find_impacts(observed, classifier, result.namespace)
     tables = {**result.tables, **tables_by_name(impacts_table(impacts))}

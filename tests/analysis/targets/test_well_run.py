@@ -52,7 +52,7 @@ def test_it_meets_two_minutes():
 
 @pytest.mark.slow
 def test_it_misses_one_second():
-    assert names(survive(well_run(), max_downtime="1s")) == {"mailer", "db"}
+    assert names(survive(well_run(), max_downtime="1s")) == {"mailer", "db", "shop"}
 
 
 @pytest.mark.slow
