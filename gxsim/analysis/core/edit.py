@@ -10,6 +10,7 @@ from gxsim.loader.scenario.patches import patch_objects
 Documents = list[Document]
 API_VERSIONS = {  # of the patched kinds outside apps/v1
     "HorizontalPodAutoscaler": "autoscaling/v2",
+    "HTTPScaledObject": "http.keda.sh/v1alpha1",
     "PodDisruptionBudget": "policy/v1",
     "ReplicationController": "v1",
     "ScaledObject": "keda.sh/v1alpha1",

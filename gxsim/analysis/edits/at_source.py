@@ -36,7 +36,7 @@ from gxsim.loader.write_back.editor import BareChart, Place, SourceEditor
 from gxsim.loader.write_back.origins import Origins
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import OwningRelease
-from gxsim.util.nested_fields import field_at, text_at
+from gxsim.util.nested_fields import field_at, mapping_at, text_at
 
 OBSTACLES = {
     Obstacle.NO_SOURCE: "the source is not in the input",
@@ -296,8 +296,6 @@ class _SourceWriter:
         for ref, document in patched.items():
             manifest = self._find_manifest(ref)
             fields = [*find_changes(manifest.value.get("spec"), document.value.get("spec"), ("spec",))]
-            if self.origins.is_autoscaled(ref) and field_at(manifest.value, *REPLICAS) is None:
-                fields = [change for change in fields if change.path != REPLICAS]  # the source leaves it to the HPA
             spread = tuple(change for change in fields if change.path[: len(SPREAD)] == SPREAD)
             others: tuple[FieldChange, ...] = tuple(change for change in fields if change not in spread)
             if others:
@@ -322,7 +320,8 @@ class _SourceWriter:
     def _find_workload(self, patch: Patch) -> ObjectRef:
         ref, objects = ObjectRef(patch.kind, patch.namespace, patch.name), self.origins.live | self.origins.source
         obj = objects[ref].value if ref in objects else patch.manifest
-        if name := text_at(obj, "spec", "scaleTargetRef", "name"):
-            return ObjectRef(text_at(obj, "spec", "scaleTargetRef", "kind") or "Deployment", patch.namespace, name)
+        scaled = mapping_at(obj, "spec", "scaleTargetRef")
+        if name := text_at(scaled, "name") or text_at(scaled, "deployment"):
+            return ObjectRef(text_at(scaled, "kind") or "Deployment", patch.namespace, name)
         neighbours = (other for other in objects if other.namespace == patch.namespace and other.kind != "ReplicaSet")
         return next((other for other in neighbours if is_pdb_of(obj, objects[other].value)), ref)

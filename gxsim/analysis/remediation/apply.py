@@ -197,7 +197,7 @@ def _merge(cluster: Cluster, patched: Cluster, fix_kinds: Mapping[ObjectTarget, 
         old = new = originals[target]
         loaded, is_running = reloaded.get(target, old), _is_running(cluster, old)
         if FixKind.REPLICA in kinds and old.replicas < 2:
-            new = replace(new, replicas=loaded.replicas)
+            new = replace(new, replicas=2)  # set by the patch, or by the HPA with its new minimum
         if fields := {name: getattr(loaded.template, name) for kind in kinds for name in ROLLOUT_FIELDS.get(kind, ())}:
             new = replace(new, template=replace(old.template, **fields), update_strategy=loaded.update_strategy)
         if is_running and fields and old.kind in KINDS_WITHOUT_ROLLOUT:

@@ -9,12 +9,12 @@ from gxsim.analysis.remediation.patches import has_unsafe_surge, pdb_patch
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Cluster, PodDisruptionBudget, Workload
-from gxsim.model.k8s.hpa import SCALED_OBJECT, SCALED_OBJECT_FIELDS
+from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.model.k8s.node import PLATFORM_LABELS
 from gxsim.model.k8s.pod import DEFAULT_TOLERATION_S, PodTemplate
 
 HPA, PDB = "HorizontalPodAutoscaler", "PodDisruptionBudget"
-PREFIXES = {HPA: "HPA ", PDB: "PDB ", SCALED_OBJECT: f"{SCALED_OBJECT} "}
+PREFIXES = {HPA: "HPA ", PDB: "PDB ", **{kind: f"{kind} " for kind in KEDA_BOUNDS}}
 UNSET = "none"
 SPREAD_FIELD = "topologySpreadConstraints"
 TEMPLATE_FIXES = frozenset({FixKind.FAST_EVICTION, FixKind.ANY_NODE, FixKind.TOLERATE_TAINT, *TOPOLOGY_KEYS})
@@ -53,9 +53,21 @@ def scale_to(cluster: Cluster, workload: Workload, replicas: int) -> tuple[Chang
         ref = ObjectRef(HPA, workload.namespace, hpa.name)
         counts = {"minReplicas": hpa.min_replicas, "maxReplicas": hpa.max_replicas}
         if hpa.owner and hpa.has_editable_owner:
-            ref = ObjectRef(SCALED_OBJECT, workload.namespace, hpa.owner.name)
-            counts = {SCALED_OBJECT_FIELDS[field]: count for field, count in counts.items()}
+            ref = ObjectRef(hpa.owner.kind, workload.namespace, hpa.owner.name)
+            counts = {".".join(KEDA_BOUNDS[ref.kind][field]): count for field, count in counts.items()}
     return tuple(Change(ref, field, str(count), str(replicas)) for field, count in counts.items() if count < replicas)
+
+
+def count_added_pods(cluster: Cluster, workload: Workload, fixes: Iterable[Fix]) -> int:
+    """Count the pods that *fixes* add to the fewest that *workload* runs, or to the most that its HPA allows."""
+    hpas, added = cluster.find_hpas(workload), 0
+    fewest = min([workload.replicas, *(hpa.min_replicas for hpa in hpas)])
+    for fix in fixes:
+        if fix.kind == FixKind.REPLICA:
+            added = max(added, 2 - fewest)
+        elif fix.kind == FixKind.MAX_REPLICAS and hpas:
+            added = max(added, fix.size - hpas[0].max_replicas)
+    return added
 
 
 def allow_one_eviction(pdb: PodDisruptionBudget) -> tuple[Change, ...]:

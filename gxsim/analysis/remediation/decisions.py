@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
+from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG
 from gxsim.kube.datastores.catalog import is_voter
 from gxsim.model.catalogue.custom_resources import REPLICA_SETTINGS
 from gxsim.model.catalogue.lookup import find_chart_name, find_software, identify_software
@@ -55,6 +56,8 @@ def find_grounds(cluster: Cluster, workload: Workload | None, objections: Iterab
         remedy = _owner_remedy(cluster, workload, software, codes)
         owners = tuple(objection for objection in objections if objection.code is ObjectionCode.OPERATOR_OWNED)
         return Grounds(owners if remedy else objections, remedy)  # the operator's own setting removes the others
+    if ObjectionCode.UNCONFIRMED in codes:
+        return Grounds(objections, f"confirm that it can with {CONFIRM_FLAG} {workload.key}")
     if software and codes & NEEDS_SETUP:
         return Grounds(objections, _product_remedy(cluster, workload, software))
     return Grounds(objections)

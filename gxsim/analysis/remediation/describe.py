@@ -32,6 +32,7 @@ from gxsim.analysis.remediation.plan import Advice, Decision, FixCell, Plan, Ste
 from gxsim.analysis.remediation.problems import Problem
 from gxsim.analysis.remediation.scopes import OneRun, Scope
 from gxsim.analysis.remediation.second_replica import (
+    CONFIRM_HINT,
     STANDBY_CONDITION,
     STATELESS_CONDITION,
     is_assumed_stateless,
@@ -61,12 +62,13 @@ LABELS = {  # released values of the column ``change``, by which scripts select 
     FixKind.MOVE_VOLUME: "the volume of {name} on {argument}",
     FixKind.NODE_UP: "{name} repaired",
 }
+TOLERATION_CAVEAT = "a shorter toleration does not help in a drain, and evicts pods sooner in a network partition"
 CAVEATS = {
     FixKind.ANY_NODE: "check that its pods do not depend on the nodes selected now",
     FixKind.TOLERATE_TAINT: "check that its pods may use the tainted nodes",
     FixKind.UNCORDON: "check that the reason for the cordon is gone",
     FixKind.MOVE_VOLUME: "copy its data there first",
-    FixKind.FAST_EVICTION: "short node outages will also evict the pods",
+    FixKind.FAST_EVICTION: TOLERATION_CAVEAT,
 }
 
 
@@ -110,6 +112,7 @@ class FixDescriber:
     def describe(self, problem: Problem, trial: Trial, scope: Scope) -> None:
         """Fill in the words of the advice for *problem*, whose fixes *scope* has simulated in *trial* if at all."""
         advice = problem.advice
+        advice.awaits_confirmation = problem.awaits_confirmation()
         shown = tuple(fix._replace(kind=FixKind.STANDBY) if self.is_standby(fix) else fix for fix in advice.fixes)
         labels, changes = tuple(map(self._label, advice.fixes)), self._list_changes(advice.target, shown)
         grounds = self._find_grounds(problem) if any(fix.kind == FixKind.STANDBY for fix in shown) else None
@@ -236,8 +239,14 @@ class FixDescriber:
         yield from (text for kind, text in CAVEATS.items() if kind in kinds)
         if any(map(self.is_standby, advice.fixes)):
             yield STANDBY_CONDITION
-        elif FixKind.REPLICA in kinds and not problem.luck and is_assumed_stateless(self.cluster, workload):
+        elif (
+            FixKind.REPLICA in kinds
+            and not (problem.luck or advice.goal)
+            and is_assumed_stateless(self.cluster, workload)
+        ):
             yield STATELESS_CONDITION
+        if advice.awaits_confirmation and FixKind.FAST_EVICTION in kinds:
+            yield CONFIRM_HINT
         is_patch = any(fix.target == target for fix in advice.fixes) and self.has_patches(advice.fixes)
         if (after or advice.is_proposed) and is_patch and (release := self._find_release(target)):
             yield f"set it in {release.label}, not with kubectl"

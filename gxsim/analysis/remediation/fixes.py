@@ -35,6 +35,7 @@ class ObjectionCode(Enum):
     RUNS_ONCE = "a second {} would do its work twice"
     HAS_IDENTITY = "the pods of a StatefulSet are not interchangeable"
     SINGLETON = "its Recreate strategy allows only one pod at a time"
+    UNCONFIRMED = "nothing shows that it can run twice"
     CONTROL_PLANE_NODE = "{} is reserved for the control plane"
     ALREADY_SET = "it already has {}"
     NO_BACKUP = "no off-node backup of {} is known"
@@ -239,12 +240,18 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str) -> Fix:
         if key not in (keys := sorted({taint.key for node in cluster.nodes for taint in node.taints})):
             hint = suggest_name(key, keys) if keys else "no node has a taint"
             raise ScenarioError(where, f"expected taint=WORKLOAD:KEY with the key of a node's taint; {hint}")
+    target = find_replicated_workload(name, cluster, namespace, where)
+    if size and not cluster.find_hpas(replicated_workloads(cluster)[target]):
+        raise ScenarioError(where, f"{target.key} has no HPA")
+    return Fix(kind, target, key, size)
+
+
+def find_replicated_workload(name: str, cluster: Cluster, namespace: str, where: Argument) -> ObjectTarget:
+    """Return the workload that the user calls *name*, looking in *namespace* first. Raises ScenarioError."""
     workloads = replicated_workloads(cluster)
     in_namespace = [target for target in workloads if target.namespace == namespace]
     target = match_one(name, in_namespace, where) or match_one(name, workloads, where)
     if target is None:
         hint = suggest_name(name, [workload.key if "/" in name else workload.name for workload in workloads.values()])
         raise ScenarioError(where, f"there is no Deployment, StatefulSet or ReplicaSet {name!r}; {hint}")
-    if size and not cluster.find_hpas(workloads[target]):
-        raise ScenarioError(where, f"{target.key} has no HPA")
-    return Fix(kind, target, key, size)
+    return target

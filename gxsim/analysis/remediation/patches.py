@@ -9,8 +9,9 @@ from gxsim.analysis.remediation.safety import shared_volumes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.node.node_lifecycle import NOT_READY_KEY, UNREACHABLE_KEY
+from gxsim.loader.write_back.changes import FieldChange, apply_changes
 from gxsim.model.k8s.cluster import Cluster, Workload
-from gxsim.model.k8s.hpa import SCALED_OBJECT, SCALED_OBJECT_FIELDS
+from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.model.k8s.node import PLATFORM_LABELS, Node
 from gxsim.model.k8s.pod import PodTemplate
 
@@ -30,7 +31,7 @@ def build_patches(cluster: Cluster, workload: Workload, fixes: Sequence[Fix]) ->
     patches: list[Patch] = []
     if FixKind.REPLICA in kinds:
         patches += hpa_patches(cluster, workload, 2)
-        if workload.replicas < 2:
+        if workload.replicas < 2 and not cluster.find_hpas(workload):  # an autoscaler owns the count
             spec["replicas"] = 2
     if maximum := max((fix.size for fix in fixes if fix.kind == FixKind.MAX_REPLICAS), default=0):
         patches += (
@@ -40,7 +41,10 @@ def build_patches(cluster: Cluster, workload: Workload, fixes: Sequence[Fix]) ->
             for hpa in cluster.find_hpas(workload)
         )
     if spec:
-        purpose = "-".join(kind for kind in kinds if kind not in (FixKind.PDB, FixKind.MAX_REPLICAS))
+        elsewhere = {FixKind.PDB, FixKind.MAX_REPLICAS}
+        if cluster.find_hpas(workload):
+            elsewhere.add(FixKind.REPLICA)
+        purpose = "-".join(kind for kind in kinds if kind not in elsewhere)
         patches.append(Patch(*workload.full_key, spec, purpose))
     if FixKind.PDB in kinds:
         patches.append(pdb_patch(cluster, workload))
@@ -67,8 +71,9 @@ def hpa_patches(cluster: Cluster, workload: Workload, replicas: int) -> Iterator
         if hpa.min_replicas < replicas:
             spec = {"minReplicas": replicas} | ({"maxReplicas": replicas} if hpa.max_replicas < replicas else {})
             if hpa.owner and hpa.has_editable_owner:
-                spec = {SCALED_OBJECT_FIELDS[field]: count for field, count in spec.items()}
-                yield Patch(SCALED_OBJECT, workload.namespace, hpa.owner.name, spec, FixKind.REPLICA)
+                paths = KEDA_BOUNDS[hpa.owner.kind]
+                spec = apply_changes({}, [FieldChange(paths[field], count) for field, count in spec.items()])
+                yield Patch(hpa.owner.kind, workload.namespace, hpa.owner.name, spec, FixKind.REPLICA)
             else:
                 yield Patch("HorizontalPodAutoscaler", workload.namespace, hpa.name, spec, FixKind.REPLICA)
 

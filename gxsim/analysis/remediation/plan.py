@@ -8,9 +8,9 @@ from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.failures import FailureKey
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import OutageSubject
-from gxsim.analysis.remediation.changes import Change
+from gxsim.analysis.remediation.changes import Change, count_added_pods
 from gxsim.analysis.remediation.decisions import Grounds
-from gxsim.analysis.remediation.fixes import Fixes, Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import Fixes, Objection, ObjectionCode, replicated_workloads
 from gxsim.analysis.targets.suite import Target
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget
@@ -59,6 +59,8 @@ class Advice:
         The recovery target to meet. Without one, a fix aims at no downtime.
     is_luck
         The outage was not simulated, but the rules allow it. *downtime_s* is that without the luck.
+    awaits_confirmation
+        A second replica would be safe if the workload can run twice, but nothing shows that.
     is_tried
         Whether candidates were simulated. If not, any *fixes* are only proposed, and are no step of the Plan.
     fixes, rejected, obstacle
@@ -77,6 +79,7 @@ class Advice:
     target: ObjectTarget | None = None
     goal: Target | None = None
     is_luck: bool = False
+    awaits_confirmation: bool = False
     is_tried: bool = False
     fixes: Fixes = ()
     rejected: dict[Fixes, Objection] = field(default_factory=dict)
@@ -149,6 +152,14 @@ class Standing(NamedTuple):
     lucky_applications: tuple[str, ...] = ()  # those that meet their target only by luck
 
 
+class AddedRequests(NamedTuple):
+    """A number of new *pods*, and the sum of their requests."""
+
+    pods: int
+    cpu_milli: int
+    memory_bytes: int
+
+
 class Verification(NamedTuple):
     """The result for a changed cluster: its *standing*, the outages of steps that it still has, and any *harm*."""
 
@@ -187,6 +198,26 @@ class Plan:
     before: Standing | None = None
     after: Standing | None = None
     verify: Callable[[Case], Verification] = field(repr=False, compare=False)
+
+    @property
+    def optional_replicas(self) -> tuple[ObjectTarget, ...]:
+        """The workloads that get faster eviction, and would get a second replica if the user confirmed it."""
+        waiting = (advice for advice in self.advice if advice.awaits_confirmation and advice.fixes)
+        return tuple(dict.fromkeys(advice.target for advice in waiting if advice.target))
+
+    @property
+    def added_requests(self) -> AddedRequests:
+        """The pods that the steps add, and their requests."""
+        cluster = self.case.cluster
+        workloads = replicated_workloads(cluster)
+        pods, cpu_milli, memory_bytes = 0, 0, 0
+        for step in self.steps:
+            workload = workloads[step.target]
+            count = count_added_pods(cluster, workload, step.fixes)
+            pods += count
+            cpu_milli += count * workload.template.requests.get("cpu", 0)
+            memory_bytes += count * workload.template.requests.get("memory", 0)
+        return AddedRequests(pods, cpu_milli, memory_bytes)
 
     @property
     def patches(self) -> tuple[Patch, ...]:

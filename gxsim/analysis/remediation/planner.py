@@ -32,7 +32,7 @@ from gxsim.analysis.remediation.fixes import (
     another_node,
 )
 from gxsim.analysis.remediation.plan import Advice, Plan, Verification
-from gxsim.analysis.remediation.problems import Problem
+from gxsim.analysis.remediation.problems import Problem, apply_evidence
 from gxsim.analysis.remediation.scopes import AllFailures, Scope
 from gxsim.analysis.remediation.trial import Trial
 from gxsim.errors import ScenarioError
@@ -165,6 +165,7 @@ class Planner:
     def plan(self) -> Plan:
         """Search for the plan, then measure what is left to decide. Call it once."""
         problems = self.scope.list_problems()
+        apply_evidence(problems)
         tasks = _group_into_tasks(problems)[: self.most]
         if not self._can_afford(MIN_TRIALS):
             self._propose(tasks)
@@ -241,6 +242,7 @@ class Planner:
         """Yield the candidates of *task* that consist of patches and nodes.
 
         Under a target, redundancy on the present nodes comes first, then faster eviction, and only then a new node.
+        A workload without evidence that it can run twice starts with faster eviction.
         """
         for problem in task.problems:
             routine = list(filter(self.describer.has_patches, problem.routine_fixes()))

@@ -1,7 +1,7 @@
 """Trace an outage to the workload that a fix would change, and list the safe fixes for it."""
 
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 
 from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject, RunSubjects
 from gxsim.analysis.remediation.candidates import FixCandidates
@@ -10,6 +10,7 @@ from gxsim.analysis.remediation.fixes import TOLERATION_S, Fix, Fixes, FixKind, 
 from gxsim.analysis.remediation.plan import Advice
 from gxsim.analysis.remediation.propose import list_maximums
 from gxsim.analysis.remediation.safety import check_fixes, list_single_pod_objections
+from gxsim.analysis.remediation.second_replica import needs_confirmation
 from gxsim.analysis.targets.luck import Luck
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
 from gxsim.kube.state import NO_OWNER, pod_top_owner
@@ -25,7 +26,8 @@ OVERLOAD = "overload"  # the kind of an OutageSubject that stays up but gets too
 class Problem:
     """The outage of *advice*, with the *candidates* for its failure. *pod* is one of the target's, in their run.
 
-    With *luck*, the outage does not happen in the present placement.
+    With *luck*, the outage does not happen in the present placement. If it *needs_confirmation*, its workload gets no
+    second replica.
     """
 
     advice: Advice
@@ -33,6 +35,7 @@ class Problem:
     pod: int = -1
     overload: Overload | None = None
     luck: Luck | None = None
+    needs_confirmation: bool = False
 
     @property
     def is_zonal(self) -> bool:
@@ -47,6 +50,12 @@ class Problem:
             yield from self._filter([self._guarantee(self.luck, target)])
         elif target:
             yield from self._filter(self.candidates.routine(self.advice.subject, target))
+
+    def awaits_confirmation(self) -> bool:
+        """Return True if only the lack of evidence stands against a second replica."""
+        return self.needs_confirmation and any(
+            map(_adds_replica, replace(self, needs_confirmation=False).routine_fixes())
+        )
 
     def _guarantee(self, luck: Luck, target: ObjectTarget) -> Fixes:
         """Return the minimum and the spread rule that take the place of *luck*."""
@@ -118,11 +127,38 @@ class Problem:
             obstacles.append(Objection(ObjectionCode.VOLUMES_TOGETHER))
         if candidates.is_pinned(workload.template):
             obstacles.append(Objection(ObjectionCode.PINNED))
+        if not obstacles and self.awaits_confirmation():
+            obstacles.append(Objection(ObjectionCode.UNCONFIRMED))
         return obstacles
 
     def _filter(self, proposals: Iterable[Fixes]) -> Iterator[Fixes]:
         run = self.candidates.run
-        return (fixes for fixes in proposals if fixes and not check_fixes(run.state, run.health.model, fixes, self.pod))
+        for fixes in proposals:
+            is_unconfirmed = self.needs_confirmation and _adds_replica(fixes)
+            if fixes and not is_unconfirmed and not check_fixes(run.state, run.health.model, fixes, self.pod):
+                yield fixes
+
+
+def _adds_replica(fixes: Fixes) -> bool:
+    return any(fix.kind == FixKind.REPLICA for fix in fixes)
+
+
+def apply_evidence(problems: Sequence[Problem]) -> None:
+    """Withhold a second replica from each workload that has a recovery target, but no evidence that it can run twice.
+
+    A StatefulSet's second pod is a standby, which is a decision anyway. A workload that the user has confirmed gets
+    its replica even if it meets its target.
+    """
+    targeted = {problem.advice.target for problem in problems if problem.advice.goal}
+    for problem in problems:
+        advice, cluster = problem.advice, problem.candidates.run.state.cluster
+        if advice.target is None or advice.target.kind == "StatefulSet":
+            continue
+        workload = problem.candidates.workloads[advice.target]
+        problem.needs_confirmation = advice.target in targeted and needs_confirmation(cluster, workload)
+        is_wanted = workload.key in cluster.confirmed_replicas and workload.replicas < 2
+        if is_wanted and advice.is_left_alone and not problem.is_zonal:
+            advice.obstacle = None
 
 
 def diagnose(advice: Advice, candidates: FixCandidates, dependency: str = "") -> Problem:

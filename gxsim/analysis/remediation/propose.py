@@ -40,7 +40,7 @@ from gxsim.analysis.remediation.safety import (
     list_replica_objections,
     list_single_pod_objections,
 )
-from gxsim.analysis.remediation.second_replica import is_assumed_stateless
+from gxsim.analysis.remediation.second_replica import is_assumed_stateless, needs_confirmation
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
@@ -121,15 +121,19 @@ def propose_fix(cause: Cause, state: ClusterState, model: Model) -> Proposal:
 def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s: float) -> Proposal:
     """Like ``propose_fix``, for an outage that lasts *excess_s* longer than its target allows.
 
-    As in a plan, a shorter toleration takes the place of unsafe redundancy if it is safe and saves enough time.
+    As in a plan, a shorter toleration takes the place of a second replica that is unsafe or lacks evidence, if it is
+    safe and saves enough time.
     """
     proposal = propose_fix(cause, state, model)
-    if not (isinstance(cause, TooFewPods) and proposal.is_decision and isfinite(excess_s)):
+    is_open = proposal.is_decision or proposal.remedy is Remedy.STATELESS_REPLICA
+    if not (isinstance(cause, TooFewPods) and is_open and isfinite(excess_s)):
         return proposal
     pod = cause.failed[0]
     row = pod_top_owner(state, pod)
     workload = None if row == NO_OWNER else state.owners[row].workload
     if workload is None or workload.kind == "StatefulSet" or _check_replaceable(state, pod, workload):
+        return proposal
+    if not (proposal.is_decision or needs_confirmation(state.cluster, workload)):
         return proposal
     fixes = (Fix(FixKind.FAST_EVICTION, _target_of(workload)),)
     if find_toleration_s(workload.template) - TOLERATION_S < excess_s or check_fixes(state, model, fixes, pod):

@@ -94,7 +94,9 @@ def list_replica_objections(state: ClusterState, pod: int) -> list[Objection]:
     """Return every reason against another replica beside *pod*."""
     cluster, workload = state.cluster, state.owners[pod_top_owner(state, pod)].workload
     hpas = cluster.find_hpas(workload)
-    objections = list(filter(None, [check_edit(workload), *map(check_edit, hpas)]))
+    objections = list(
+        filter(None, [check_edit(workload), *(check_edit(hpa) for hpa in hpas if not hpa.has_editable_owner)])
+    )
     is_single = workload.replicas < 2  # more replicas show that the application copes with sharing
     is_declared = is_declared_redundant(cluster, workload)
     volumes = shared_volumes(workload)
@@ -241,7 +243,7 @@ def _hazards(state: ClusterState, model: Model, fix: Fix, pod: int) -> Iterator[
     if fix.kind not in (FixKind.ADD_NODE, FixKind.UNCORDON):
         yield check_edit(workload)
     if fix.kind == FixKind.REPLICA and workload.replicas > 1 and state.cluster.find_hpas(workload):
-        # Only the minimum changes, in the HPA or in its ScaledObject.
+        # Only the minimum changes, in the HPA or in its KEDA object.
         yield from (check_edit(hpa) for hpa in state.cluster.find_hpas(workload) if not hpa.has_editable_owner)
     elif fix.kind == FixKind.REPLICA:
         yield check_scale_up(state, pod, allow_standby=True)

@@ -2,15 +2,18 @@
 
 A simulation cannot tell: two controllers that fight, or two unrelated stores, keep their Service up as well as any two
 pods. So controllers and datastores need evidence, and so does whatever serves no requests. An ordinary server without
-signs of state passes.
+signs of state passes, but under a recovery target it too needs evidence: see ``needs_confirmation``.
 """
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode, find_replicated_workload
+from gxsim.errors import Argument
 from gxsim.kube.datastores.catalog import command_line
+from gxsim.loader.case import Case
 from gxsim.loader.objects.rbac import bootstrap_policy, parse_roles_and_bindings
 from gxsim.model.catalogue.lookup import find_declared_software, find_software, guess_datastore, list_software
 from gxsim.model.catalogue.software import Category, Datastore, SecondReplica, Software
@@ -19,6 +22,8 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import ACCOUNT, ANY, BINDING_KINDS, Binding, RbacRule, Role
 
 STATELESS_CONDITION = "scaling assumes stateless pods"
+CONFIRM_FLAG = "--confirm-replica"
+CONFIRM_HINT = f"if it can run twice, add {CONFIRM_FLAG} WORKLOAD to get a second replica instead"
 STANDBY_CONDITION = "the application must replicate its data and fail over"
 OBJECTIONS = {
     SecondReplica.SEPARATE: ObjectionCode.SEPARATE_STATE,
@@ -58,7 +63,8 @@ def list_software_objections(cluster: Cluster, workload: Workload) -> Iterator[O
     elif switches:
         return
     elif software is None or software.category in (Category.SIDECAR, Category.UNKNOWN):
-        yield from _list_signs(cluster, workload)
+        if workload.key not in cluster.confirmed_replicas:  # the user knows better than a guess
+            yield from _list_signs(cluster, workload)
     elif isinstance(software, Datastore) or software.category is Category.DATASTORE:
         yield Objection(ObjectionCode.SEPARATE_STATE, software.name)
     elif software.category in MAY_HAVE_STATE:
@@ -73,7 +79,24 @@ def is_assumed_stateless(cluster: Cluster, workload: Workload) -> bool:
     template = workload.template
     software = find_software(template, cluster.software)
     is_catalogued = software is not None and _catalogued_replica(software, template) is not None
-    return not (is_catalogued or any(_election_switches(template)))
+    is_confirmed = workload.key in cluster.confirmed_replicas
+    return not (is_catalogued or is_confirmed or any(_election_switches(template)))
+
+
+def needs_confirmation(cluster: Cluster, workload: Workload) -> bool:
+    """Return True if neither the input, the catalogue nor the user shows that *workload* can run twice.
+
+    Several replicas show it, and so does an autoscaler that may start them.
+    """
+    may_run_several = workload.replicas > 1 or any(hpa.max_replicas > 1 for hpa in cluster.find_hpas(workload))
+    return not may_run_several and is_assumed_stateless(cluster, workload)
+
+
+def confirm_replicas(case: Case, names: Iterable[str], namespace: str = "") -> Case:
+    """Return *case* with the user's word that the workloads *names* can run twice. Raises ScenarioError."""
+    cluster = case.cluster
+    keys = {find_replicated_workload(name, cluster, namespace, Argument("confirm_replica", name)).key for name in names}
+    return replace(case, cluster=replace(cluster, confirmed_replicas=cluster.confirmed_replicas | keys))
 
 
 def is_declared_redundant(cluster: Cluster, workload: Workload) -> bool:

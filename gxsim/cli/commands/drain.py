@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from gxsim.cli.common.advice import Advise, Changes, check_out_folder, write_patches
+from gxsim.cli.common.advice import (
+    Advise,
+    Changes,
+    ConfirmedReplicas,
+    check_out_folder,
+    with_confirmed_replicas,
+    write_patches,
+)
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import Files, NoAutoscaling, Runs, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.common.targets import MaxDowntime, Suites
@@ -65,6 +72,7 @@ def drain(
         ),
     ] = None,
     changes: Changes = None,
+    confirm_replica: ConfirmedReplicas = None,
     advise: Advise = None,
     out: Annotated[Path | None, typer.Option(metavar="FOLDER", help=OUT_HELP, callback=check_out_folder)] = None,
     node_shape: Shapes = None,
@@ -106,6 +114,7 @@ def drain(
         filename, node_shape or (), variables, scheduler_config, strict=strict, autoscaling=not no_autoscaling
     )
     case = edits.made_to(case, view, variables, strict=strict)
+    case = with_confirmed_replicas(case, confirm_replica, view.namespace)
     source = invocation.get_parameter_source("timeout")
     has_timeout = source is not None and source.name != "DEFAULT"
     options: dict[str, Sequence[object] | None] = {

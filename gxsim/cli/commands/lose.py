@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.advice import Advise, Changes
+from gxsim.cli.common.advice import Advise, Changes, ConfirmedReplicas, with_confirmed_replicas
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import (
     FailOnVerdict,
@@ -56,6 +56,7 @@ def lose(
     max_downtime: MaxDowntime = None,
     fail_on: FailOnVerdict = None,
     changes: Changes = None,
+    confirm_replica: ConfirmedReplicas = None,
     advise: Advise = None,
     node_shape: Shapes = None,
     scheduler_config: Scheduler = None,
@@ -96,6 +97,7 @@ def lose(
         autoscaling=not no_autoscaling,
     )
     case = edits.made_to(case, view, variables, strict=strict)
+    case = with_confirmed_replicas(case, confirm_replica, view.namespace)
     with step(SIMULATE, "runs" if runs > 1 else "the failure") as progress:
         result = simulate_failure(
             case,

@@ -9,7 +9,13 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from gxsim.cli.common.advice import Changes, check_out_folder, echo_source_instructions
+from gxsim.cli.common.advice import (
+    Changes,
+    ConfirmedReplicas,
+    check_out_folder,
+    echo_source_instructions,
+    with_confirmed_replicas,
+)
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import (
     FailOnVerdict,
@@ -70,6 +76,7 @@ def survive(
     max_downtime: MaxDowntime = None,
     fail_on: FailOnVerdict = None,
     changes: Changes = None,
+    confirm_replica: ConfirmedReplicas = None,
     badge: Annotated[Path | None, typer.Option(metavar="FILE", help="Write the score as an SVG badge.")] = None,
     out: Annotated[Path | None, typer.Option(metavar="FOLDER", help=OUT_HELP, callback=check_out_folder)] = None,
     node_shape: Shapes = None,
@@ -120,7 +127,8 @@ def survive(
             missing_nodes=MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS,
             autoscaling=not no_autoscaling,
         )
-        return edits.made_to(case, view, variables, strict=strict)
+        case = edits.made_to(case, view, variables, strict=strict)
+        return with_confirmed_replicas(case, confirm_replica, view.namespace)
 
     simulate = partial(
         simulate_failures,
@@ -152,6 +160,7 @@ def survive(
             "--for": [] if result.duration_s is None else [duration],
             "-n": [namespace],
             "--with": changes,
+            "--confirm-replica": confirm_replica,
             "--suite": suite,
             "--max-downtime": [max_downtime],
         },

@@ -26,6 +26,14 @@ Changes = Annotated[
         "volume=POD:NODE, max-replicas=WORKLOAD:COUNT, servers=3 and zone-servers=3. Repeatable.",
     ),
 ]
+ConfirmedReplicas = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--confirm-replica",
+        metavar="WORKLOAD",
+        help="Confirm that this workload can run twice, so that the fixes give it a second replica. Repeatable.",
+    ),
+]
 Advise = Annotated[
     bool | None,
     typer.Option(
@@ -34,6 +42,15 @@ Advise = Annotated[
         show_default=False,
     ),
 ]
+
+
+def with_confirmed_replicas(case: "Case", names: Sequence[str] | None, namespace: str) -> "Case":
+    """Return *case* with the values of ``--confirm-replica``. Raises ScenarioError."""
+    if not names:
+        return case
+    from gxsim.analysis.remediation.second_replica import confirm_replicas
+
+    return confirm_replicas(case, names, namespace)
 
 
 def check_out_folder(folder: Path | None) -> Path | None:

@@ -11,12 +11,12 @@ from typing import Any
 
 from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
-from gxsim.loader.custom_resources.keda import SCALED_OBJECT
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.pod_owners import HASH_LABEL
 from gxsim.loader.scenario.strategic_patch import PatchedDocument
 from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.util.nested_fields import mapping_at
 
 GROUP, ROLLOUT, DEPLOYMENT = "argoproj.io", "Rollout", "Deployment"
@@ -27,7 +27,7 @@ SHARED_FIELDS = (
     *("replicas", "selector", "template", "minReadySeconds", "revisionHistoryLimit", "paused"),
     "progressDeadlineSeconds",
 )
-SCALERS = (AUTOSCALER, SCALED_OBJECT)  # kinds with a scaleTargetRef
+SCALERS = (AUTOSCALER, *KEDA_BOUNDS)  # kinds with a scaleTargetRef
 FULL_SURGE = {"maxSurge": "100%", "maxUnavailable": 0}
 REASON = "simulated as a Deployment with a rolling update, without canary steps or analysis"
 

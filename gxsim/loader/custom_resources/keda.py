@@ -1,4 +1,4 @@
-"""Add the HPA that KEDA creates for the manifest of a ScaledObject.
+"""Add the HPA that KEDA creates for the manifest of a ScaledObject or HTTPScaledObject.
 
 Source: newHPAForScaledObject in github.com/kedacore/keda, controllers/keda/hpa.go.
 """
@@ -10,11 +10,12 @@ from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
+from gxsim.loader.objects.hpa import is_keda_scaler
 from gxsim.loader.scenario.strategic_patch import FieldSources, PatchedDocument
-from gxsim.model.k8s.hpa import SCALED_OBJECT, SCALED_OBJECT_FIELDS
+from gxsim.model.k8s.hpa import HTTP_SCALED_OBJECT, KEDA_BOUNDS, SCALED_OBJECT
 from gxsim.util.nested_fields import field_at, mapping_at
 
-GROUP = "keda.sh"
+GROUPS = {SCALED_OBJECT: "keda.sh", HTTP_SCALED_OBJECT: "http.keda.sh"}
 DEFAULT_MAX_REPLICAS = 100
 PAUSED = ("autoscaling.keda.sh/paused", "autoscaling.keda.sh/paused-replicas")  # KEDA then deletes the HPA
 # gxsim has no values for external metrics, so this one stands for all triggers.
@@ -22,7 +23,7 @@ TRIGGERS = {"metric": {"name": "triggers"}, "target": {"type": "AverageValue", "
 
 
 def with_keda_hpas(documents: Sequence[Document]) -> list[Document]:
-    """Return *documents* with an HPA for each ScaledObject manifest whose workload has none."""
+    """Return *documents* with an HPA for each KEDA manifest whose workload has none."""
     manifests = {document.identity: document for document in documents if _is_active_manifest(document)}
     if not manifests:
         return list(documents)
@@ -31,9 +32,9 @@ def with_keda_hpas(documents: Sequence[Document]) -> list[Document]:
 
 
 def with_raised_hpa_bounds(documents: Sequence[Document], before: Sequence[Document]) -> list[Document]:
-    """Return *documents* with the raised bounds of each ScaledObject that was edited since *before* in its HPA."""
-    unedited = {document for document in before if document.kind == SCALED_OBJECT}
-    edited = (document for document in documents if document.kind == SCALED_OBJECT and document not in unedited)
+    """Return *documents* with the raised bounds of each KEDA object that was edited since *before* in its HPA."""
+    unedited = {document for document in before if is_keda_scaler(document)}
+    edited = (document for document in documents if is_keda_scaler(document) and document not in unedited)
     scaled_objects = {_target(document): document for document in edited}
     reconciled = []
     for document in documents:
@@ -48,31 +49,33 @@ def with_raised_hpa_bounds(documents: Sequence[Document], before: Sequence[Docum
 
 def _find_raised_bounds(hpa: Document, scaled_object: Document) -> dict[str, int]:
     raised = {}
-    for hpa_field, keda_field in SCALED_OBJECT_FIELDS.items():
+    for hpa_field, path in KEDA_BOUNDS[scaled_object.kind].items():
         current = mapping_at(hpa.value, "spec").get(hpa_field, 1)
-        wanted = field_at(scaled_object.value, "spec", keda_field)
+        wanted = field_at(scaled_object.value, "spec", *path)
         if isinstance(current, int) and isinstance(wanted, int) and wanted > current:
             raised[hpa_field] = wanted
     return raised
 
 
 def _is_active_manifest(document: Document) -> bool:
-    identity = document.identity if document.kind == SCALED_OBJECT and not document.is_live else None
-    if identity is None or identity[0] != GROUP or not identity[3] or not _target(document)[2]:
+    identity = document.identity if is_keda_scaler(document) and not document.is_live else None
+    if identity is None or identity[0] != GROUPS[document.kind] or not identity[3] or not _target(document)[2]:
         return False
     return all(value_at(document.value, ("metadata", "annotations", name)) in ("", "false") for name in PAUSED)
 
 
 def _target(document: Document) -> tuple[str, str, str]:
-    """Return the kind, namespace and name of the workload that an HPA or ScaledObject scales."""
+    """Return the kind, namespace and name of the workload that an HPA or a KEDA object scales."""
     kind, name = (value_at(document.value, ("spec", "scaleTargetRef", field)) for field in ("kind", "name"))
+    name = name or value_at(document.value, ("spec", "scaleTargetRef", "deployment"))  # of older HTTPScaledObjects
     return kind or "Deployment", (document.identity and document.identity[2]) or DEFAULT_NAMESPACE, name
 
 
 def _hpa(manifest: Document) -> Document:
     """Build the HPA. It keeps at least one replica; KEDA itself scales between zero and one."""
     name, spec, (kind, _, target) = object_name(manifest.value), manifest.value["spec"], _target(manifest)
-    owner = {"apiVersion": f"{GROUP}/v1alpha1", "kind": SCALED_OBJECT, "name": name, "uid": name, "controller": True}
+    api_version, bounds = f"{GROUPS[manifest.kind]}/v1alpha1", KEDA_BOUNDS[manifest.kind]
+    owner = {"apiVersion": api_version, "kind": manifest.kind, "name": name, "uid": name, "controller": True}
     value: dict[str, Any] = {
         "apiVersion": "autoscaling/v2",
         "kind": AUTOSCALER,
@@ -83,14 +86,14 @@ def _hpa(manifest: Document) -> Document:
         },
         "spec": {
             "scaleTargetRef": {"apiVersion": "apps/v1", "kind": kind, "name": target},
-            "minReplicas": spec.get("minReplicaCount") or 1,
-            "maxReplicas": spec.get("maxReplicaCount") or DEFAULT_MAX_REPLICAS,
+            "minReplicas": field_at(spec, *bounds["minReplicas"]) or 1,
+            "maxReplicas": field_at(spec, *bounds["maxReplicas"]) or DEFAULT_MAX_REPLICAS,
             "metrics": [{"type": "External", "external": TRIGGERS}],
         },
     }
     places: FieldSources = {
         (): (manifest, ()),
-        ("spec", "minReplicas"): (manifest, ("spec", "minReplicaCount")),
-        ("spec", "maxReplicas"): (manifest, ("spec", "maxReplicaCount")),
+        ("spec", "minReplicas"): (manifest, ("spec", *bounds["minReplicas"])),
+        ("spec", "maxReplicas"): (manifest, ("spec", *bounds["maxReplicas"])),
     }
     return PatchedDocument(value, manifest, places)

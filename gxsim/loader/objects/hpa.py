@@ -24,7 +24,10 @@ from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.conditions import ReportedCondition
 from gxsim.model.k8s.hpa import (
     AVERAGE_VALUE,
+    HTTP_SCALED_OBJECT,
+    KEDA_BOUNDS,
     SCALED_OBJECT,
+    SKIP_SCALED_OBJECT,
     UTILIZATION,
     VALUE,
     Behavior,
@@ -149,7 +152,7 @@ def parse_hpas(documents: Sequence[Document]) -> Iterator[HorizontalPodAutoscale
         specs[key] = {**before, **_v2_spec(value)}, document
         if is_from_server(value) and (failure := _read_failure(value)):
             failures[key] = failure, specs[key][0]
-    editable_owners = _find_editable_scaled_objects(documents)
+    scalers = _find_keda_scalers(documents)
     for (namespace, name), (spec, document) in specs.items():
         target, max_replicas = spec.get("scaleTargetRef") or {}, spec.get("maxReplicas")
         if isinstance(max_replicas, int):
@@ -159,6 +162,8 @@ def parse_hpas(documents: Sequence[Document]) -> Iterator[HorizontalPodAutoscale
             if failure and _metrics_and_behavior(failing_spec)[0] != metrics:  # the manifest may repair it
                 failure = None
             owner = owner_reference(decode_struct(ObjectMeta, document.value.get("metadata") or {}))
+            if owner and owner.kind == SCALED_OBJECT and (HTTP_SCALED_OBJECT, namespace, owner.name) in scalers:
+                owner = replace(owner, kind=HTTP_SCALED_OBJECT)  # it would revert an edit of its ScaledObject
             yield HorizontalPodAutoscaler(
                 name=name,
                 target=(str(target.get("kind")), namespace, str(target.get("name"))),
@@ -171,25 +176,32 @@ def parse_hpas(documents: Sequence[Document]) -> Iterator[HorizontalPodAutoscale
                 behavior=behavior,
                 failure=failure,
                 owner=owner,
-                has_editable_owner=owner is not None and (owner.kind, namespace, owner.name) in editable_owners,
+                has_editable_owner=owner is not None and scalers.get((owner.kind, namespace, owner.name), False),
                 source=document.source,
             )
 
 
-def _find_editable_scaled_objects(documents: Sequence[Document]) -> set[tuple[str, str, str]]:
-    """Return the kind, namespace and name of each ScaledObject that has no owner and never scales to zero.
+def is_keda_scaler(document: Document) -> bool:
+    """Return True for a ScaledObject, and for an HTTPScaledObject that creates one."""
+    if document.kind not in KEDA_BOUNDS:
+        return False
+    return text_at(document.value, "metadata", "annotations", SKIP_SCALED_OBJECT).lower() != "true"
 
-    KEDA's default for ``minReplicaCount`` is 0, and ``idleReplicaCount`` also scales to zero.
+
+def _find_keda_scalers(documents: Sequence[Document]) -> dict[tuple[str, str, str], bool]:
+    """Map the kind, namespace and name of each KEDA object to True if it has no owner and never scales to zero.
+
+    KEDA's default minimum is 0, and ``idleReplicaCount`` also scales to zero.
     """
-    editable, others = set(), set()
-    for obj in (document.value for document in documents if document.kind == SCALED_OBJECT):
-        key, spec = (SCALED_OBJECT, object_namespace(obj), text_at(obj, "metadata", "name")), mapping_at(obj, "spec")
-        keeps_a_pod = spec.get("minReplicaCount") and spec.get("idleReplicaCount") is None
-        if keeps_a_pod and not field_at(obj, "metadata", "ownerReferences"):
-            editable.add(key)
-        else:
-            others.add(key)
-    return editable - others
+    scalers: dict[tuple[str, str, str], bool] = {}
+    for document in filter(is_keda_scaler, documents):
+        obj, spec = document.value, mapping_at(document.value, "spec")
+        key = document.kind, object_namespace(obj), text_at(obj, "metadata", "name")
+        minimum = field_at(spec, *KEDA_BOUNDS[document.kind]["minReplicas"])
+        keeps_a_pod = bool(minimum) and spec.get("idleReplicaCount") is None
+        is_editable = keeps_a_pod and not field_at(obj, "metadata", "ownerReferences")
+        scalers[key] = is_editable and scalers.get(key, True)
+    return scalers
 
 
 def _read_failure(obj: dict[str, Any]) -> ReportedCondition | None:

@@ -74,6 +74,7 @@ _SETTINGS: Mapping[FieldPath, Setting] = {
     REPLICAS: Setting("replicas|replicaCount|replicasCount|count", int),
     ("spec", "minReplicas"): Setting("minReplicas|minReplicaCount|autoscaleMin", int),
     ("spec", "minReplicaCount"): Setting("minReplicas|minReplicaCount|autoscaleMin", int),
+    ("spec", "replicas", "min"): Setting("min|minReplicas|minReplicaCount", int),
     ("spec", "maxReplicas"): Setting("maxReplicas|maxReplicaCount|autoscaleMax", int),
     ("spec", "strategy"): Setting(
         "strategy|updateStrategy|deploymentStrategy",
@@ -97,7 +98,7 @@ def settable_field(path: FieldPath) -> FieldPath:
     """Return the field that holds *path* and that a single value usually sets, or else *path*."""
     if path[:4] == (*POD_SPEC, "containers") and path[5:6] == ("resources",):
         return path[:6]
-    return next((field for field in _SETTINGS if path[: len(field)] == field), path)
+    return max((field for field in _SETTINGS if path[: len(field)] == field), key=len, default=path)
 
 
 class ValueSearch:

@@ -11,11 +11,11 @@ from gxsim.loader.write_back.changes import PDB, POD_SPEC, contains
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import OwningRelease
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
-from gxsim.model.k8s.hpa import SCALED_OBJECT
+from gxsim.model.k8s.hpa import KEDA_BOUNDS
 from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
 from gxsim.util.units import parse_quantity
 
-_KINDS = frozenset({*POD_REPLACING_KINDS, "CronJob", PDB, HPA, SCALED_OBJECT})
+_KINDS = frozenset({*POD_REPLACING_KINDS, "CronJob", PDB, HPA, *KEDA_BOUNDS})
 _SCHEDULING_FIELDS = ("topologySpreadConstraints", "affinity", "nodeSelector", "tolerations")
 _LIMIT_FIELDS = ("minAvailable", "maxUnavailable", "minReplicas", "maxReplicas")
 
@@ -61,7 +61,7 @@ class Origins:
         running = {ref: release.ref for ref, live in self.live.items() if (release := live.origin_at().release)}
         charts = dict[ObjectRef, str]()
         for ref, manifest in self.source.items():
-            if ref.kind == SCALED_OBJECT:  # snapshots have only its HPA
+            if ref.kind in KEDA_BOUNDS:  # snapshots have only its HPA
                 continue
             name, installed = "", None if manifest.release else manifest.helm_release
             if installed and installed.ref in running.values():
@@ -72,7 +72,7 @@ class Origins:
                 yield Drift(ref, fields, chart=name)
         for ref, owner in running.items():
             is_owned = bool(field_at(self.live[ref].value, "metadata", "ownerReferences"))  # it inherits annotations
-            if owner in charts and ref not in self.source and not is_owned and ref.kind != SCALED_OBJECT:
+            if owner in charts and ref not in self.source and not is_owned and ref.kind not in KEDA_BOUNDS:
                 yield Drift(ref, chart=charts[owner])
 
     def _compare(self, ref: ObjectRef, live: Any, manifest: Any) -> Iterator[str]:

@@ -144,4 +144,5 @@ REPLICA_SETTINGS = {
     "Prometheus": ReplicaSetting("spec.replicas", 2, "Prometheus"),
     "Alertmanager": ReplicaSetting("spec.replicas", 3, "Alertmanager"),
     "ScaledObject": ReplicaSetting("spec.minReplicaCount", 2),  # KEDA
+    "HTTPScaledObject": ReplicaSetting("spec.replicas.min", 2),  # KEDA's HTTP add-on
 }

@@ -536,6 +536,8 @@ class Cluster:
         The namespace and name of each ServiceAccount.
     whole_lists
         The (kind, namespace) pairs for which the input has every ConfigMap, Secret or ServiceAccount.
+    confirmed_replicas
+        The workloads, as ``namespace/name``, of which the user has confirmed that they can run twice.
     with_standby
         The workloads, as ``namespace/name``, to which ``--with`` adds a second pod as a copy of the first.
     webhooks
@@ -596,6 +598,7 @@ class Cluster:
     accounts: frozenset[tuple[str, str]] = frozenset()
     whole_lists: frozenset[tuple[str, str]] = frozenset()
     software: tuple[DeclaredSoftware, ...] = ()  # the catalogue entries of the Model
+    confirmed_replicas: frozenset[str] = frozenset()
     with_standby: frozenset[str] = frozenset()
     pods_of_absent_nodes: tuple[Pod, ...] = ()  # as read, unless node shapes replace their nodes
     has_placeholder_nodes: bool = False  # only node names are known, from the pods of a snapshot without Nodes

@@ -9,7 +9,14 @@ UTILIZATION, AVERAGE_VALUE, VALUE = "Utilization", "AverageValue", "Value"
 RESOURCE_SOURCES = ("Resource", "ContainerResource")
 
 SCALED_OBJECT = "ScaledObject"  # the kind of KEDA that owns an HPA
-SCALED_OBJECT_FIELDS = {"minReplicas": "minReplicaCount", "maxReplicas": "maxReplicaCount"}  # by the field of its HPA
+HTTP_SCALED_OBJECT = "HTTPScaledObject"  # the kind of KEDA's HTTP add-on that owns a ScaledObject of the same name
+# The path in the spec of each KEDA kind that sets a bound of its HPA. Source for the add-on: kedacore/http-add-on,
+# operator/controllers/http/scaled_object.go.
+KEDA_BOUNDS: dict[str, dict[str, tuple[str, ...]]] = {
+    SCALED_OBJECT: {"minReplicas": ("minReplicaCount",), "maxReplicas": ("maxReplicaCount",)},
+    HTTP_SCALED_OBJECT: {"minReplicas": ("replicas", "min"), "maxReplicas": ("replicas", "max")},
+}
+SKIP_SCALED_OBJECT = "httpscaledobject.keda.sh/skip-scaledobject-creation"  # "true" if it only routes requests
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,7 +99,7 @@ class HorizontalPodAutoscaler:
 
     ``applied`` is True if it comes from a manifest and not only from the snapshot. ``metrics`` is empty if the input
     does not show them. ``failure`` is the condition by which its status says that it cannot scale.
-    ``has_editable_owner`` is True if the input has its ScaledObject, which has no owner and never scales to zero.
+    ``has_editable_owner`` is True if the input has its KEDA object, which has no owner and never scales to zero.
     """
 
     name: str
@@ -115,7 +122,7 @@ class HorizontalPodAutoscaler:
     @property
     def wakes_from_zero(self) -> bool:
         """True if demand scales its workload up from zero replicas. KEDA does that for the HPAs that it owns."""
-        return self.min_replicas == 0 or (self.owner is not None and self.owner.kind == SCALED_OBJECT)
+        return self.min_replicas == 0 or (self.owner is not None and self.owner.kind in KEDA_BOUNDS)
 
     def replicas(self, manifest: int, live: int) -> int:
         """Return the replica count that the HPA settles on after a manifest is applied.

@@ -15,11 +15,12 @@ from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import QUORUM
 from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.remediation.changes import format_changes
+from gxsim.analysis.remediation.describe import TOLERATION_CAVEAT
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED, FixKind
 from gxsim.analysis.remediation.plan import FixCell
 from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT, Risks
 from gxsim.analysis.remediation.scopes import LONG_OUTAGE_S
-from gxsim.analysis.remediation.second_replica import STANDBY_CONDITION, STATELESS_CONDITION
+from gxsim.analysis.remediation.second_replica import CONFIRM_HINT, STANDBY_CONDITION, STATELESS_CONDITION
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
@@ -33,6 +34,7 @@ Row = Mapping[str, Any]
 
 MAX_FIX_LENGTH = 95  # one line after "Fix: "
 STUCK_S = 600.0  # longer than detection, eviction and a restart take: a volume or pod is stuck on the node
+STATED_ONCE = (STATELESS_CONDITION, TOLERATION_CAVEAT, CONFIRM_HINT)  # caveats that go with the first fix that has them
 COMMENT_WIDTH = 70  # a shell comment cannot be folded with a backslash
 INPUT_OPTIONS = (
     *("-f", "--context", "--kubeconfig", "-n", "--seed"),
@@ -76,12 +78,11 @@ def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = (), endle
     """
     if ADVICE.name not in tables:
         return []
-    ranked, conditional = [], []
+    ranked, caveats = [], dict[str, set[str]]()
     for group in _group(filter(_has_fix, tables[ADVICE.name].typed_rows()), _change_key):
         fix = _change_fix(group, command, endless) if group[0]["change"] else _manual_fix(group)
         ranked.append((min((-advice["impact_class"], _change_rank(advice)) for advice in group), fix))
-        if any(STATELESS_CONDITION in advice["caveat"].items for advice in group):
-            conditional.append(fix)
+        caveats[fix.text] = {text for advice in group for text in advice["caveat"].items}
     actions = (action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["is_best"])
     short_name = next((advice["change"].short_name for advice in tables[ADVICE.name].typed_rows()), name_in)
     unprevented = {advice["object"] for advice in tables[ADVICE.name].typed_rows() if _stays_long(advice)}
@@ -93,11 +94,12 @@ def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = (), endle
         if any(action["action"] == TAINT and action["object"] in unprevented for action in group):
             fix = replace(fix, is_contingency=False)
         ranked.append(((-impact_class, rank), fix))
-    in_order = [fix for _, fix in sorted(ranked, key=lambda item: item[0])]
-    first = next((fix for fix in in_order if fix in conditional), None)
-    return [
-        replace(fix, text=f"{fix.text} {as_sentence(STATELESS_CONDITION)}") if fix is first else fix for fix in in_order
-    ]
+    fixes, unstated = [], list(STATED_ONCE)
+    for _, fix in sorted(ranked, key=lambda item: item[0]):
+        stated = [text for text in unstated if text in caveats.get(fix.text, ())]
+        unstated = [text for text in unstated if text not in stated]
+        fixes.append(replace(fix, text=" ".join([fix.text, *map(as_sentence, stated)])))
+    return fixes
 
 
 def advice_caveats(tables: Mapping[str, Table]) -> list[str]:
@@ -250,7 +252,7 @@ def _own_caveats(advice: Row) -> tuple[str, ...]:
     """Return the caveats of a fix, except those that its decision implies or that an answer states only once."""
     if not (advice["is_tried"] or advice["change"]):
         return ()
-    general = (STATELESS_CONDITION, NOT_SIMULATED, *([STANDBY_CONDITION] if advice["change"].grounds else ()))
+    general = (*STATED_ONCE, NOT_SIMULATED, *([STANDBY_CONDITION] if advice["change"].grounds else ()))
     return tuple(text for text in advice["caveat"].items if text not in general)
 
 

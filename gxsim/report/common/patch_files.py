@@ -14,7 +14,7 @@ from gxsim.loader.files.reader import PATCHES, SUGGESTED_PATCH
 from gxsim.loader.render.checkout import find_checkout
 from gxsim.loader.write_back.editor import BareChart
 from gxsim.loader.write_back.yaml_text import dump_yaml
-from gxsim.model.k8s.hpa import SCALED_OBJECT
+from gxsim.model.k8s.hpa import KEDA_BOUNDS
 
 VALUES, SUMMARY = "values", "pull-request.md"
 SUMMARY_HEADER = "<!-- Suggested by gxsim. -->"
@@ -31,7 +31,7 @@ def patch_files(patches: Iterable[Patch]) -> dict[str, str]:
         stem = _safe_stem(stem)
         name = f"{stem}_{len(files)}.yaml" if f"{PATCHES}/{stem}.yaml" in files else f"{stem}.yaml"
         verb = ["create", "-f"] if patch.is_new else ["patch", patch.kind.lower(), patch.name, "--patch-file"]
-        options = ["--type=merge"] if patch.kind == SCALED_OBJECT else []  # a custom resource takes no strategic patch
+        options = ["--type=merge"] if patch.kind in KEDA_BOUNDS else []  # a custom resource takes no strategic patch
         command = shlex.join(["kubectl", "-n", patch.namespace, *verb, name, *options])
         comments = (f"# {' '.join(text.split())}" for text in (*patch.notes, command))
         body = dump_yaml(patch.manifest)

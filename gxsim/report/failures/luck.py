@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.remediation.fixes import TOPOLOGY_KEYS, FixKind
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.luck import MIN_REDUNDANT, Luck
-from gxsim.model.k8s.hpa import SCALED_OBJECT, HorizontalPodAutoscaler
+from gxsim.model.k8s.hpa import KEDA_BOUNDS, HorizontalPodAutoscaler
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.answer import Fix
 from gxsim.report.text.formatting import approximate_duration, listed, plural
@@ -37,11 +37,13 @@ def luck_clause(assessment: Assessment) -> str:
 def luck_fixes(lucky: Sequence[Luck]) -> Iterator[Fix]:
     """Yield one fix for each kind of rule that is missing. A rule for zones covers nodes too."""
     minimums = {luck.workload: luck.hpa for luck in lucky if luck.hpa}
-    scaled_objects = [hpa.owner.name for hpa in minimums.values() if hpa.owner and _is_keda(hpa)]
+    owners = [hpa.owner for hpa in minimums.values() if hpa.owner]
     if hpas := [hpa.key for hpa in minimums.values() if not _is_keda(hpa)]:
         yield Fix(f"Set minReplicas: {MIN_REDUNDANT} in HPA {listed(hpas, MAX_NAMED)}.")
-    if scaled_objects:
-        yield Fix(f"Set minReplicaCount: {MIN_REDUNDANT} in {SCALED_OBJECT} {listed(scaled_objects, MAX_NAMED)}.")
+    for keda_kind, bounds in KEDA_BOUNDS.items():
+        if scalers := [owner.name for owner in owners if owner.kind == keda_kind]:
+            field = ".".join(bounds["minReplicas"])
+            yield Fix(f"Set {field}: {MIN_REDUNDANT} in {keda_kind} {listed(scalers, MAX_NAMED)}.")
     unspread = [luck for luck in lucky if luck.is_unspread]
     zonal = [*dict.fromkeys(str(luck.workload) for luck in unspread if luck.failure is Disruption.ZONE)]
     others = [*dict.fromkeys(str(luck.workload) for luck in unspread if str(luck.workload) not in zonal)]
@@ -52,4 +54,4 @@ def luck_fixes(lucky: Sequence[Luck]) -> Iterator[Fix]:
 
 
 def _is_keda(hpa: HorizontalPodAutoscaler) -> bool:
-    return hpa.owner is not None and hpa.owner.kind == SCALED_OBJECT
+    return hpa.owner is not None and hpa.owner.kind in KEDA_BOUNDS

@@ -8,17 +8,20 @@ from pathlib import Path
 from gxsim.analysis.core.failures import FailureKind
 from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.remediation.changes import format_changes
+from gxsim.analysis.remediation.describe import TOLERATION_CAVEAT
 from gxsim.analysis.remediation.fixes import FixKind
 from gxsim.analysis.remediation.plan import Decision, Plan, Step
-from gxsim.analysis.remediation.second_replica import STATELESS_CONDITION
+from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, CONFIRM_HINT, STATELESS_CONDITION
 from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.node_pool import find_pool
+from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.terminal import MAX_FIXES
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import fit_names
+from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NAMES_WIDTH = 48
 MAX_FACTS = 3
@@ -85,9 +88,25 @@ def describe_step(step: Step) -> str:
 def plan_facts(plan: Plan) -> Iterator[str]:
     """Yield sentences on the cluster before and after *plan*, on its cost, and on what remains."""
     yield from compare_standings(plan)
+    if plan.steps:
+        yield describe_requests(plan)
     if plan.new_nodes:
         yield describe_nodes(plan)
     yield _describe_rest(plan)
+
+
+def describe_requests(plan: Plan) -> str:
+    """Say how much CPU and memory the new pods of *plan* request."""
+    added = plan.added_requests
+    if not added.pods:
+        return "The plan adds no pods, CPU or memory."
+    pods = counted(added.pods, "pod")
+    if any(fix.kind == FixKind.MAX_REPLICAS for fix in plan.fixes):
+        pods = f"up to {pods}"
+    if not (added.cpu_milli or added.memory_bytes):
+        return f"The plan adds {pods} without CPU or memory requests."
+    amounts = f"{human_cpu(added.cpu_milli)} CPU and {human_bytes(added.memory_bytes)} of memory"
+    return f"The plan adds {pods}, which {plural(added.pods, 'requests', 'request')} {amounts}."
 
 
 def compare_standings(plan: Plan) -> Iterator[str]:
@@ -118,6 +137,9 @@ def plan_caveats(plan: Plan) -> Iterator[str]:
     for step in plan.steps:
         for caveat in dict.fromkeys(text for advice in step.outages for text in advice.caveats):
             by_caveat.setdefault(caveat, []).append(_short_name(plan, step.target.key))
+    by_caveat.pop(CONFIRM_HINT, None)  # it is a decision
+    if by_caveat.pop(TOLERATION_CAVEAT, None):
+        yield as_sentence(TOLERATION_CAVEAT)
     for caveat in sorted(by_caveat, key=lambda caveat: caveat != STATELESS_CONDITION):
         yield f"For {listed(by_caveat[caveat], 2)}, {caveat}."
     if plan.after and plan.after.simulated_nodes < plan.after.nodes:
@@ -130,10 +152,25 @@ def decision_fixes(plan: Plan) -> list[Fix]:
     groups: dict[tuple[bool, str], list[str]] = {}
     for decision in plan.decisions:
         groups.setdefault((is_zonal(decision), str(decision.grounds)), []).append(_short_name(plan, decision.name))
-    return [
+    fixes = [
         Fix(f"Decide on {listed(names, 3)}{' (zone failure)' if only_zonal else ''}: {grounds}.", is_decision=True)
         for (only_zonal, grounds), names in sorted(groups.items(), key=lambda group: group[0][0])
     ]
+    if plan.optional_replicas:
+        fixes.insert(MAX_FIXES - 1, replica_decision(plan))  # the last place that the screen shows
+    return fixes
+
+
+def replica_decision(plan: Plan) -> Fix:
+    """Word the second replicas that *plan* leaves to the user, with the option that confirms the first."""
+    keys = [target.key for target in plan.optional_replicas]
+    names = listed([_short_name(plan, key) for key in keys], 3)
+    subject, condition = ("they", "For each that can, add an option such as") if keys[1:] else ("it", "If it can, add")
+    return Fix(
+        f"Decide on a second replica for {names}: nothing shows that {subject} can run twice. "
+        f"{condition} {CONFIRM_FLAG} {keys[0]}.",
+        is_decision=True,
+    )
 
 
 def is_zonal(decision: Decision) -> bool:
@@ -146,6 +183,8 @@ def _describe_rest(plan: Plan) -> str:
     count = len(plan.decisions)
     if not count and plan.after and (names := [*plan.after.failing_applications, *plan.after.undecided_applications]):
         return f"No safe change is enough for {listed(names, 3)}."
+    if not count and plan.optional_replicas:
+        return "Nothing else needs a fix, but a second replica would avoid the downtime that remains:"
     if not count:
         return "Nothing else needs a fix." if plan.fixes else "Nothing needs a fix."
     subject = f"{counted(count, 'workload')} {plural(count, 'needs', 'need')} your decision"
@@ -192,5 +231,7 @@ def _decision_grid(plan: Plan) -> Grid:
     rows = tuple(
         row(decision.name, decision.outages[0].failure.label, decision.grounds.cause) for decision in plan.decisions
     )
+    for target in plan.optional_replicas:
+        rows += (row(target.key, "its node", f"a second replica needs {CONFIRM_FLAG} {target.key}"),)
     columns = tuple(Heading(title, keep_if_constant=True) for title in ("Workload", "Failure", "Why it has no patch"))
     return Grid(name="plan", title="Decisions", columns=columns, rows=rows)

@@ -19,7 +19,14 @@ from gxsim.report.common.patch_files import (
     source_files,
     values_file,
 )
-from gxsim.report.failures.plan import compare_standings, decision_fixes, describe_nodes, describe_step, plan_caveats
+from gxsim.report.failures.plan import (
+    compare_standings,
+    decision_fixes,
+    describe_nodes,
+    describe_requests,
+    describe_step,
+    plan_caveats,
+)
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.markdown import escape_markdown, table_markdown
 from gxsim.util.units import counted, listed, plural
@@ -96,7 +103,7 @@ def pull_request_markdown(change: SourceChange, plan: Plan | None) -> str:
     columns = tuple(Heading(title) for title in ("Workload", "Change", "Where"))
     blocks = [f"{SUMMARY_HEADER}\n## Fixes for {counted(len(rows), 'workload')}"]
     if plan and plan.before and plan.after:
-        sentences = ("gxsim rendered this change and simulated it.", *compare_standings(plan))
+        sentences = ("gxsim rendered this change and simulated it.", *compare_standings(plan), describe_requests(plan))
         blocks.append(escape_markdown(" ".join(sentences)))
     blocks.append(table_markdown(Grid(name="source", title="", columns=columns, rows=tuple(rows))))
     checks = [*source_caveats(change)]

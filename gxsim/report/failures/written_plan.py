@@ -83,6 +83,8 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
     return {
         **{name: standing._asdict() if standing else None for name, standing in standings.items()},
         "new_nodes": len(plan.new_nodes),
+        "added_requests": plan.added_requests._asdict(),
+        "optional_replicas": [target.key for target in plan.optional_replicas],
         "changes": [{"kind": item.object.kind, **item._asdict(), "object": str(item.object)} for item in changes],
         "decisions": [
             {"object": item.name, "cause": item.grounds.cause, "remedy": item.action} for item in plan.decisions

@@ -11,6 +11,7 @@ import yaml
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.remediation.fixes import FixKind, ObjectionCode
+from gxsim.analysis.remediation.second_replica import confirm_replicas
 from gxsim.analysis.survive.written_plan import write_plan
 from tests.support import builders as k8s
 from tests.support.cases.remediation import printed, prose
@@ -19,6 +20,7 @@ pytestmark = pytest.mark.slow
 
 NODES = [k8s.node(name) for name in "abc"]
 REDUNDANCY = [FixKind.REPLICA, FixKind.SPREAD]
+ELECTED = {"containers": [k8s.container(args=["--leader-elect"])]}  # evidence that it can run twice
 
 
 @pytest.fixture(autouse=True)
@@ -43,8 +45,9 @@ def needs(client, service):
     return document("Model", needs=[need])
 
 
-def survive(*objects, nodes=NODES, **options):
-    return gxsim.survive(k8s.write_yaml("all.yaml", [*nodes, *objects]), sizes=1, score=False, **options)
+def survive(*objects, nodes=NODES, confirmed=(), **options):
+    case = confirm_replicas(gxsim.load(k8s.write_yaml("all.yaml", [*nodes, *objects])), confirmed)
+    return gxsim.survive(case, sizes=1, score=False, **options)
 
 
 def kinds(plan):
@@ -52,16 +55,25 @@ def kinds(plan):
 
 
 @pytest.mark.parametrize(
-    ("target", "expected"),
-    [("10m", {}), ("2m", {"web": REDUNDANCY, "mailer": [FixKind.FAST_EVICTION]}), ("45s", {"web": REDUNDANCY})],
+    ("target", "confirmed", "expected"),
+    [
+        ("10m", [], {}),
+        ("10m", ["web"], {"web": REDUNDANCY}),
+        ("2m", [], {"web": [FixKind.FAST_EVICTION], "mailer": [FixKind.FAST_EVICTION]}),
+        ("2m", ["web"], {"web": REDUNDANCY, "mailer": [FixKind.FAST_EVICTION]}),
+        ("45s", ["web"], {"web": REDUNDANCY}),
+    ],
 )
-def test_the_target_decides_what_is_changed(target, expected):
-    assert kinds(survive(*served("web"), k8s.deployment("shop/mailer"), max_downtime=target).plan) == expected
+def test_the_target_decides_what_is_changed(target, confirmed, expected):
+    assert (
+        kinds(survive(*served("web"), k8s.deployment("shop/mailer"), confirmed=confirmed, max_downtime=target).plan)
+        == expected
+    )
 
 
-@pytest.mark.parametrize("target", ["2m", "45s"])
-def test_check_and_diff_give_the_changes_of_the_plan(target):
-    plan = survive(*served("web"), *served("cron"), *served("app-registry"), max_downtime=target).plan
+@pytest.mark.parametrize(("target", "web"), [("2m", {}), ("45s", ELECTED)])
+def test_check_and_diff_give_the_changes_of_the_plan(target, web):
+    plan = survive(*served("web", **web), *served("cron"), *served("app-registry"), max_downtime=target).plan
     planned = dict.fromkeys(["shop/cron", "shop/app-registry"], ()) | {
         step.target.key: step.changes for step in plan.steps
     }
@@ -73,13 +85,16 @@ def test_check_and_diff_give_the_changes_of_the_plan(target):
 
 
 def test_faster_eviction_comes_before_a_new_node():
-    plan = survive(*served("web", cpu="3"), *served("api", cpu="3"), max_downtime="2m").plan
+    objects = [*served("web", cpu="3"), *served("api", cpu="3")]
+    plan = survive(*objects, confirmed=["web", "api"], max_downtime="2m").plan
     assert (plan.new_nodes, plan.after.failing_applications) == ((), ())
 
 
 def test_a_dependency_within_its_target_is_fixed_for_its_client():
     suite = document("Suite", expect=["unavailable(shop/api) < 10m", "unavailable(shop/web) < 1m"])
-    assert kinds(survive(*served("web"), *served("api"), needs("web", "api"), suite).plan).keys() == {"api", "web"}
+    assert kinds(
+        survive(*served("web"), *served("api"), needs("web", "api"), suite, confirmed=["web", "api"]).plan
+    ).keys() == {"api", "web"}
 
 
 def test_a_declined_fix_does_not_return_even_for_a_zone():
@@ -98,6 +113,7 @@ def test_a_drain_target_gets_its_fix():
         survive(
             *served("web"),
             document("Suite", expect=["unavailable(shop/web, drain) <= 0s", "unavailable(shop/web) < 10m"]),
+            confirmed=["web"],
         )
     )
     assert FixKind.REPLICA in kinds(written.plan)["web"]
@@ -119,7 +135,11 @@ def test_the_diff_and_the_exceptions_reach_ok_until_the_next_regression():
     subprocess.run(["git", "init", "-q"], check=True)
     k8s.write_yaml("shop.yaml", [*NODES, *served("web"), *served("api"), needs("api", "db")])
     k8s.write_yaml("db.yaml", database())
-    screen = prose(printed("survive", "-f", ".", "--max-downtime", "2m", "--out", "plan", "--no-score").stdout)
+    screen = prose(
+        printed(
+            "survive", "-f", ".", "--max-downtime", "2m", "--out", "plan", "--no-score", "--confirm-replica", "api"
+        ).stdout
+    )
     plan = json.loads(Path("plan/result.json").read_text())["plan"]
     assert plan["after"]["failing_applications"] == ["api", "db"]
     assert "3 → 2 of 3" in screen
