@@ -111,6 +111,11 @@ class Proposal:
         return next(iter(self.objections), None)
 
     @property
+    def needs_judgement(self) -> bool:
+        """True for a decision, and for a second replica that assumes stateless pods."""
+        return self.is_decision or self.remedy is Remedy.STATELESS_REPLICA
+
+    @property
     def is_decision(self) -> bool:
         """True if it only gives the cause."""
         return self.remedy.value.startswith(DECIDE)

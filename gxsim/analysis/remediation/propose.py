@@ -125,8 +125,7 @@ def propose_for_target(cause: Cause, state: ClusterState, model: Model, excess_s
     safe and saves enough time.
     """
     proposal = propose_fix(cause, state, model)
-    is_open = proposal.is_decision or proposal.remedy is Remedy.STATELESS_REPLICA
-    if not (isinstance(cause, TooFewPods) and is_open and isfinite(excess_s)):
+    if not (isinstance(cause, TooFewPods) and proposal.needs_judgement and isfinite(excess_s)):
         return proposal
     pod = cause.failed[0]
     row = pod_top_owner(state, pod)

@@ -156,7 +156,7 @@ def with_target_fixes(findings: Sequence[Finding]) -> Iterator[Finding]:
         if finding.rule == EXPECTATION and isinstance(finding.fix, Proposal) and finding.fix.changes
     }
     for finding in findings:
-        if finding.rule in RULE_FAILURES and isinstance(finding.fix, Proposal) and finding.fix.is_decision:
+        if finding.rule in RULE_FAILURES and isinstance(finding.fix, Proposal) and finding.fix.needs_judgement:
             yield replace(finding, fix=changes.get((RULE_FAILURES[finding.rule], finding.fix.name), finding.fix))
         else:
             yield finding
