@@ -31,17 +31,20 @@ from gxsim.loader.write_back.changes import (
     is_pdb_of,
 )
 from gxsim.loader.write_back.chart_values import settable_field
-from gxsim.loader.write_back.edited_source import RenderedEdits, render_edits
+from gxsim.loader.write_back.edited_source import RenderedEdits, find_changed_environments, render_edits
 from gxsim.loader.write_back.editor import BareChart, Place, SourceEditor
 from gxsim.loader.write_back.origins import Origins
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import OwningRelease
 from gxsim.util.nested_fields import field_at, mapping_at, text_at
+from gxsim.util.units import listed
 
 OBSTACLES = {
     Obstacle.NO_SOURCE: "the source is not in the input",
     Obstacle.NO_VALUE: "no chart value was confirmed to set {}",
     Obstacle.SHARED_VALUE: "the chart value for {} would also change other workloads",
+    Obstacle.SHARED_FILE: "the edit would also change {}; pass the overlay or cluster that you mean with -f",
+    Obstacle.VARIABLE: "the variable {} sets the field; change its value where it is defined",
     Obstacle.NOT_EDITABLE: "{} cannot be edited without guessing",
     Obstacle.NOT_RENDERED: "the edited source does not render the change",
     Obstacle.HARMFUL: "in a simulation of the edited source, {}",
@@ -92,7 +95,9 @@ class SourceChange:
     texts, chart_values
         The new text of each file, and the values for each bare chart.
     referenced_files
-        The edited files that the input only refers to, such as a base. Other clusters may use them too.
+        The edited files that the input only refers to, such as a base. Unknown clusters may use them too.
+    other_environments
+        The names of the repository's other environments that share source with this one. They render as before.
     rendered
         The objects that differ when the edited source is rendered.
     verification
@@ -103,6 +108,7 @@ class SourceChange:
     texts: Mapping[Path, str] = field(default_factory=dict, repr=False)
     chart_values: Mapping[BareChart, Mapping[str, Any]] = field(default_factory=dict)
     referenced_files: tuple[Path, ...] = ()
+    other_environments: tuple[str, ...] = ()
     rendered: RenderedEdits = field(default=RenderedEdits({}, {}), repr=False)
     verification: Verification | None = None
 
@@ -211,6 +217,9 @@ class _SourceWriter:
             if omitted := {edit.workload: edit.omissions[0] for edit in unwritten}:
                 failed |= omitted  # they must not get half of their change through a shared value
                 continue
+            if leaking := self._find_leaking_edits(editor, edits):
+                failed |= leaking
+                continue
             try:
                 rendered = self._render(editor)
             except ScenarioError as error:
@@ -224,6 +233,7 @@ class _SourceWriter:
                     texts=editor.texts,
                     chart_values=editor.chart_values,
                     referenced_files=tuple(filter(self._is_referenced, sorted(editor.texts))),
+                    other_environments=self._list_other_environments(editor),
                     rendered=rendered,
                 )
             failed |= dict.fromkeys(unconfirmed, Omission(Obstacle.NOT_RENDERED))
@@ -243,6 +253,21 @@ class _SourceWriter:
             if is_changed and not self.origins.is_autoscaled(ref := ObjectRef(*identity[1:])):
                 raise ScenarioError("", f"it also changes {ref}")
         return rendered
+
+    def _find_leaking_edits(self, editor: SourceEditor, edits: Sequence[WorkloadEdit]) -> dict[ObjectRef, Omission]:
+        """Return the workloads whose edit is in a file through which another environment changes."""
+        changed, leaking = find_changed_environments(editor), dict[ObjectRef, Omission]()
+        for edit in edits:
+            targets = {place.target for place in edit.places}
+            if names := [environment.name for environment, files in changed.items() if targets & files]:
+                leaking[edit.workload] = Omission(Obstacle.SHARED_FILE, listed(names, 3))
+        return leaking
+
+    def _list_other_environments(self, editor: SourceEditor) -> tuple[str, ...]:
+        if not editor.texts:
+            return ()
+        manifests = (Path(change.document.file) for change in editor.planned)
+        return tuple(environment.name for environment in editor.environments.list_related(manifests))
 
     def _is_referenced(self, file: Path) -> bool:
         return not any(file.is_relative_to(Path(path).resolve()) for path in self.case.paths)

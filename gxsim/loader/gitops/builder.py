@@ -170,7 +170,9 @@ class Builder:
             self.files |= dict.fromkeys(files)
             self.input_files += relevant
 
-    def read_manifests(self, files: Iterable[Path], source: Checkout) -> list[Document]:
+    def read_manifests(
+        self, files: Iterable[Path], source: Checkout, producer: Producer | None = None
+    ) -> list[Document]:
         """Return the objects in *files* as they are. Raises ScenarioError."""
         files = [source.confine(file, str(file)) for file in files]
         self.add_files(files, source)
@@ -178,7 +180,7 @@ class Builder:
         inherited = sources_of(release)
         for document in (document for file in files for document in self.context.files.read(file) if document.kind):
             base = document if source is self.release.checkout else anchor(release)
-            documents.append(RenderedDocument(document.value, base, inherited))
+            documents.append(RenderedDocument(document.value, base, inherited, producer=producer))
         return documents
 
     def build_kustomization(self, folder: Path, source: Checkout, content: Object) -> list[Document]:
@@ -205,7 +207,9 @@ class Builder:
             content.keys() - HEADER - {"resources"} for content in (_without(root, "namespace"), *others)
         ):
             self.gaps.append(Gap(UnrenderedCause.MISSING_TOOL, "kustomize"))
-        documents = self.read_manifests(tree.manifests, source)
+        rendering = Rendering(given=tree.folder, folder=tree.folder, files=[*tree.files], tree=tree)
+        documents = self.read_manifests(tree.manifests, source, Producer(rendering, self.release.document))
+        rendering.objects = [RenderedObject(value=document.value, source=Path(document.file)) for document in documents]
         if tree.only_lists_files and source is self.release.checkout:
             self.unbuilt.append(tree)
         if namespace := str(root.get("namespace") or ""):

@@ -30,6 +30,7 @@ def describe_releases(builders: Iterable[Builder]) -> list[OwningRelease]:
             file=document.file,
             line=document.line,
             metadata=mapping_at(document.value, "metadata"),
+            cluster=builder.cluster,
             parent=parent,
             rejections=tuple(dict.fromkeys(builder.rejections)),
         )

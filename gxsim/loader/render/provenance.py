@@ -95,7 +95,7 @@ class RenderedDocument(Document):
     """A rendered object whose ``file`` and ``line`` are those of the manifest or release that the user edits.
 
     *base* is the object before kustomize changed it, or else the release. *sources* may set its fields, and later ones
-    take precedence. *names* are those of the releases that lead to it. *producer* is None if no tool ran.
+    take precedence. *names* are those of the releases that lead to it. *producer* is None for a plain manifest.
     """
 
     __slots__ = ("base", "names", "producer", "sources")

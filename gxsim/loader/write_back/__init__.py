@@ -1,5 +1,6 @@
 """Turn changes of objects into edits of the files that define them. Nothing here writes to the user's files.
 
-Start with ``SourceEditor`` in ``editor.py``. ``chart_values.py`` finds Helm values, ``yaml_text.py`` edits the text,
-and ``edited_source.py`` renders the result.
+Start with ``SourceEditor`` in ``editor.py``. ``environments.py`` finds who else uses a file, ``chart_values.py`` finds
+Helm values, ``kustomize_patches.py`` builds patches, ``yaml_text.py`` edits the text, and ``edited_source.py`` renders
+the result.
 """

@@ -21,6 +21,8 @@ class Obstacle(Enum):
     NO_SOURCE = auto()  # the input has only the live object
     NO_VALUE = auto()  # no value was found that sets the field
     SHARED_VALUE = auto()  # its value also sets the field of an object that is not to get the same change
+    SHARED_FILE = auto()  # the edit would also change another environment
+    VARIABLE = auto()  # the edit would replace a variable
     NOT_EDITABLE = auto()  # the source is generated, packed, or shares the field through a YAML anchor
     NOT_RENDERED = auto()  # the edited source does not render the change
     HARMFUL = auto()  # what it renders makes another failure worse

@@ -3,6 +3,7 @@
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
+from contextvars import Context
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
@@ -22,6 +23,7 @@ from gxsim.loader.render.random_values import mask_differences
 from gxsim.loader.render.rendering import RenderedObject
 from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.loader.write_back.editor import SourceEditor
+from gxsim.loader.write_back.environments import Environment, EnvironmentKind, Source
 
 Objects = dict[Identity, Any]
 
@@ -50,7 +52,7 @@ class RenderedEdits(NamedTuple):
 
 def render_edits(editor: SourceEditor) -> RenderedEdits:
     """Render the source without and with the edits of *editor*. Raises ScenarioError if that fails."""
-    before, after = _render_edited_files(editor.case, editor.texts) if editor.texts else ({}, {})
+    before, after = _render_edited_files(_source_of(editor.case), editor.texts) if editor.texts else ({}, {})
     for chart, values in editor.chart_values.items():
         search = editor.searches[chart]
         first, second, edited = (_by_identity(search.render(given)) for given in ({}, {}, values))
@@ -65,30 +67,62 @@ def _by_identity(objects: Iterable[RenderedObject | Document]) -> Objects:
     return {document.identity: document.value for document in documents if document.identity and not document.is_live}
 
 
-def _render_edited_files(case: Case, texts: Mapping[Path, str]) -> tuple[Objects, Objects]:
-    """Render a copy of the input of *case* as it is, and another with the new *texts*."""
-    with (
-        TemporaryDirectory(prefix="gxsim-") as temporary,
-        shared_load_cache(),  # unedited releases are rendered once
-        use_render_options(excluded=case.render_options.excluded),
-    ):
-        top = Path(temporary).resolve()
-        return _render_copy(case, top / "before", {}), _render_copy(case, top / "after", texts)
+def find_changed_environments(editor: SourceEditor) -> dict[Environment, set[Path]]:
+    """Return the other environments that do not render as before, each with the edited files that may cause that.
+
+    One that reads no edited file cannot change. One that reads such a file but cannot be rendered counts as changed.
+    """
+    suspects = dict[Environment, set[Path]]()
+    for file in editor.texts:
+        for environment in editor.environments.find_users(file):
+            suspects.setdefault(environment, set()).add(file)
+    for environment in editor.environments.all if editor.texts else ():
+        if environment.kind is EnvironmentKind.DESTINATION:  # it shares the releases of the input
+            suspects.setdefault(environment, set(editor.texts))
+    return {other: files for other, files in suspects.items() if not _renders_as_before(other, editor.texts)}
 
 
-def _render_copy(case: Case, top: Path, texts: Mapping[Path, str]) -> Objects:
-    """Copy the source of *case* below *top*, write *texts* there, and return the objects that it renders."""
-    live, options = [document for document in case.loaded_objects if document.is_live], case.render_options
+def _renders_as_before(environment: Environment, texts: Mapping[Path, str]) -> bool:
+    if environment.source is None:
+        return False
+    try:
+        before, after = Context().run(_render_edited_files, environment.source, texts)  # without the user's options
+    except ScenarioError:
+        return False
+    return before == after
+
+
+def _source_of(case: Case) -> Source:
+    """Return the input of *case* without its snapshots."""
+    live = [document for document in case.loaded_objects if document.is_live]
     manifests = {document.file for document in case.loaded_objects if not document.is_live}
     snapshots = {document.file for document in live} - manifests
     files = [Path(file) for file in case.file_names if file not in snapshots and os.path.isfile(file)]
     paths = [path for path in _input_paths(case) if str(path) not in snapshots and path.exists()]
-    checkouts = {checkout.root: checkout for checkout in map(find_checkout, paths) if checkout}
-    if case.releases:  # Flux's sources are looked up in the whole repository
+    return Source(paths, files, case.render_options, case.variables, bool(case.releases), live)
+
+
+def _render_edited_files(source: Source, texts: Mapping[Path, str]) -> tuple[Objects, Objects]:
+    """Render a copy of *source* as it is, and another with the new *texts*."""
+    with (
+        TemporaryDirectory(prefix="gxsim-") as temporary,
+        shared_load_cache(),  # unedited releases are rendered once
+        use_render_options(excluded=source.options.excluded),
+    ):
+        top = Path(temporary).resolve()
+        return _render_copy(source, top / "before", {}), _render_copy(source, top / "after", texts)
+
+
+def _render_copy(source: Source, top: Path, texts: Mapping[Path, str]) -> Objects:
+    """Copy *source* below *top*, write *texts* there, and return the objects that it renders."""
+    files, options = [*source.files], source.options
+    snapshots = {document.file for document in source.live}
+    checkouts = {checkout.root: checkout for checkout in map(find_checkout, source.paths) if checkout}
+    if source.has_releases:  # Flux's sources are looked up in the whole repository
         files += (file for root in checkouts for file in _manifest_files(root) if str(file) not in snapshots)
     copy_below(top, [*dict.fromkeys((*files, *options.values))], ())
     _write_texts(top, texts, files)
-    copies = [copy for copy in (path_below(top, path) for path in paths) if copy.exists()]
+    copies = [copy for copy in (path_below(top, path) for path in source.paths) if copy.exists()]
     values = [path_below(top, file) for file in options.values]
     with (
         use_render_options(values=values, releases=options.releases, destination=options.destination),
@@ -97,7 +131,7 @@ def _render_copy(case: Case, top: Path, texts: Mapping[Path, str]) -> Objects:
         for checkout in checkouts.values():
             stack.enter_context(as_checkout_of(path_below(top, checkout.root), checkout.clone or checkout.root))
         try:
-            return _by_identity(InputDocuments(case.variables).read_rendered(copies, live))
+            return _by_identity(InputDocuments(source.variables).read_rendered(copies, source.live))
         except ScenarioError as error:
             raise ScenarioError(error.path.replace(str(top), ""), error.problem.replace(str(top), "")) from None
 

@@ -1,10 +1,14 @@
-"""Decide in which file a change of an object belongs, and edit a copy of its text."""
+"""Decide in which file a change of an object belongs, and edit a copy of its text.
+
+The change goes to the innermost place that only this environment uses: the manifest, an overlay, or the Flux
+Kustomization or Application that deploys it. A change of such a release is placed in the same way.
+"""
 
 import os
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from copy import copy
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -19,6 +23,7 @@ from gxsim.loader.render.subcharts import VALUES
 from gxsim.loader.write_back.changes import (
     PDB,
     REPLICAS,
+    TOLERATIONS,
     CannotWrite,
     FieldChange,
     ObjectChange,
@@ -27,6 +32,17 @@ from gxsim.loader.write_back.changes import (
     find_changes,
 )
 from gxsim.loader.write_back.chart_values import ValueSearch, settable_field
+from gxsim.loader.write_back.environments import OtherEnvironments, real_path
+from gxsim.loader.write_back.kustomize_patches import (
+    append_item,
+    append_patch,
+    build_target,
+    find_own_variable,
+    format_operations,
+    list_variables,
+    may_patch_kind,
+    set_field,
+)
 from gxsim.loader.write_back.yaml_text import (
     YamlEditError,
     append_document,
@@ -37,7 +53,9 @@ from gxsim.loader.write_back.yaml_text import (
 )
 from gxsim.model.base.origin import FieldPath
 from gxsim.util.nested_fields import field_at, list_at, mapping_at, text_at
+from gxsim.util.units import listed
 
+_POST_RENDERERS: FieldPath = ("spec", "postRenderers")
 _OVERRIDING_FIELDS = ("patches", "patchesStrategicMerge", "patchesJson6902", "replicas", "components", "transformers")
 
 
@@ -69,26 +87,27 @@ class SourceEditor:
         self.texts = dict[Path, str]()
         self.chart_values = dict[BareChart, Mapping[str, Any]]()
         self.searches = dict[BareChart, ValueSearch]()
+        self.environments = OtherEnvironments(case)
+        self._edited = dict[Document, Any]()  # the objects with all changes so far
         self._searches = dict[int, ValueSearch]()
         self._files = {Path(os.path.abspath(file)) for file in case.file_names}
         charts = {id(chart): chart for chart in map(find_chart, case.loaded_objects) if chart}
         self._value_file_users = Counter(file for chart in charts.values() for file in chart.values)
+        self._tree_file_users = _count_deploying_releases(case.loaded_objects)
 
     def fork(self) -> "SourceEditor":
         """Return an editor with the same edits so far. What is known about charts stays shared."""
         forked = copy(self)
         forked.texts, forked.chart_values = dict(self.texts), dict(self.chart_values)
+        forked._edited = dict(self._edited)
         return forked
 
     def change(self, change: ObjectChange) -> Place:
         """Write *change* where its object is defined. Raises CannotWrite."""
-        document, producer = change.document, producer_of(change.document)
+        producer = producer_of(change.document)
         if producer and producer.rendering.release:
-            return self._set_values(producer, [*self._find_values(producer.rendering, change)])
-        if producer and (tree := producer.rendering.tree) and self._needs_overlay(tree, document):
-            return self._patch_in_overlay(tree, change)
-        manifest = _manifest_of(document)
-        return self._edit_object(manifest, change.fields)
+            return self._change_chart_output(producer, change)
+        return self._change_object(change.document, change.fields)
 
     def add_pdb(self, workload: Document, pdb: Mapping[str, Any]) -> Place:
         """Write the new object *pdb* beside *workload*. Raises CannotWrite."""
@@ -96,19 +115,46 @@ class SourceEditor:
         if producer and producer.rendering.release:
             value = self._search(producer.rendering).find_new_pdb(workload.value, pdb["spec"]["maxUnavailable"])
             return self._set_values(producer, [value])
-        if producer and (tree := producer.rendering.tree) and self._needs_overlay(tree, workload):
-            return self._add_to_overlay(tree, pdb)
+        tree = producer.rendering.tree if producer else None
+        if tree and (overlay := self._find_overlay(tree)) and not self._can_edit_in_place(workload, ()):
+            self._reject_shared(overlay)
+            return self._add_to_overlay(overlay, pdb)
         manifest = _manifest_of(workload)
+        self._reject_shared(Path(manifest.file))
         if not key_of(manifest)[1]:
             pdb = apply_changes(pdb, [FieldChange(("metadata", "namespace"), removes=True)])
         with self._editing(Path(manifest.file)) as file:
             self.texts[file] = append_document(self._text(file), pdb)
         return Place(file)
 
+    def _change_object(self, document: Document, changes: Sequence[FieldChange]) -> Place:
+        """Write *changes* of an object that no chart renders: to its manifest if possible, or else as a patch."""
+        if self._can_edit_in_place(document, changes):
+            place = self._edit_object(_manifest_of(document), changes)
+        else:
+            place = self._override(document, changes)
+        self._record(document, changes)
+        return place
+
+    def _current(self, document: Document) -> Any:
+        return self._edited.get(document, document.value)
+
+    def _record(self, document: Document, changes: Sequence[FieldChange]) -> None:
+        self._edited[document] = apply_changes(self._current(document), changes)
+
     # ---- files ------------------------------------------------------------------------------------------------------
 
     def _is_editable(self, file: Path) -> bool:
         return Path(os.path.abspath(file)) in self._files and file.is_file()
+
+    def _is_shared(self, file: Path) -> bool:
+        """Return True if another environment, or several releases of this one, use *file*."""
+        return self._tree_file_users[real_path(file)] > 1 or bool(self.environments.find_users(file))
+
+    def _reject_shared(self, file: Path) -> None:
+        if self._is_shared(file):
+            names = [environment.name for environment in self.environments.find_users(file)]
+            raise CannotWrite(Obstacle.SHARED_FILE, listed(names, 3) or "another release")
 
     @contextmanager
     def _editing(self, file: Path) -> Iterator[Path]:
@@ -125,6 +171,10 @@ class SourceEditor:
 
     def _edit(self, file: Path, at: FieldPath, changes: Sequence[FieldChange]) -> None:
         located = [change._replace(path=(*at, *change.path)) for change in changes]
+        values = read_values(self._text(file))
+        for change in located:
+            if lost := list_variables(field_at(values, *change.path)) - list_variables(change.value):
+                raise CannotWrite(Obstacle.VARIABLE, f"${{{min(lost)}}}")
         self.texts[file] = edit_yaml(self._text(file), located)
 
     def _edit_object(self, manifest: Document, changes: Sequence[FieldChange]) -> Place:
@@ -134,52 +184,133 @@ class SourceEditor:
 
     # ---- kustomize --------------------------------------------------------------------------------------------------
 
-    def _needs_overlay(self, tree: KustomizationTree, document: Document) -> bool:
-        """Return True if the manifest of *document* is in a base, which others may share, or may be overridden."""
-        kustomization = kustomization_in(tree.folder)
-        if kustomization is None or not self._is_editable(kustomization):
+    def _can_edit_in_place(self, document: Document, changes: Sequence[FieldChange]) -> bool:
+        """Return False if the manifest of *document* may be shared, or if a patch or a variable may set the fields."""
+        producer = producer_of(document)
+        tree = producer.rendering.tree if producer else None
+        if tree is None:
+            return True
+        manifest, is_release = document.written_at(())[0], bool(release_kind(document))
+        if manifest.kind != document.kind or not self._is_own(manifest, tree):
             return False
-        manifest = document.written_at(())[0]
-        is_own = manifest.kind == document.kind and Path(manifest.file).resolve().is_relative_to(tree.folder.resolve())
-        return not is_own or any(content.get(name) for content in tree.contents.values() for name in _OVERRIDING_FIELDS)
+        if not is_release and any(
+            content.get(name) for content in tree.contents.values() for name in _OVERRIDING_FIELDS
+        ):
+            return False
+        paths = (_compared_path(change.path, is_release=is_release) for change in changes)
+        return all(field_at(manifest.value, *path) == field_at(document.value, *path) for path in paths)
 
-    def _patch_in_overlay(self, tree: KustomizationTree, change: ObjectChange) -> Place:
+    def _is_own(self, manifest: Document, tree: KustomizationTree | None) -> bool:
+        """Return True if *manifest* is neither in a base of *tree* nor known to be shared."""
+        file = Path(manifest.file)
+        is_in_base = tree is not None and not real_path(file).is_relative_to(real_path(tree.folder))
+        return self._is_editable(file) and not is_in_base and not self._is_shared(file)
+
+    def _find_overlay(self, tree: KustomizationTree) -> Path | None:
+        file = kustomization_in(tree.folder)
+        return file if file and self._is_editable(file) else None
+
+    def _override(self, document: Document, changes: Sequence[FieldChange]) -> Place:
+        """Write *changes* to the overlay or the release that builds *document*, or as a last resort to its manifest."""
+        producer = producer_of(document)
+        if producer is None or producer.rendering.tree is None:
+            return self._edit_object(_manifest_of(document), changes)
+        rendering, release = producer
+        if release and (variables := self._as_variables(document, changes, producer.rendering.tree, release)):
+            return self._change_object(release, variables)
+        overlay = self._find_overlay(producer.rendering.tree)
+        if release and (path := _find_patches_path(release, rendering)):
+            is_overridden = may_patch_kind(list_at(release.value, *path), document.kind)
+            if overlay is None or is_overridden or self._is_shared(overlay):
+                with suppress(CannotWrite):
+                    return self._patch_in_release(release, path, document, changes, rendering)
+        if overlay:
+            return self._patch_in_overlay(overlay, document, changes, rendering)
+        return self._edit_object(_manifest_of(document), changes)
+
+    def _as_variables(
+        self, document: Document, changes: Sequence[FieldChange], tree: KustomizationTree, release: Document
+    ) -> list[FieldChange]:
+        """Return the change of the Flux Kustomization *release* that makes *changes* through a variable, if any."""
+        if len(changes) != 1 or not isinstance(changes[0].value, int):
+            return []
+        written = field_at(document.written_at(())[0].value, *changes[0].path)
+        name = find_own_variable(written, tree, release)
+        if not name:
+            return []
+        return [set_field(self._current(release), ("spec", "postBuild", "substitute", name), str(changes[0].value))]
+
+    def _patch_in_release(
+        self,
+        release: Document,
+        path: FieldPath,
+        document: Document,
+        changes: Sequence[FieldChange],
+        rendering: Rendering,
+    ) -> Place:
+        """Add a JSON patch for *document* to the list at *path* of *release*."""
+        operations = format_operations(self._current(document), changes)
+        may_merge = self._can_edit_in_place(release, [FieldChange(path)])
+        target = build_target(document, rendering)
+        patch = append_patch(self._current(release), path, target, operations, may_merge=may_merge)
+        return self._change_object(release, [patch])
+
+    def _patch_in_overlay(
+        self, overlay: Path, document: Document, changes: Sequence[FieldChange], rendering: Rendering
+    ) -> Place:
         """Add a JSON patch to the kustomization. A count under ``replicas`` overrides patches, so it is set there."""
-        kind, namespace, name = key_of(change.document)
-        with self._editing(kustomization_in(tree.folder) or tree.folder) as file:
+        target = build_target(document, rendering)
+        with self._editing(overlay) as file:
             content = field_at(read_values(self._text(file)), 0)
-            name = name.removeprefix(text_at(content, "namePrefix")).removesuffix(text_at(content, "nameSuffix"))
-            names = (name, key_of(change.document.written_at(())[0])[2])
+            names = (target["name"].replace("\\", ""), key_of(document.written_at(())[0])[2])
             counts = [
                 index for index, entry in enumerate(list_at(content, "replicas")) if text_at(entry, "name") in names
             ]
-            edits, operations = list[FieldChange](), []
-            for field in change.fields:
-                if field.path == REPLICAS and counts:
-                    edits.append(FieldChange(("replicas", counts[-1], "count"), field.value))
+            edits, patched = list[FieldChange](), list[FieldChange]()
+            for change in changes:
+                if change.path == REPLICAS and counts:
+                    edits.append(FieldChange(("replicas", counts[-1], "count"), change.value))
                 else:
-                    operations.append(_json_patch_operation(change.document.value, field))
-            if operations:
-                target = {"kind": kind, "name": name.replace(".", r"\.")}  # kustomize reads a regular expression
-                if any(key[::2] == (kind, name) and key[1] != namespace for key in self._source_keys()):
-                    target["namespace"] = namespace
-                edits.append(_add_json_patch(content, target, dump_yaml(operations, like=self._text(file))))
+                    patched.append(change)
+            if patched:
+                operations = format_operations(self._current(document), patched, self._text(file))
+                edits.append(append_patch(content, ("patches",), target, operations, may_merge=True))
             self._edit(file, (0,), edits)
         return Place(file)
 
-    def _source_keys(self) -> Iterator[tuple[str, str, str]]:
-        return (key_of(document) for document in self.case.loaded_objects if not document.is_live)
-
-    def _add_to_overlay(self, tree: KustomizationTree, obj: Mapping[str, Any]) -> Place:
+    def _add_to_overlay(self, overlay: Path, obj: Mapping[str, Any]) -> Place:
         name = re.sub(r"[^\w.-]", "-", f"{obj['metadata']['name']}-pdb.yaml")
-        with self._editing(kustomization_in(tree.folder) or tree.folder) as file:
+        with self._editing(overlay) as file:
             if (added := file.parent / name).exists() or added in self.texts:
                 raise CannotWrite(Obstacle.NOT_EDITABLE, str(added))
-            self._edit(file, (0,), [_appended(field_at(read_values(self._text(file)), 0), "resources", name)])
+            self._edit(file, (0,), [append_item(field_at(read_values(self._text(file)), 0), ("resources",), name)])
             self.texts[added] = dump_yaml(obj, like=self._text(file))
         return Place(added)
 
     # ---- Helm -------------------------------------------------------------------------------------------------------
+
+    def _change_chart_output(self, producer: Producer, change: ObjectChange) -> Place:
+        """Set the values behind *change*. A HelmRelease patches in the tolerations that its chart has no value for."""
+        chart, release = producer
+        try:
+            values = [*self._find_values(chart, change)]
+        except CannotWrite:
+            has_tolerations = any(settable_field(field.path) == TOLERATIONS for field in change.fields)
+            if not (has_tolerations and release and release_kind(release) is ReleaseKind.HELM_RELEASE):
+                raise
+            return self._post_render(release, change, chart)
+        return self._set_values(producer, values)
+
+    def _post_render(self, release: Document, change: ObjectChange, chart: Rendering) -> Place:
+        """Add a JSON patch to the last post-renderer of the HelmRelease *release*."""
+        current = self._current(release)
+        operations = format_operations(change.document.value, change.fields)
+        patch = {"target": build_target(change.document, chart), "patch": operations}
+        last = (*_POST_RENDERERS, len(list_at(current, *_POST_RENDERERS)) - 1, "kustomize", "patches")
+        if list_at(current, *last):
+            return self._change_object(release, [append_item(current, last, patch)])
+        renderer = {"kustomize": {"patches": [patch]}}
+        return self._change_object(release, [append_item(current, _POST_RENDERERS, renderer)])
 
     def _search(self, chart: Rendering) -> ValueSearch:
         return self._searches.setdefault(id(chart), ValueSearch(chart))
@@ -200,11 +331,16 @@ class SourceEditor:
         """Write values where they override all others of the release, preferring a place that it uses already."""
         chart, release = producer
         values, names = apply_changes({}, assignments), tuple(dotted_path(change.path) for change in assignments)
-        own_files = [file for file in chart.values if self._is_editable(file) and self._value_file_users[file] == 1]
-        manifest, path = _find_inline_values(release, chart) if release else (None, ())
-        has_inline_values = manifest is not None and bool(field_at(manifest.value, *path))
-        if manifest and (has_inline_values or not own_files or manifest.kind == "HelmRelease"):
-            return Place(self._merge_values(Path(manifest.file), manifest.line, path, values), names)
+        own_files = [
+            file
+            for file in chart.values
+            if self._is_editable(file) and self._value_file_users[file] == 1 and not self._is_shared(file)
+        ]
+        if release and _is_written(release):
+            path = _find_values_path(release, chart)
+            has_last_word = bool(own_files) and own_files[-1] == chart.values[-1]
+            if field_at(release.value, *path) or not has_last_word or release.kind == "HelmRelease":
+                return self._set_inline_values(release, path, values)._replace(values=names)
         if own_files and own_files[-1] == chart.values[-1]:
             return Place(self._merge_values(own_files[-1], None, (), values), names)
         if release:
@@ -214,17 +350,55 @@ class SourceEditor:
         self.searches[bare] = self._search(chart)
         return Place(bare, names)
 
+    def _set_inline_values(self, release: Document, path: FieldPath, values: Mapping[str, Any]) -> Place:
+        """Merge *values* into *path* of *release*: in the manifest that has the last word on them, or by a patch."""
+        changes = _value_changes(self._current(release), path, values)
+        manifest = _find_values_manifest(release, path)
+        if manifest and self._can_take_values(manifest, release, changes):
+            place = Place(self._merge_values(Path(manifest.file), manifest.line, path, values))
+        else:
+            place = self._override(release, changes)
+        self._record(release, changes)
+        return place
+
+    def _can_take_values(self, manifest: Document, release: Document, changes: Sequence[FieldChange]) -> bool:
+        """Return True if *manifest*, which is that of *release* or an overlay's patch, is the place for *changes*."""
+        producer = producer_of(release)
+        if not self._is_own(manifest, producer.rendering.tree if producer else None):
+            return False
+        is_patch = manifest.source != release.source
+        for change in changes:
+            written = field_at(manifest.value, *change.path)
+            if written != field_at(release.value, *change.path) and not (is_patch and written is None):
+                return False
+        return True
+
     def _merge_values(self, source: Path, line: int | None, path: FieldPath, values: Mapping[str, Any]) -> Path:
         """Merge *values* into *path* of the object at *line* of *source*, or into a values file without a *line*."""
         with self._editing(source) as file:
             at = (0,) if line is None else locate_object(file.read_bytes().decode(), line)
-            current = field_at(read_values(self._text(file)), *at, *path)
-            if isinstance(current, str):  # YAML within YAML
-                embedded = edit_yaml(current, _merge_changes(field_at(read_values(current), 0), values, (0,)))
-                self._edit(file, at, [FieldChange(path, embedded)])
-            else:
-                self._edit(file, at, _merge_changes(current, values, path))
+            self._edit(file, at, _value_changes(field_at(read_values(self._text(file)), *at), path, values))
         return file
+
+
+def _count_deploying_releases(documents: Sequence[Document]) -> Counter[Path]:
+    """Count, for the real path of each file, the Flux and Argo CD releases whose kustomization includes it."""
+    trees = dict[int, KustomizationTree]()
+    for document in documents:
+        producer = producer_of(document)
+        while producer and producer.release:
+            if tree := producer.rendering.tree:
+                trees[id(tree)] = tree
+            producer = producer_of(producer.release)
+    return Counter(real_path(file) for tree in trees.values() for file in tree.files)
+
+
+def _compared_path(path: FieldPath, *, is_release: bool) -> FieldPath:
+    """Return the field that a manifest must have as it is rendered, so that *path* means the same in both."""
+    indices = [depth for depth, step in enumerate(path) if isinstance(step, int)]
+    if is_release and indices:
+        return path[: indices[0]]
+    return path[:-1] if isinstance(path[-1], int) else path
 
 
 def _manifest_of(document: Document) -> Document:
@@ -239,50 +413,57 @@ def _merge_changes(current: Any, values: Mapping[str, Any], path: FieldPath) -> 
     return [*find_changes(current, merge_values(mapping_at(current), values), path)]
 
 
-def _appended(content: Any, name: str, item: Any) -> FieldChange:
-    items = list_at(content, name)
-    return FieldChange((name, len(items)), item) if items else FieldChange((name,), [item])
+def _value_changes(holder: Any, path: FieldPath, values: Mapping[str, Any]) -> list[FieldChange]:
+    """Return the changes that merge *values* into *path* of *holder*. Raises CannotWrite."""
+    current = field_at(holder, *path)
+    if current is None and path:
+        return [set_field(holder, path, values)]
+    if not isinstance(current, str):
+        return _merge_changes(current, values, path)
+    try:  # YAML within YAML
+        return [FieldChange(path, edit_yaml(current, _merge_changes(field_at(read_values(current), 0), values, (0,))))]
+    except YamlEditError:
+        raise CannotWrite(Obstacle.NOT_EDITABLE, dotted_path(path)) from None
 
 
-def _add_json_patch(kustomization: Any, target: Mapping[str, str], operations: str) -> FieldChange:
-    """Add *operations* after all patches of *kustomization*, as part of the last one if that has the same *target*."""
-    patches = list_at(kustomization, "patches")
-    last = text_at(patches, -1, "patch")
-    if field_at(patches, -1, "target") == target and last.startswith("- op:") and last.endswith("\n"):
-        return FieldChange(("patches", len(patches) - 1, "patch"), last + operations)
-    return _appended(kustomization, "patches", {"target": target, "patch": operations})
-
-
-def _json_patch_operation(obj: Any, change: FieldChange) -> dict[str, Any]:
-    """Return *change* of *obj* as an operation of RFC 6902."""
-    steps = [str(step).replace("~", "~0").replace("/", "~1") for step in change.path]
-    if change.removes:
-        return {"op": "remove", "path": f"/{'/'.join(steps)}"}
-    is_item = isinstance(change.path[-1], int)
-    exists = field_at(obj, *change.path) is not None
-    if is_item and not exists:
-        steps[-1] = "-"
-    return {"op": "replace" if exists else "add", "path": f"/{'/'.join(steps)}", "value": change.value}
-
-
-def _find_inline_values(release: Document, chart: Rendering) -> tuple[Document | None, FieldPath]:
-    """Return the manifest of *release* that has the last word on its values, and their path in it.
-
-    That is an overlay's patch if one sets values. The manifest is None if the release is generated.
-    """
-    kind, _, name = key_of(release)
+def _list_manifests(release: Document) -> list[Document]:
+    """Return the manifest of *release* and the overlays' patches for it, the most specific last."""
+    names = {key_of(release)[2], key_of(release.written_at(())[0])[2]}
     documents = (index.document for index in sources_of(release))
-    manifests = [document for document in documents if key_of(document)[::2] == (kind, name)]
-    if not manifests:
-        return None, ()
-    if release_kind(release) is ReleaseKind.HELM_RELEASE:
-        path: FieldPath = ("spec", "values")
-    else:
-        source = _find_application_source(release, chart)
-        helm = mapping_at(release.value, *source, "helm")
-        path = (*source, "helm", "values" if helm.get("values") and not helm.get("valuesObject") else "valuesObject")
+    return [document for document in documents if document.kind == release.kind and key_of(document)[2] in names]
+
+
+def _is_written(release: Document) -> bool:
+    """Return True if *release* has a manifest or can be patched, unlike one that a chart or a generator makes."""
+    producer = producer_of(release)
+    return bool(_list_manifests(release) or (producer and producer.rendering.tree))
+
+
+def _find_values_manifest(release: Document, path: FieldPath) -> Document | None:
+    """Return the manifest of *release* that has the last word on the values at *path*. It may be an overlay's patch."""
+    manifests = _list_manifests(release)
     with_values = [manifest for manifest in manifests if field_at(manifest.value, *path)]
-    return with_values[-1] if with_values else manifests[0], path
+    return with_values[-1] if with_values else next(iter(manifests), None)
+
+
+def _find_values_path(release: Document, chart: Rendering) -> FieldPath:
+    """Return the path of the inline values in *release*. Raises CannotWrite."""
+    if release_kind(release) is ReleaseKind.HELM_RELEASE:
+        return "spec", "values"
+    source = _find_application_source(release, chart)
+    helm = mapping_at(release.value, *source, "helm")
+    return *source, "helm", "values" if helm.get("values") and not helm.get("valuesObject") else "valuesObject"
+
+
+def _find_patches_path(release: Document, rendering: Rendering) -> FieldPath:
+    """Return the path of the kustomize patches in *release*, or an empty one if it takes none."""
+    if release_kind(release) is ReleaseKind.KUSTOMIZATION:
+        return "spec", "patches"
+    with suppress(CannotWrite):
+        source = _find_application_source(release, rendering)
+        if field_at(release.value, *source, "plugin") is None:
+            return *source, "kustomize", "patches"
+    return ()
 
 
 def _find_application_source(application: Document, chart: Rendering) -> FieldPath:

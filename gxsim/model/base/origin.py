@@ -55,6 +55,8 @@ class OwningRelease:
         The name and version of its chart, if a live object shows them.
     file, line, metadata
         Where it is declared, and the metadata of that manifest.
+    cluster
+        The name of the cluster that gets its objects.
     parent
         The release that deploys this one, if any.
     installation
@@ -77,6 +79,7 @@ class OwningRelease:
     file: str = field(default="", compare=False)
     line: int = field(default=1, compare=False)
     metadata: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
+    cluster: str = field(default="", compare=False)
     parent: "OwningRelease | None" = None
     installation: tuple[str, ...] = ()
     prunes: bool = True

@@ -66,7 +66,9 @@ def source_caveats(change: SourceChange) -> Iterator[str]:
             groups.setdefault((bool(edit.places), str(omission)), []).append(str(edit.workload))
     for (is_partial, reason), names in sorted(groups.items()):
         yield f"{'Partly' if is_partial else 'Not'} written at the source for {listed(names, 3)}: {reason}."
-    if files := [describe_place(Place(file)) for file in change.referenced_files]:
+    if change.other_environments:
+        yield f"The other environments render as before: {listed(change.other_environments, 3)}."
+    elif files := [describe_place(Place(file)) for file in change.referenced_files]:
         yield f"Check whether other overlays or clusters use {listed(files, 3)}. gxsim simulated only this one."
     if change.verification and (unfixed := change.verification.unfixed):
         names = [*dict.fromkeys(advice.subject.name for advice in unfixed)]
