@@ -147,7 +147,7 @@ def _without_blocked_time(impact: Impact, health: Health, turns: Sequence[NodeUp
     if impact.is_permanent or not row["blocked_nodes"]:
         return impact
     payload = impact.payload_as(UnselectedPods)._replace(blocked_nodes=row["blocked_nodes"])
-    return replace(impact, downtime_s=row["away_s"], payload=payload)
+    return replace(impact, downtime_s=row["away_s"], targeted_s=row["targeted_away_s"], payload=payload)
 
 
 def is_workload_outage(impact: Impact) -> bool:

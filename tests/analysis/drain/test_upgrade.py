@@ -68,7 +68,7 @@ def test_the_downtime_of_a_workload_without_a_service_omits_the_wait_for_a_block
     objects = (*workload("web", 2), pdb("web", minAvailable=2), *worker)
     plan = upgrade(written(tmp_path, *workers(2), *objects), timeout_s="10m", advise=False)
     [outage] = [impact for impact in plan.impacts if impact.is_down and impact.object.name == "worker"]
-    assert outage.downtime_s == pytest.approx(300, abs=60)  # one reboot
+    assert (outage.downtime_s, outage.targeted_s) == pytest.approx((300, 300), abs=60)  # one reboot
     assert len(outage.payload.blocked_nodes) == 1
 
 
