@@ -36,8 +36,8 @@ def compare(old, new):
 @pytest.mark.parametrize(
     ("kind", "compared"),
     [
-        (BenchSuite, {*loosening.SUITE_SETTINGS, *loosening.SUITE_LISTS}),
-        (BenchCase, {*loosening.CASE_SETTINGS, *loosening.CASE_LISTS}),
+        (BenchSuite, {*loosening.SUITE_SETTINGS, *loosening.OTHER_SUITE_FIELDS}),
+        (BenchCase, {*loosening.CASE_SETTINGS, *loosening.OTHER_CASE_FIELDS}),
         (Accepted, {*loosening.EXCEPTION_FIELDS}),
     ],
 )
@@ -52,6 +52,7 @@ LOOSER = [
     (suite("unavailable(shop/a*) < 1m"), suite("unavailable(shop/a?) < 1m"), "is narrowed to"),
     (suite("writes_lost(*) < 1m"), suite(), "is removed"),
     (suite("unavailable(*) < 1m"), suite("unavailable(*) < 1m", kind="BenchSuite"), "bound only Services"),
+    (suite("unavailable(*) < 1m"), suite("unavailable(*) < 1m", errorShare="50%"), "errorShare 10% → 50%"),
     (suite(), accepting(), "node-loss of shop/web is accepted until 2999-01-01"),
     (accepting(), accepting("web"), "object shop/web → web"),
     (accepting("shop/we?"), accepting("shop/we*"), "object shop/we? → shop/we*"),

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.review.findings import LOOSER_SUITE, WARNING, FieldPath, Finding
 from gxsim.analysis.review.source.sides import ChangeInputs
 from gxsim.analysis.targets.applications import is_comparable
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.targets.suite import Suite, Target
 from gxsim.loader.scenario.suites import SuiteFile
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.suite import (
@@ -50,6 +50,7 @@ def loosening_findings(sides: ChangeInputs, old: Suite, new: Suite, excusing: Co
     loosenings = (
         *_compare_expectations(_list_expectations(old), _list_expectations(new)),
         *_find_relaxing_targets(old, new, excusing),
+        *_compare_error_shares(old, new),
         *_compare_exceptions(old, new),
         *_compare_files(old, new),
     )
@@ -105,6 +106,26 @@ def _find_relaxing_targets(old: Suite, new: Suite, excusing: Collection[str]) ->
         default_s = old.default.limit_s if old.default and _failure_of(after) == Disruption.NODE else math.inf
         if float(after.value) > default_s or after.text in excusing:
             yield Loosening(file, path, "", after.text, f"{after.text} now allows outages")
+
+
+def _compare_error_shares(old: Suite, new: Suite) -> Iterator[Loosening]:
+    """Yield each file under whose ``errorShare`` more connections may fail before an earlier target counts the time."""
+    raised = dict[int, Loosening]()
+    for before in _list_downtime_targets(old):
+        versions = [target for target in _list_downtime_targets(new) if _covers(target.expectation, before.expectation)]
+        versions = [target for target in versions if (target is new.default) == (before is old.default)]
+        after = min(versions, key=lambda target: target.error_share, default=before)
+        if after.error_share > before.error_share:
+            files = [file for file in new.files if file.document is after.document] or new.files or old.files
+            shares = [f"{100 * target.error_share:g}%" for target in (before, after)]
+            text = f"errorShare {shares[0]} → {shares[1]}"
+            raised.setdefault(id(files[0]), Loosening(files[0], ("errorShare",), shares[0], shares[1], text))
+    yield from raised.values()
+
+
+def _list_downtime_targets(suite: Suite) -> list[Target]:
+    targets = (*suite.targets, *suite.rollout_targets, *filter(None, [suite.default]))
+    return [target for target in targets if target.relaxes and target.measure == UNAVAILABLE]
 
 
 def _failure_of(expectation: Expectation) -> str:
@@ -244,8 +265,8 @@ CASE_SETTINGS: Settings = {
     "trace_pods": ("tracePods", _is_changed),
 }
 # The fields that have a comparison of their own, and those that cannot loosen anything.
-SUITE_LISTS = ("expect", "exceptions", "cases", "tolerance")
-CASE_LISTS = ("expect", "tolerance")
+OTHER_SUITE_FIELDS = ("expect", "error_share_fraction", "exceptions", "cases", "tolerance")
+OTHER_CASE_FIELDS = ("expect", "tolerance")
 NEUTRAL_FIELDS = ("name", "reason", "values", "releases")
 
 
