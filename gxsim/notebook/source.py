@@ -1,7 +1,7 @@
 """The input of a notebook's cluster and the changes since, from which it is reloaded or written as a command."""
 
 import warnings
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -11,7 +11,6 @@ from gxsim.analysis.edits.edits import Changes, parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.files.in_memory import InMemoryInputs
 from gxsim.loader.render.options import MODEL_PREFIX, RenderOptions, use_render_options
 from gxsim.model.k8s.scheduler_policy import Policy
@@ -97,14 +96,13 @@ class Source:
             paths = self.inputs
         else:
             paths = [*(file.name for file in snapshots), *self.inputs, *more_files, *usage]
-        parsed, scheduler = dict[Hashable, Any](), self.scheduler or None
+        scheduler = self.scheduler or None
         with (
             mounted(*snapshots, *self.in_memory),
-            shared_load_cache(parsed),
             use_render_options(**self.rendering._replace(model_fields=model_fields)._asdict()),
         ):
             case = load(paths, self.node_shapes, scheduler=scheduler, variables=self.variables, strict=self.strict)
-        revision = replace(Revision.first(case, strict=self.strict), read=parsed)
+        revision = Revision.first(case, strict=self.strict)
         for step in self.steps:
             if not step.sets_model:
                 revision = self.apply(revision, step)

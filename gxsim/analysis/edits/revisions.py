@@ -1,6 +1,6 @@
 """The history of a cluster under edits. Documents are edited immediately; each rollout is simulated on first use."""
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -31,7 +31,6 @@ from gxsim.loader.apply.immutable_fields import (
 from gxsim.loader.apply.pod_security import ClusterBeforeEdit
 from gxsim.loader.case import Case
 from gxsim.loader.control_plane.nodes import remove_nodes_from_model
-from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.nodes.cloned_nodes import documents_by_name
 from gxsim.loader.nodes.node_shape import EXAMPLE
@@ -63,7 +62,6 @@ class Revision:
     request_load: tuple[LoadScope, float] | None = None  # the same for the Model's request rates
     load_notes: tuple[Note, ...] = ()  # on all changes of load so far
     replica_caps: tuple[ReplicaCap, ...] = ()  # the HPAs that have capped growth in all edits so far
-    read: dict[Hashable, Any] = field(default_factory=dict, repr=False)  # cache of parsed objects
 
     @classmethod
     def first(cls, case: Case, *, strict: bool = False) -> "Revision":
@@ -200,12 +198,10 @@ class Revision:
 
         earlier = self.earlier
         placed, before, after = earlier._placed_with_removals, earlier.documents, self.documents
-        with shared_load_cache(dict(self.read)):
-            model, running = self.loaded.model, ClusterBeforeEdit(self.loaded.cluster, self.loaded.objects)
-            present = placed.state.cluster
-            cluster = build_edited_cluster(
-                present, before, after, model=model, strict=self.strict, running=running, load=self.load
-            )
+        model, running = self.loaded.model, ClusterBeforeEdit(self.loaded.cluster, self.loaded.objects)
+        cluster = build_edited_cluster(
+            placed.state.cluster, before, after, model=model, strict=self.strict, running=running, load=self.load
+        )
         newly_rejected = find_left_out_objects(before, after, cluster.notes) | find_rejected_updates(before, after)
         rejected, known = {**earlier.refused, **newly_rejected}, self.loaded.cluster.notes
         notes = demote_rejection_notes((note for note in cluster.notes if not _is_replacement(note, known)), rejected)

@@ -2,7 +2,8 @@
 
 import marshal
 from collections.abc import Collection, Iterable, Sequence
-from contextlib import suppress
+from functools import partial
+from hashlib import blake2b
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import (
@@ -13,7 +14,7 @@ from gxsim.kube.apiserver.admission_context import (
     object_namespace,
 )
 from gxsim.kube.apiserver.decoding import drop_unknown_fields, find_decoding_errors
-from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields
+from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields, without_nulls
 from gxsim.kube.apiserver.field_errors import FORBIDDEN, UNDECODABLE, FieldError
 from gxsim.kube.apiserver.kinds import Identity, lookup_kind
 from gxsim.kube.apiserver.pod_security import validate_pod_security_labels
@@ -30,6 +31,11 @@ from gxsim.loader.objects.objects import (
     WORKLOADS,
 )
 from gxsim.loader.objects.precedence import is_from_server, is_live
+from gxsim.util.sharing import SharedResults
+
+AdmittedSpecs = dict[bytes, Object]  # the pod specs that were admitted in one context, by a digest of the written spec
+_LABEL_KEYS = b"atchLabelKeys"  # matchLabelKeys and mismatchLabelKeys, which copy labels into the spec
+_STORED = SharedResults[Document, Object | None]()
 
 
 def can_create(
@@ -68,24 +74,41 @@ def reject_over_quota(
         del stored[key]
 
 
-def admit(document: Document, obj: Object, context: AdmissionContext, flaws: ProblemCollector) -> Object | None:
+def admit(
+    document: Document,
+    obj: Object,
+    context: AdmissionContext,
+    flaws: ProblemCollector,
+    specs: AdmittedSpecs | None = None,
+) -> Object | None:
     """Return *obj* as the API server would store it, or None if it is rejected.
 
     A workload's template becomes the pod that admission would create from it. Other live objects were admitted when
-    they were created and are returned unchanged.
+    they were created and are returned unchanged. For *specs*, see ``with_admitted_template``.
     """
     if obj["kind"] == "Namespace" and not is_from_server(obj) and (problems := list(validate_pod_security_labels(obj))):
         flaws.reject(document, problems)
         return None
     if not is_modelled(obj) or (is_from_server(obj) and obj["kind"] not in WORKLOADS):
         return obj
+    note_count = len(flaws.notes)
+    stored = _STORED.get(document, (obj, context), partial(_admit_once_per_load, document, obj, context, flaws, specs))
+    if len(flaws.notes) > note_count:
+        _STORED.forget(document)  # the next cluster needs these notes too
+    return stored
+
+
+def _admit_once_per_load(
+    document: Document, obj: Object, context: AdmissionContext, flaws: ProblemCollector, specs: AdmittedSpecs | None
+) -> Object | None:
+    """Admit *obj*, unless an equal object of another input in the same ``shared_load_cache`` has been admitted."""
     cached = cache_for("stored")
     if cached is None:
-        return _admit_uncached(document, obj, context, flaws)
+        return _admit_uncached(document, obj, context, flaws, specs)
     key, note_count = ("stored", _cache_key(obj)), len(flaws.notes)
     if key in cached and cached[key][0] == context:
         return cached[key][1]
-    stored = _admit_uncached(document, obj, context, flaws)
+    stored = _admit_uncached(document, obj, context, flaws, specs)
     if len(flaws.notes) == note_count:
         cached[key] = context, stored, obj
     return stored
@@ -93,14 +116,20 @@ def admit(document: Document, obj: Object, context: AdmissionContext, flaws: Pro
 
 def _cache_key(obj: Object) -> bytes | int:
     """Return a key that equal manifests share, with 1 distinct from True. Any other object is keyed by its id."""
-    with suppress(ValueError):
-        if not is_from_server(obj):
-            return marshal.dumps(obj, 2)  # later marshal versions also encode which parts are shared
-    return id(obj)
+    content = None if is_from_server(obj) else _serialize(obj)
+    return content or id(obj)
+
+
+def _serialize(obj: Object) -> bytes | None:
+    """Return bytes that only equal objects share, or None if *obj* has a value that JSON lacks, such as a date."""
+    try:
+        return marshal.dumps(obj, 2)  # later marshal versions also encode which parts are shared
+    except ValueError:
+        return None
 
 
 def _admit_uncached(
-    document: Document, obj: Object, context: AdmissionContext, flaws: ProblemCollector
+    document: Document, obj: Object, context: AdmissionContext, flaws: ProblemCollector, specs: AdmittedSpecs | None
 ) -> Object | None:
     """Validate and admit *obj* as ``admit`` describes, recording any rejection in *flaws*."""
     if not is_from_server(obj):
@@ -115,7 +144,7 @@ def _admit_uncached(
     if obj["kind"] not in WORKLOADS:
         return obj
     try:
-        return with_admitted_template(obj, context)
+        return with_admitted_template(obj, context, specs)
     except READ_ERRORS as error:
         flaws.reject(document, explain_read_error(obj, error))
         return None
@@ -203,17 +232,18 @@ def explain_read_error(obj: Object, error: Exception) -> Sequence[FieldError]:
     return problems or [FieldError("", f"cannot be read: {missing}", UNDECODABLE)]
 
 
-def with_admitted_template(workload: Object, context: AdmissionContext) -> Object:
+def with_admitted_template(workload: Object, context: AdmissionContext, specs: AdmittedSpecs | None = None) -> Object:
     """Return *workload* with its template replaced by the admitted pod. The original spec is kept under WRITTEN.
 
-    Admitting one pod per template makes creating pods in a simulation cheap.
+    Admitting one pod per template makes creating pods in a simulation cheap. Through *specs*, workloads with equal pod
+    specs, such as a Deployment and its ReplicaSet, share the admitted spec.
     """
     spec = workload["spec"]
     owner_spec = spec["jobTemplate"]["spec"] if workload["kind"] == "CronJob" else spec
     template = owner_spec.get("template") or {}
     metadata = {**(template.get("metadata") or {}), "namespace": object_namespace(workload)}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template.get("spec") or {}}
-    admitted = default_and_mutate(pod, context)
+    admitted = default_and_mutate(pod, context) if specs is None else _admit_pod(pod, context, specs)
     owner_spec = {
         **owner_spec,
         "template": {"metadata": admitted["metadata"], "spec": admitted["spec"], WRITTEN: pod["spec"]},
@@ -221,3 +251,14 @@ def with_admitted_template(workload: Object, context: AdmissionContext) -> Objec
     if workload["kind"] == "CronJob":
         owner_spec = {**spec, "jobTemplate": {**spec["jobTemplate"], "spec": owner_spec}}
     return {**workload, "spec": owner_spec}
+
+
+def _admit_pod(pod: Object, context: AdmissionContext, specs: AdmittedSpecs) -> Object:
+    """Return *pod* as admitted. Its spec is shared through *specs*, unless admission also involves the metadata."""
+    content = _serialize(pod["spec"])
+    if content is None or _LABEL_KEYS in content or context.limit_ranges_in(object_namespace(pod)):
+        return default_and_mutate(pod, context)
+    digest = blake2b(content, digest_size=16).digest()
+    if digest not in specs:
+        specs[digest] = default_and_mutate(pod, context)["spec"]
+    return {**pod, "metadata": without_nulls(pod["metadata"]), "spec": specs[digest]}

@@ -17,6 +17,7 @@ from gxsim.kube.apiserver.kinds import Identity
 from gxsim.kube.apiserver.pod_references import ACCOUNT
 from gxsim.kube.decode.pods import WRITTEN
 from gxsim.loader.apply.admission import (
+    AdmittedSpecs,
     admit,
     can_create,
     explain_read_error,
@@ -116,13 +117,14 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
                 del applied[key]
     written, servers = _from_manifests(applied, replaced), list(select_control_plane_objects(applied.values()))
     context, stored, flags = AdmissionContext(), dict[Identity, Object](), read_flags(servers)
+    specs: AdmittedSpecs = {}
     for defaulting in (True, False):
         for key, (document, obj) in applied.items():
             if (key[1] in _CONTEXT_KINDS) != defaulting:
                 continue
             if key[1] not in WORKLOADS and key not in written:
                 stored[key] = obj
-            elif (admitted := admit(document, obj, context, flaws)) is not None:
+            elif (admitted := admit(document, obj, context, flaws, specs)) is not None:
                 stored[key] = admitted
                 if key[1] == "Service" and (ports := node_ports([admitted])):
                     context = replace(context, taken_node_ports=context.taken_node_ports | ports)
@@ -207,11 +209,11 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
     )
 
 
-def _decoded_or_located(document: Document, obj: Object) -> DecodedPod | tuple[Object, str]:
-    """Return the decoded pod if *obj* is its unchanged outline, and otherwise *obj* with its source."""
+def _decoded_or_located(document: Document, obj: Object) -> DecodedPod | tuple[Object, Document]:
+    """Return the decoded pod if *obj* is its unchanged outline, and otherwise *obj* with its document."""
     if isinstance(document, PodDocument) and obj is document.outline:
         return document.decoded
-    return obj, document.source
+    return obj, document
 
 
 def _from_manifests(applied: Applied, replaced: Applied) -> Applied:

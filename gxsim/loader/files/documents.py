@@ -31,7 +31,20 @@ class Document:
     ``release`` is the Flux or Argo CD object that deploys it, or None.
     """
 
-    __slots__ = ("_identity", "_node", "_raw", "file", "is_live", "kind", "line", "named", "origin", "release", "value")
+    __slots__ = (
+        "__weakref__",
+        "_identity",
+        "_node",
+        "_raw",
+        "file",
+        "is_live",
+        "kind",
+        "line",
+        "named",
+        "origin",
+        "release",
+        "value",
+    )
 
     def __init__(
         self,

@@ -4,6 +4,7 @@ import json
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import object_namespace
@@ -29,6 +30,7 @@ from gxsim.kube.decode.pods import (
 from gxsim.kube.decode.selectors import equal_labels, label_selector, node_selector
 from gxsim.kube.decode.structs import decode_struct
 from gxsim.loader.files.cache import cache_for
+from gxsim.loader.files.documents import Document
 from gxsim.loader.files.live_pods import DecodedPod
 from gxsim.loader.objects.declared_pods import find_creator_of_pods, find_possible_server
 from gxsim.loader.objects.denials import parse_denial
@@ -74,6 +76,7 @@ from gxsim.model.k8s.node import Image, Node, Taint
 from gxsim.model.k8s.pod import TEMPLATE_ANNOTATIONS
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL
+from gxsim.util.sharing import SharedResults
 
 Object = Mapping[str, Any]
 
@@ -486,13 +489,14 @@ READERS: dict[str, tuple[str, Callable[[Object, str], Any]]] = {
     **dict.fromkeys(WORKLOADS, ("workloads", parse_workload)),
     **dict.fromkeys(POLICIES, ("", _as_written)),
 }
+_CONVERTED = SharedResults[Document, tuple[float, Any]]()
 
 
 def assemble_cluster(
-    objects: Iterable[Object | tuple[Object, str] | DecodedPod],
+    objects: Iterable[Object | tuple[Object, Document] | DecodedPod],
     on_error: Callable[[int, Exception], None] | None = None,
 ) -> Cluster:
-    """Convert *objects*, each optionally paired with its ``file:line``, into a Cluster.
+    """Convert *objects*, each optionally paired with its Document, into a Cluster.
 
     Unsupported kinds are listed as unmodelled. For an object that cannot be read, *on_error* is called with its index,
     not counting earlier unreadable objects, and the error. Without *on_error*, the error is raised.
@@ -514,9 +518,13 @@ def assemble_cluster(
             taken_unix_s = max(taken_unix_s, entry.newest_unix_s)
             index += 1
             continue
-        obj, source = entry if isinstance(entry, tuple) else (entry, "")
+        obj, document = entry if isinstance(entry, tuple) else (entry, None)
+        source = document.source if document else ""
         try:
-            newest_s, typed = _convert(obj, source, cached)
+            if document and obj["kind"] in READERS:
+                newest_s, typed = _CONVERTED.get(document, (obj,), partial(_convert, obj, source, cached))
+            else:
+                newest_s, typed = _convert(obj, source, cached)
             taken_unix_s = max(taken_unix_s, newest_s)
             kind, metadata = obj["kind"], obj.get("metadata")
             metadata = metadata if isinstance(metadata, dict) else {}

@@ -213,7 +213,7 @@ class ClaimTemplate:
     manifest: Mapping[str, Any] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False, weakref_slot=True)
 class PodTemplate:
     """The fields shared by all pods of one template. It is compared and hashed by identity, so build it once.
 

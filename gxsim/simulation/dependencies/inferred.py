@@ -5,6 +5,7 @@ edges were true, and 217 of 297 dependencies were not named in the manifests at 
 """
 
 from collections.abc import Iterator
+from functools import partial
 
 from gxsim.kube.datastores.catalog import find_datastores
 from gxsim.model.catalogue.lookup import find_container_software
@@ -14,6 +15,9 @@ from gxsim.simulation.dependencies.cluster_dns_names import host_vertex
 from gxsim.simulation.dependencies.graph import INFERRED, SERVICE, Dependency, Vertex
 from gxsim.simulation.dependencies.references import ReferenceFinder
 from gxsim.simulation.dependencies.workloads import WorkloadIndex
+from gxsim.util.sharing import SharedResults
+
+_INFERRED = SharedResults[PodTemplate, list[Dependency]]()
 
 
 def inferred_dependencies(cluster: Cluster, workloads: WorkloadIndex) -> Iterator[Dependency]:
@@ -21,24 +25,34 @@ def inferred_dependencies(cluster: Cluster, workloads: WorkloadIndex) -> Iterato
 
     The workload's own Services are skipped: it names them to advertise itself or to find its peers.
     """
-    references = ReferenceFinder(cluster.services, cluster.configurations)
+    finder = ReferenceFinder(cluster.services, cluster.configurations)
     for workload, templates in workloads.templates.items():
-        for reference in references.find(templates[0], workload.name):
-            target = Vertex(SERVICE, reference.namespace, reference.name)
-            target = target if reference.namespace else host_vertex(reference.name)
-            is_own = workload in workloads.backends.get(target, ())
-            if not is_own and not (reference.guess and is_self_contained(templates[0])):
-                yield Dependency(
-                    source=workload,
-                    target=target,
-                    kind=reference.kind,
-                    origin=INFERRED,
-                    why=reference.why,
-                    group=reference.group,
-                    pods=reference.pods,
-                    name_only=reference.name_only,
-                    port=reference.port,
-                )
+        infer = partial(_infer_from_template, finder, workload, templates[0])
+        for dependency in _INFERRED.get(templates[0], (workload,), infer, finder.tables):
+            if workload not in workloads.backends.get(dependency.target, ()):
+                yield dependency
+
+
+def _infer_from_template(finder: ReferenceFinder, workload: Vertex, template: PodTemplate) -> list[Dependency]:
+    dependencies = []
+    for reference in finder.find(template, workload.name):
+        if reference.guess and is_self_contained(template):
+            continue
+        service = Vertex(SERVICE, reference.namespace, reference.name)
+        dependencies.append(
+            Dependency(
+                source=workload,
+                target=service if reference.namespace else host_vertex(reference.name),
+                kind=reference.kind,
+                origin=INFERRED,
+                why=reference.why,
+                group=reference.group,
+                pods=reference.pods,
+                name_only=reference.name_only,
+                port=reference.port,
+            )
+        )
+    return dependencies
 
 
 def is_self_contained(template: PodTemplate) -> bool:

@@ -19,6 +19,7 @@ from gxsim.model.catalogue.lookup import find_container_software
 from gxsim.model.k8s.cluster import Configurations, Service
 from gxsim.model.k8s.pod import SAVED_DEPENDENCIES, PodTemplate
 from gxsim.simulation.dependencies.host_names import HostMention, extract_hosts, normalize_setting_name
+from gxsim.util.sharing import TrackedTable
 
 ANSWER, START, DEGRADES, TELEMETRY, WRONG = "answer", "start", "degrades", "telemetry", "none"
 COMMAND = "command"
@@ -90,17 +91,23 @@ class SavedReferences(Struct, frozen=True):
 
 
 class ReferenceFinder:
-    """Finds the references of pod templates to the *services* of one cluster."""
+    """Finds the references of pod templates to the *services* of one cluster.
+
+    It reads the cluster only through ``tables``, so that other versions of the cluster can share the results.
+    """
 
     def __init__(self, services: Iterable[Service], configurations: Configurations):
-        self._services = {(service.namespace, service.name): service for service in services}
-        self._reader = SettingsReader(configurations)
+        by_name = {(service.namespace, service.name): service for service in services}
+        stores = defaultdict[tuple[str, str], list[Service]](list)
+        for service in by_name.values():
+            if match := _STORE_NAME.fullmatch(service.name):
+                stores[service.namespace, _APP_SUFFIX.sub("", match[1] or match[2])].append(service)
+        self._services, self._stores = TrackedTable(by_name), TrackedTable(stores)
+        tracked_configurations = TrackedTable(configurations)
+        self.tables: tuple[TrackedTable, ...] = (self._services, self._stores, tracked_configurations)
+        self._reader = SettingsReader(tracked_configurations)
         self._hosts: dict[tuple[str, str], list[HostMention]] = {}
         self._words: dict[str, str] = {}
-        self._stores: dict[tuple[str, str], list[Service]] = defaultdict(list)
-        for service in self._services.values():
-            if match := _STORE_NAME.fullmatch(service.name):
-                self._stores[service.namespace, _APP_SUFFIX.sub("", match[1] or match[2])].append(service)
 
     def find(self, template: PodTemplate, owner: str = "") -> list[Reference]:
         """Return the distinct references of *template*. The name of its *owner* enables guesses from similar names."""
