@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from gxsim.kube.demand.containers import assume_cpu_shares, long_running_containers, usable_cpu_milli
 from gxsim.kube.demand.load_share import Candidate, find_following_cpu
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.label_index import ServiceLookup
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.catalogue.software import Category, Software
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
@@ -107,6 +108,7 @@ class _FollowingCpu:
     def milli(self) -> Mapping[int, NDArray[np.float64]]:
         """The millicores at each sample of the series."""
         autoscaled, candidates = {hpa.target for hpa in self._autoscalers}, {}
+        services = ServiceLookup(self._services)
         for row, entry in enumerate(self._entries):
             if entry.series and entry.follows_load:
                 workload = entry.workload
@@ -114,7 +116,7 @@ class _FollowingCpu:
                 candidates[row] = Candidate(
                     namespace=workload.namespace,
                     series=entry.series,
-                    has_service=not self._services or any(s.selects(workload.template) for s in self._services),
+                    has_service=not self._services or bool(services.find_selecting(workload.template)),
                     has_hpa=workload.full_key in autoscaled,
                     is_throttled=bool(np.median(entry.series.total_milli) >= THROTTLED_SHARE * usable_milli),
                 )

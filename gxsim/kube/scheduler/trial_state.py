@@ -1,9 +1,9 @@
 """Copy a state cheaply for scheduling trials."""
 
 from gxsim.kube.scheduler.nodes import NodeTable
-from gxsim.kube.scheduler.plugins.default_selector import KnownServices
 from gxsim.kube.scheduler.signatures import KnownSignatures
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.selection import get_service_lookup
 
 
 def trial_state(state: ClusterState, *, with_history: bool = True) -> ClusterState:
@@ -20,4 +20,4 @@ def build_scheduler_indexes(state: ClusterState) -> None:
     """Index the nodes, pod templates and Services of *state*. Later copies of it share these indexes."""
     NodeTable(state)
     state.records.get_or_create(KnownSignatures).template_signatures(state)
-    state.records.get_or_create(KnownServices).catch_up(state)
+    get_service_lookup(state)

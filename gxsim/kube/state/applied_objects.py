@@ -106,7 +106,7 @@ def store_objects(state: ClusterState, objects: Cluster) -> None:
         cluster,
         namespaces={**cluster.namespaces, **objects.namespaces},
         pod_security={**cluster.pod_security, **objects.pod_security},
-        services=_upsert(cluster.services, objects.services, key),
+        services=_upsert(cluster.services, objects.services, key) if objects.services else cluster.services,
         disruption_budgets=_upsert(cluster.disruption_budgets, objects.disruption_budgets, key),
         autoscalers=_upsert(cluster.autoscalers, objects.autoscalers, lambda hpa: (hpa.target[1], hpa.name)),
         network_policies=_upsert(cluster.network_policies, objects.network_policies, TITLE),

@@ -2,10 +2,13 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 
+from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.node import Node
-from gxsim.model.k8s.pod import PodAffinityTerm
+from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorTerm
+from gxsim.util.sharing import SharedResults
 
 TermMatcher = Callable[
     [NodeSelectorTerm, str, Mapping[str, str]], bool
@@ -114,3 +117,30 @@ def build_selector_index(selectors: Iterable[tuple[str, LabelSelector | None]]) 
         if selector is not None:
             index.add(number, index.selector_keys(namespace, selector))
     return index
+
+
+_SERVICE_SELECTORS = SharedResults[type, LabelIndex]()
+
+
+class ServiceLookup:
+    """Finds the Services of a pod template without testing every selector.
+
+    The latest index is shared with the next lookup over equal Services, which most changes to a cluster leave alone.
+    """
+
+    def __init__(self, services: tuple[Service, ...]):
+        self.services = services
+        selectors = ((service.namespace, service.selector) for service in services)
+        self._index = _SERVICE_SELECTORS.get(ServiceLookup, (services,), partial(build_selector_index, selectors))
+
+    def find_selecting(self, template: PodTemplate) -> list[Service]:
+        """Return the Services whose selector matches pods of *template*, in input order."""
+        return [service for service in self._list_candidates(template) if service.selects(template)]
+
+    def find_reaching(self, template: PodTemplate) -> list[Service]:
+        """Return the Services that have pods of *template* as endpoints, in input order."""
+        return [service for service in self._list_candidates(template) if service.reaches(template)]
+
+    def _list_candidates(self, template: PodTemplate) -> list[Service]:
+        positions = self._index.lookup(pod_index_keys(template.namespace, template.labels))
+        return [self.services[position] for position in positions]

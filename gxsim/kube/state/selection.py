@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from gxsim.kube.state.applied_objects import AppliedObjects, service_versions
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import NO_OWNER, ORIGIN_SCHEDULER, Owner
-from gxsim.kube.state.label_index import LabelIndex, build_selector_index, pod_index_keys
+from gxsim.kube.state.label_index import ServiceLookup
 from gxsim.kube.state.operators import group_pods, internal_pods, template_of
 from gxsim.kube.state.ownership import pod_top_owners, pods_by_top_owner
 from gxsim.kube.state.roles import has_moved_roles, members_by_role, role_change_times_s
@@ -33,7 +33,6 @@ class ServiceIndex:
     services: tuple[Service, ...] = ()
     # namespace -> Service key -> Service
     in_namespace: Mapping[str, Mapping[str, Service]] = field(default_factory=dict)
-    selectors: LabelIndex = field(default_factory=LabelIndex)
     services_by_template: list[tuple[str, ...]] = field(default_factory=list)  # template row -> Service keys
     templates_by_service: dict[str, tuple[int, ...]] = field(default_factory=dict)  # Service key -> template rows
 
@@ -57,6 +56,21 @@ class SelectedPods:
         return replace(self)
 
 
+@dataclass(slots=True)
+class KnownServices:
+    """State record of the lookup over the state's Services. Copies of the state share it."""
+
+    lookup: ServiceLookup | None = None
+
+
+def get_service_lookup(state: ClusterState) -> ServiceLookup:
+    """Return the lookup over the current Services of *state*."""
+    known = state.records.get_or_create(KnownServices)
+    if known.lookup is None or known.lookup.services is not state.cluster.services:
+        known.lookup = ServiceLookup(state.cluster.services)
+    return known.lookup
+
+
 def service_index(state: ClusterState) -> ServiceIndex:
     """Return the Service index, updated for the state's current Services and templates."""
     index = state.records.get_or_create(ServiceIndex)
@@ -65,13 +79,10 @@ def service_index(state: ClusterState) -> ServiceIndex:
         for service in state.cluster.services:
             in_namespace[service.namespace][service.key] = service
         index.services, index.in_namespace = state.cluster.services, in_namespace
-        index.selectors = build_selector_index((service.namespace, service.selector) for service in index.services)
         index.services_by_template, index.templates_by_service = [], {}
     for row in range(len(index.services_by_template), len(state.templates)):
-        template = state.templates[row]
-        positions = index.selectors.lookup(pod_index_keys(template.namespace, template.labels))
-        candidates = [index.services[position] for position in positions]
-        index.services_by_template.append(tuple(service.key for service in candidates if service.reaches(template)))
+        reaching = get_service_lookup(state).find_reaching(state.templates[row])
+        index.services_by_template.append(tuple(service.key for service in reaching))
         for key in index.services_by_template[row]:
             index.templates_by_service[key] = (*index.templates_by_service.get(key, ()), row)
     return index
@@ -273,8 +284,7 @@ def idle_services(state: ClusterState) -> set[str]:
     services = [
         service
         for owner in idle_workloads(state)
-        for service in service_index(state).in_namespace.get(owner.namespace, {}).values()
-        if service.selects(owner.template)
+        for service in get_service_lookup(state).find_selecting(owner.template)
     ]
     running = defaultdict[str, list[Owner]](list)
     for owner in state.owners if services else ():
