@@ -43,12 +43,17 @@ from gxsim.simulation.dependencies.build import get_graph
 Stored = TypeVar("Stored")  # Claim or Volume
 
 
-def roll_out(case: Case) -> Case:
-    """Return *case* with the cluster as it is once the rollouts of its manifests have finished or are stuck."""
-    return simulate_rollout(case)[0]
+def roll_out(case: Case, earlier: ClusterState | None = None) -> Case:
+    """Return *case* with the cluster as it is once the rollouts of its manifests have finished or are stuck.
+
+    For *earlier*, see ``build_initial_state``.
+    """
+    return simulate_rollout(case, earlier=earlier)[0]
 
 
-def simulate_rollout(case: Case, start: SimulationStart | None = None) -> tuple[Case, Rollout | None]:
+def simulate_rollout(
+    case: Case, start: SimulationStart | None = None, *, earlier: ClusterState | None = None
+) -> tuple[Case, Rollout | None]:
     """Roll out the manifests of *case*. Return the resulting Case and the run, or None if no run was needed.
 
     Only workloads that are changed, preempted, evicted or unblocked are taken from the run. All others stay as in the
@@ -57,11 +62,11 @@ def simulate_rollout(case: Case, start: SimulationStart | None = None) -> tuple[
     cluster = case.cluster
     if not cluster.changes_snapshot:
         return case, None
-    services = tuple(replace(service, live=None) for service in cluster.services)
+    services = tuple(replace(service, live=None) if service.live else service for service in cluster.services)
     if not cluster.nodes:
         workloads = tuple(replace(workload, live=None, added=False) for workload in cluster.workloads)
         return replace(case, cluster=replace(cluster, workloads=workloads, services=services)), None
-    before = start or SimulationStart(replace(case, cluster=_without_changes(cluster)))
+    before = start or SimulationStart(replace(case, cluster=_without_changes(cluster)), earlier=earlier)
     get_graph(before.state, case.model)  # cached for all runs from this state
     rollout = Rollout(case, before)
     case = export_rollout(rollout)
@@ -75,7 +80,9 @@ def simulate_rollout(case: Case, start: SimulationStart | None = None) -> tuple[
 def _without_changes(cluster: Cluster) -> Cluster:
     """Return *cluster* as the snapshot shows it, without the changes from manifests."""
     workloads = tuple(workload.live or workload for workload in cluster.workloads if not workload.added)
-    services = tuple(service.live or service for service in cluster.services)
+    services = cluster.services  # the same tuple keeps its indexes
+    if any(service.live for service in services):
+        services = tuple(service.live or service for service in services)
     nodes = tuple(
         replace(node, taints=tuple(taint for taint in node.taints if taint not in new_taints))
         if (new_taints := cluster.new_taints.get(node.name))

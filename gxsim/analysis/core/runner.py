@@ -85,17 +85,25 @@ class SimulationStart:
     """A Case at time 0, shared by any number of runs.
 
     ``state`` is never modified: each run works on a copy. The nodes in the rows *absent* have not joined yet. Pass
-    *state* if the initial state is already built.
+    *state* if the initial state is already built. For *earlier*, see ``build_initial_state``.
     """
 
     def __init__(
-        self, case: Case, seed: int | None = None, *, absent: Sequence[int] = (), state: ClusterState | None = None
+        self,
+        case: Case,
+        seed: int | None = None,
+        *,
+        absent: Sequence[int] = (),
+        state: ClusterState | None = None,
+        earlier: ClusterState | None = None,
     ):
         case.check_names()
         self.case = case
         self.seed = case.scenario.seed if seed is None else seed
         self._ties = tie_breaker(case, Streams(self.seed))
-        self.state = build_initial_state(case, case.placement, self._ties, absent=absent)[0] if state is None else state
+        if state is None:
+            state, _ = build_initial_state(case, case.placement, self._ties, absent=absent, earlier=earlier)
+        self.state = state
 
     def create_scheduler(self, state: ClusterState) -> Framework:
         """Create a scheduler for *state*, a copy of the initial state. It breaks ties alike in every run."""

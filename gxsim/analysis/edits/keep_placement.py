@@ -37,6 +37,7 @@ from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.pod import OwnerReference, Pod, PodTemplate
 from gxsim.model.spec.model import Model
+from gxsim.simulation.dependencies.build import get_graph
 
 Key = tuple[str, str, str]  # kind, namespace, name
 Kept = TypeVar("Kept")
@@ -62,9 +63,9 @@ def roll_out_change(
     after = _overlay_on_state(state, _revert_rejected(rejected, state.cluster, cluster))
     shared = start() if can_roll_out_from(state, after) else None
     changed = replace(before.case, cluster=after, model=model or before.case.model, placement=None)
-    case, run = simulate_rollout(changed, shared)
+    case, run = simulate_rollout(changed, shared, earlier=state)
     change = summarise_rollout(
-        before, run, place_case(case), lambda: shared or SimulationStart(as_snapshot_case(before))
+        before, run, place_case(case, state), lambda: shared or SimulationStart(as_snapshot_case(before))
     )
     steps = [change, _remove_nodes(change.placed, removed)] if removed else [change]
     remaining = [node for node in state.cluster.nodes if node.name in kept]
@@ -84,6 +85,7 @@ def _with_nodes(cluster: Cluster, old: Cluster, names: Container[str]) -> Cluste
 def _remove_nodes(before: Placed, names: Sequence[str]) -> RolloutResult:
     """Simulate draining and deleting the named nodes."""
     start = SimulationStart(before.case, state=before.state)
+    get_graph(start.state, start.case.model)  # shared by this run and its baseline
     run = Rollout(before.case, start, names)
     case = export_rollout(run)
     cluster = replace(case.cluster, shown_namespaces=namespaces_with_known_pods(before.case.cluster))

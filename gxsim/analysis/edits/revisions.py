@@ -21,6 +21,7 @@ from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.demand.workloads import build_demand
+from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.feature_gates import drop_gated_fields
 from gxsim.loader.apply.immutable_fields import (
     RejectedUpdate,
@@ -50,7 +51,7 @@ class Revision:
     """The ``documents`` after applying the edit ``name`` to the revision ``earlier``.
 
     The first revision has no ``earlier`` and is the ``loaded`` Case itself. With ``strict``, it is an error if the API
-    server rejects an edited object.
+    server rejects an edited object. ``known_state`` may spare building the first one; see ``build_initial_state``.
     """
 
     loaded: Case
@@ -62,13 +63,14 @@ class Revision:
     request_load: tuple[LoadScope, float] | None = None  # the same for the Model's request rates
     load_notes: tuple[Note, ...] = ()  # on all changes of load so far
     replica_caps: tuple[ReplicaCap, ...] = ()  # the HPAs that have capped growth in all edits so far
+    known_state: ClusterState | None = field(default=None, repr=False)
 
     @classmethod
-    def first(cls, case: Case, *, strict: bool = False) -> "Revision":
+    def first(cls, case: Case, *, strict: bool = False, known_state: ClusterState | None = None) -> "Revision":
         """Create the revision of *case* before any edit."""
         written = documents_by_name(case.objects, "Node")
         shape_nodes = nodes_as_documents(node for node in case.cluster.nodes if node.name not in written)
-        return cls(loaded=case, documents=[*case.objects, *shape_nodes], strict=strict)
+        return cls(loaded=case, documents=[*case.objects, *shape_nodes], strict=strict, known_state=known_state)
 
     def apply_edits(self, pending: Sequence[Edit]) -> "Revision":
         """Apply the *pending* edits in order and return the last revision. Raises ScenarioError for an invalid edit."""
@@ -193,7 +195,7 @@ class Revision:
         if self.earlier is None:
             if not self.loaded.cluster.nodes:
                 raise ScenarioError("nodes", "the input has no node; add some, for example ", EXAMPLE)
-            return RolloutResult(placed=place_case(self.loaded)), {}
+            return RolloutResult(placed=place_case(self.loaded, self.known_state)), {}
         from gxsim.analysis.edits.keep_placement import roll_out_change  # imported lazily to keep start-up fast
 
         earlier = self.earlier

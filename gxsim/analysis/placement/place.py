@@ -255,11 +255,12 @@ def place(
     return place_case(case.with_seed(seed))
 
 
-def place_case(case: Case) -> Placed:
+def place_case(case: Case, earlier: ClusterState | None = None) -> Placed:
     """Build the initial placement of *case*: as in its snapshot or Placement, and otherwise by the scheduler.
 
-    Every command starts from this placement, or builds its own with the same tie-breaking.
+    Every command starts from this placement, or builds its own with the same tie-breaking. For *earlier*, see
+    ``build_initial_state``.
     """
     ties = tie_breaker(case, Streams(case.scenario.seed))
-    state, framework = build_initial_state(case, case.placement, ties)
+    state, framework = build_initial_state(case, case.placement, ties, earlier=earlier)
     return Placed(case=case, state=state, framework=framework)

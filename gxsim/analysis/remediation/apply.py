@@ -28,7 +28,7 @@ from gxsim.analysis.remediation.volume_moves import find_destination_nodes, move
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.node.node_lifecycle import UNSCHEDULABLE_KEY
-from gxsim.kube.state import PENDING, pod_workload_key, pod_workload_kind
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.volume_nodes import pinning_volumes
 from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.case import Case
@@ -66,8 +66,11 @@ ROLLOUT_FIELDS = {  # the fields of a PodTemplate that a fix changes by replacin
 }
 
 
-def apply_fixes(case: Case, fixes: Iterable[Fix]) -> Case:
-    """Return *case* after *fixes* are applied in one rollout. Raises ScenarioError."""
+def apply_fixes(case: Case, fixes: Iterable[Fix], earlier: ClusterState | None = None) -> Case:
+    """Return *case* after *fixes* are applied in one rollout. Raises ScenarioError.
+
+    *earlier* is the initial state of *case*, which the rollout then need not build again.
+    """
     fixes = list(dict.fromkeys(fixes))
     if recovered := [fix.target.name for fix in fixes if fix.kind == FixKind.NODE_UP]:
         case = replace(case, cluster=restore_nodes(case.cluster, recovered))
@@ -83,7 +86,7 @@ def apply_fixes(case: Case, fixes: Iterable[Fix]) -> Case:
         elif fix.kind in (FixKind.UNCORDON, FixKind.ADD_NODE):
             case = _add_capacity(case, fix)
     if by_workload := group_by_workload(fixes):
-        case = _fix_workloads(case, by_workload)
+        case = _fix_workloads(case, by_workload, earlier)
     return with_settled_hpas(case) if any(fix.kind == FixKind.MAX_REPLICAS for fix in fixes) else case
 
 
@@ -141,7 +144,7 @@ def _move_volume(case: Case, fix: Fix) -> Case:
     return _add_note(case, f"Pod {key}", f"puts it on {node.name}, with its volumes")
 
 
-def _fix_workloads(case: Case, fixes: Mapping[ObjectTarget, Sequence[Fix]]) -> Case:
+def _fix_workloads(case: Case, fixes: Mapping[ObjectTarget, Sequence[Fix]], earlier: ClusterState | None) -> Case:
     """Patch each workload with its *fixes*, and roll them all out together."""
     cluster, workloads = case.cluster, replicated_workloads(case.cluster)
     kinds = {target: list(dict.fromkeys(fix.kind for fix in group)) for target, group in fixes.items()}
@@ -173,7 +176,7 @@ def _fix_workloads(case: Case, fixes: Mapping[ObjectTarget, Sequence[Fix]]) -> C
     if any(other.live or other.added for other in fixed.cluster.workloads):
         from gxsim.analysis.core.rollout import roll_out  # start-up time
 
-        fixed = roll_out(fixed)
+        fixed = roll_out(fixed, earlier)
     served, ran = case.served_before | fixed.served_before, case.ran_before | fixed.ran_before
     return replace(fixed, served_before=served, ran_before=ran)
 

@@ -266,7 +266,7 @@ class Planner:
 
     def _roll_out(self, fixes: Fixes) -> Trial:
         self.budget.charge(self._rollout_work)
-        return Trial(self.base.case, (*self.base.fixes, *fixes))
+        return Trial(self.base.case, (*self.base.fixes, *fixes), earlier=self.base.start.state)
 
     def _try(self, tasks: Iterable[_Task], extra: Fixes = (), without: Collection[Fix] = ()) -> Trial:
         """Return the trial of the current candidates of *tasks*. Equal new nodes count once."""

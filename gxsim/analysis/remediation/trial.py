@@ -9,7 +9,7 @@ from gxsim.analysis.core.reschedule import choose_node_sets, pending_despite_poo
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fixes
-from gxsim.kube.state import NO_OWNER, PENDING, pod_top_owners, pod_workload_key
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget, node_location
 
@@ -17,15 +17,20 @@ MAX_HEADROOM_CHECKS = 16  # the largest and fullest nodes, whose failure the fix
 
 
 class Trial:
-    """*case* with *fixes*, computed on first use. Pass *start* if that is at hand already."""
+    """*case* with *fixes*, computed on first use. Pass *start* if that is at hand already.
 
-    def __init__(self, case: Case, fixes: Fixes, start: SimulationStart | None = None):
-        self.case, self.fixes, self._start = case, fixes, start
+    For *earlier*, see ``apply_fixes``.
+    """
+
+    def __init__(
+        self, case: Case, fixes: Fixes, start: SimulationStart | None = None, *, earlier: ClusterState | None = None
+    ):
+        self.case, self.fixes, self._start, self._earlier = case, fixes, start, earlier
 
     @cached_property
     def start(self) -> SimulationStart:
         """The cluster after the rollout. Raises ScenarioError if a fix cannot be applied."""
-        return self._start or SimulationStart(apply_fixes(self.case, self.fixes))
+        return self._start or SimulationStart(apply_fixes(self.case, self.fixes, self._earlier), earlier=self._earlier)
 
     def count_unready(self, target: ObjectTarget) -> int:
         """Count the pods of *target* that are Pending or not Ready."""

@@ -159,7 +159,9 @@ class _RemovalSearch:
     ):
         self._unsafe, self._verifier = unsafe, verifier
         self._kept: set[int] = set()  # nodes whose removal the verifier has rejected
-        self._revisions = [Revision.first(case)] if simulates else []  # by the number of removed nodes
+        self._revisions = (
+            [Revision.first(case, known_state=state)] if simulates else []
+        )  # by the number of removed nodes
         self.case, self.costs, self.survive, self.ignored = case, costs, survive, ignored
         self._removed, self._states = list[int](), {0: state}  # checkpoints, by the number of removed nodes
         self._shortage: Shortage | None = None
@@ -262,10 +264,10 @@ class _RemovalSearch:
             if obstacle := self._screen(self._states[count]):
                 return obstacle
             edits = parse_edits({"remove_node": [self._states[0].nodes[node].name for node in nodes]})
-            revision = apply_together(Revision.first(self.case), "remove nodes", edits)
+            revision = apply_together(Revision.first(self.case, known_state=self._states[0]), "remove nodes", edits)
             if damage := _describe_drain_damage(revision):
                 return damage
-        changed = self._verifier.prepare(revision.case)
+        changed = self._verifier.prepare(revision.case, revision.placed.state)
         state = revision.placed.state if changed.peak.case is changed.case else changed.peak.state
         if obstacle := self._screen(state):
             return obstacle

@@ -185,6 +185,7 @@ class _PoolSearch:
             else _build_probe(NodePools(with_disks, self._pools.pools), self._stuck)[0]
         )
         assert self._verifier is not None
+        self._verifier.today.earlier = placed.state
         plan = plan_node_removal(
             self._off_peak, state, probe, costs=costs, survive=tolerance, ignored=self._ignored, verifier=self._verifier
         )

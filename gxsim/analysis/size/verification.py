@@ -31,6 +31,7 @@ from gxsim.analysis.targets.assessment import judge_disks, needs_run
 from gxsim.analysis.targets.judge import Judge, Judgement, Status, disruption_of
 from gxsim.analysis.targets.suite import Suite
 from gxsim.errors import ScenarioError
+from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import find_worst_overuse
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import ObjectRef
@@ -177,16 +178,16 @@ class Verification:
 
 
 class CheckedCluster:
-    """One cluster and its checks, which are simulated on first use."""
+    """One cluster and its checks, which are simulated on first use. For *earlier*, see ``build_initial_state``."""
 
-    def __init__(self, case: Case, suite: Suite, period: ReplayPeriod | None):
+    def __init__(self, case: Case, suite: Suite, period: ReplayPeriod | None, earlier: ClusterState | None = None):
         self.case, self._suite, self._period = without_autoscaling(case), suite, period
-        self._budget = WorkBudget()
+        self._budget, self.earlier = WorkBudget(), earlier
 
     @cached_property
     def peak(self) -> SimulationStart:
         """The cluster with the replicas of its busy time."""
-        return SimulationStart(with_settled_hpas(self.case))
+        return SimulationStart(with_settled_hpas(self.case), earlier=self.earlier)
 
     @cached_property
     def _sweep(self) -> FailureSweep:
@@ -306,8 +307,8 @@ class SavingsVerifier:
         if suite.targets:
             self.today.judge.check_targets()
 
-    def prepare(self, case: Case) -> CheckedCluster:
-        return CheckedCluster(case, self._suite, self._period)
+    def prepare(self, case: Case, earlier: ClusterState | None = None) -> CheckedCluster:
+        return CheckedCluster(case, self._suite, self._period, earlier)
 
     def verify(self, changed: CheckedCluster, survive: FailureTolerance) -> Verification:
         """Check *changed* under the failures that *survive* or the targets name, and then in a replay."""

@@ -30,6 +30,11 @@ class Records:
     def __init__(self) -> None:
         self._records: dict[tuple[type, str], Any] = {}
 
+    @property
+    def kinds(self) -> frozenset[type]:
+        """The classes of the stored records."""
+        return frozenset(kind for kind, _ in self._records)
+
     def get_or_create(self, kind: type[Record], make: Callable[[], Record] | None = None, *, name: str = "") -> Record:
         """Return the record of class *kind*, creating it on first use with *make* or the class's constructor."""
         record = self._records.get((kind, name))
