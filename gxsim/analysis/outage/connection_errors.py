@@ -19,6 +19,7 @@ from gxsim.analysis.outage.failure_screen import FailureScreen
 from gxsim.analysis.outage.impact import HOST, Impact
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
 from gxsim.analysis.outage.observed_run import ObservedRun
+from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.suite import DEFAULT_ERROR_SHARE
 from gxsim.simulation.dependencies.connection_errors import ConnectionErrors, Errors
@@ -48,8 +49,8 @@ class ErrorTolerance(NamedTuple):
     limit_s: float = math.inf
 
     def is_within(self, duration_s: float) -> bool:
-        """Return True if errors that last *duration_s* cannot miss any target."""
-        return self.share >= 1 or duration_s < self.limit_s
+        """Return True if errors that last *duration_s* cannot miss any target, even with an unknown start time."""
+        return self.share >= 1 or (duration_s < self.limit_s and self.limit_s >= ASSUMED_START_S)
 
 
 NO_TARGETS = ErrorTolerance()

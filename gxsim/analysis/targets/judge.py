@@ -272,7 +272,7 @@ class Judge:
         target = judgement.target
         if judgement.status is not Status.MET or target is None or not target.relaxes:
             return judgement
-        start = self._starts.find_behind(judgement.impact)
+        start = self._starts.find_behind(judgement.impact, target.error_share)
         if start is None:
             return judgement
         status = Status.MET if target.limit_s >= ASSUMED_START_S else Status.UNDECIDED

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from gxsim.analysis.outage.effects import DrainOutage, Effect
+from gxsim.analysis.outage.effects import DrainOutage, Effect, FailedConnections, UnprobedPods
 from gxsim.analysis.outage.impact import Impact, is_election
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.targets.applications import Applications
@@ -13,8 +13,6 @@ from gxsim.simulation.dependencies.graph import Vertex
 
 # These last until a pod responds, so any start time adds to them.
 OUTAGES = (Effect.DOWN, Effect.DOWN_AS_PLACED, Effect.MAY_GO_DOWN, Effect.AT_RISK)
-# Other pods keep serving in these, so only a pod that gets requests before it listens adds to them.
-PARTIAL_OUTAGES = (Effect.STARTS_UNPROBED,)
 
 
 class UnknownStart(NamedTuple):
@@ -42,18 +40,16 @@ class UnknownStarts:
         self._timings = PodLifecycles(classifier.model.kubelet, classifier.model.pod_timings)
         self._by_object: dict[ObjectRef, list[UnknownStart]] = {}
 
-    def find_behind(self, impact: Impact) -> UnknownStart | None:
-        """Return an unknown start that *impact* may wait for: that of its root cause, or of its own pods."""
-        is_leader_change = is_election(impact) and not isinstance(impact.payload, DrainOutage)
-        if impact.effect not in (*OUTAGES, *PARTIAL_OUTAGES) or impact.is_preexisting or is_leader_change:
+    def find_behind(self, impact: Impact, error_share: float) -> UnknownStart | None:
+        """Return an unknown start that may prolong *impact*, for a target that counts errors from *error_share* on."""
+        if impact.is_preexisting:
             return None
-        restarted = [impact.root_object]
-        if impact.outage and impact.outage.is_direct:
-            restarted.append(impact.object)
-        starts = [start for ref in restarted for start in self._list_starts(ref)]
-        if impact.effect in PARTIAL_OUTAGES:
-            starts = [start for start in starts if start.is_unprobed]
-        return max(starts, key=lambda start: start.is_unprobed, default=None)
+        if impact.effect in OUTAGES:
+            starts = [start for ref in _list_restarted(impact) for start in self._list_starts(ref)]
+            return max(starts, key=lambda start: start.is_unprobed, default=None)
+        # Other pods keep serving, so only a pod that gets requests before it listens adds to the errors.
+        starts = [start for ref in _list_error_sources(impact, error_share) for start in self._list_starts(ref)]
+        return next((start for start in starts if start.is_unprobed), None)
 
     def _list_starts(self, ref: ObjectRef) -> list[UnknownStart]:
         if ref not in self._by_object:
@@ -69,3 +65,20 @@ class UnknownStarts:
             if not evidence.is_known:
                 return UnknownStart(ObjectRef(*workload), evidence is StartEvidence.UNPROBED)
         return None
+
+
+def _list_restarted(outage: Impact) -> list[ObjectRef]:
+    """List the objects whose new pods end *outage*. A leader election needs none."""
+    if is_election(outage) and not isinstance(outage.payload, DrainOutage):
+        return []
+    has_own_cause = outage.outage is not None and outage.outage.is_direct
+    return [outage.root_object, outage.object] if has_own_cause else [outage.root_object]
+
+
+def _list_error_sources(impact: Impact, error_share: float) -> list[ObjectRef]:
+    """List the Services whose replaced pods make *error_share* or more of the connections in *impact* fail."""
+    if isinstance(impact.payload, UnprobedPods) and impact.payload.share >= error_share:
+        return [impact.root_object]
+    if isinstance(impact.payload, FailedConnections) and impact.payload.count_s(error_share):
+        return list(impact.payload.sources)
+    return []

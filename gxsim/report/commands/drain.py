@@ -378,9 +378,6 @@ def _caveats(plan: Plan) -> Iterator[str]:
         yield "The snapshot has no pods, so their placement is simulated."
     if plan.done_runs == plan.runs and plan.slowest_duration_s is None:
         yield "With the slowest pod timings, a drain times out."
-    unprobed = [impact.name for impact in plan.unprobed_starts if not (impact.dependency or impact.is_background)]
-    if unprobed and not (plan.verdict.is_error or (plan.assessment and plan.assessment.fails)):
-        yield describe_unprobed(unprobed)
     if isinstance(plan, UpgradePlan):
         if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
             yield f"Not Ready, so not upgraded: {join_nodes(skipped, 60)}."
@@ -388,6 +385,9 @@ def _caveats(plan: Plan) -> Iterator[str]:
             yield "Which pods are preempted may vary; use --runs 24."
         if plan.is_away_assumed:
             yield f"Assumed: {duration(plan.away_s)} per {'new node or reboot' if plan.surge else 'reboot'} (--for)."
+    unprobed = [impact.name for impact in plan.unprobed_starts if not (impact.dependency or impact.is_background)]
+    if unprobed and plan.done_runs and not (plan.assessment and plan.assessment.fails):
+        yield describe_unprobed(unprobed)
     if plan.assumed and plan.assessment and _has_untargeted_downtime(plan):
         yield f"The longest times assume the slowest pod {plan.assumed}; targets are judged by the usual timings."
     elif plan.assumed:

@@ -20,13 +20,23 @@ def describe_unknown_start(judgement: Judgement, start: UnknownStart) -> str:
 
 
 def unknown_start_facts(assessment: Assessment) -> Iterator[str]:
-    """Yield how to decide the first target that only an unknown start time leaves undecided."""
+    """Yield the reason or the fix for targets that only a crash back-off or an unknown start time leaves undecided."""
     if assessment.applications_with(Status.VIOLATED):
         return
+    if callers := [judgement.application for judgement in assessment.judgements if _may_miss_by_backoff(judgement)]:
+        names = listed([*dict.fromkeys(map(assessment.judge.applications.label, callers))], 2)
+        yield f"If a liveness probe checks the backend, CrashLoopBackOff prolongs the outage of {names}."
     for judgement in assessment.unknown_starts.values():
         if judgement.fails and judgement.unknown_start:
             yield f"{judgement.unknown_start.fix}."
             return
+
+
+def _may_miss_by_backoff(judgement: Judgement) -> bool:
+    outage, target, downtime_s = judgement.impact.outage, judgement.target, judgement.downtime_s
+    if not (judgement.fails and outage and outage.crash_backoff_s and target and downtime_s):
+        return False
+    return target.allows(downtime_s - outage.crash_backoff_s)
 
 
 def unknown_starts_grid(assessment: Assessment) -> Grid:

@@ -23,6 +23,10 @@ def wiki(tag=1, ready_after_s=120, kind="Deployment", replicas=1, annotations=No
     return [*NODES, workload, b.service("shop/wiki")]
 
 
+def timed(objects):
+    return [*objects, b.document("Model", podTimings=[{"ready": "2s"}])]
+
+
 def recreated(tag=1, ready_after_s=120):
     return wiki(tag, ready_after_s, strategy={"type": "Recreate"})
 
@@ -40,7 +44,7 @@ def errors(result):
     ("ready_after_s", "verdict", "expected"), [(120, Verdict.AT_RISK, "broken"), (5, Verdict.OK, "holds")]
 )
 def test_a_rollout_is_judged_even_if_any_restart_takes_as_long(ready_after_s, verdict, expected):
-    old, new = recreated(1, ready_after_s), recreated(2, ready_after_s)
+    old, new = timed(recreated(1, ready_after_s)), timed(recreated(2, ready_after_s))
     result = gxsim.diff(old, new, suite=suite(TARGET))
     assert (result.verdict, result.fails, result.expected.columns["verdict"]) == (verdict, verdict.is_error, [expected])
     assert gxsim.whatif(old, apply=new[3], suite=suite(TARGET)).fails_on() == verdict.is_error
@@ -64,7 +68,7 @@ def test_a_target_replaces_the_classes_of_downtime():
     ("tag", "ready_after_s", "rules"), [(2, 5, []), (2, 120, ["expectation"]), (1, 5, ["strategy"])]
 )
 def test_a_switch_to_recreate_passes_only_if_its_rollout_meets_the_target(tag, ready_after_s, rules):
-    result = gxsim.diff(wiki(1, ready_after_s), recreated(tag, ready_after_s), suite=suite(TARGET))
+    result = gxsim.diff(timed(wiki(1, ready_after_s)), timed(recreated(tag, ready_after_s)), suite=suite(TARGET))
     assert [finding.rule for finding in result.all_findings].count("strategy") == 1
     assert errors(result) == [("shop/wiki", rule) for rule in rules]
     assert result.fails == bool(rules)
