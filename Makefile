@@ -4,7 +4,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 RUNTIME := $(VENV)/.runtime
 READY := $(VENV)/.ready
-INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --editable
+INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile $(if $(LOCK),--constraint $(LOCK)) --editable
 SHARED ?= ../shared
 TABLE ?= $(SHARED)/truth/fabric_performance/results.csv
 MARKS ?= not slow
@@ -12,7 +12,7 @@ PYTEST := $(BIN)/python -m pytest -n auto --dist worksteal
 # Without cached bytecode every process compiles gxsim and its dependencies again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test test-slow test-all check e2e e2e-clients bench bench-parts bench-scheduler docs site screenshots notebooks history validate fit swarm fuzz clean
+.PHONY: demo test test-slow test-all check e2e e2e-clients bench bench-parts bench-scheduler docs site screenshots notebooks history validate fit swarm fuzz lock clean
 
 demo: $(RUNTIME)  ## the bundled GX cluster misses its recovery targets (exit code 1), and its redesign meets them
 	@echo "gx is a ledger and its API on four K3s nodes. Its targets: under 2m of downtime and 1m of lost writes."
@@ -83,6 +83,10 @@ notebooks: $(READY)  ## execute the notebooks and store their outputs
 
 history: $(READY)  ## replay the recorded incidents, and write docs/fabric/incidents.md
 	$(BIN)/python docs/incidents.py
+
+lock:  ## update the versions that CI installs, after a change to the dependencies; UPGRADE=1 takes the newest. Needs uv
+	uv pip compile --quiet --universal --python-version 3.11 --extra dev --no-header --no-annotate $(if $(UPGRADE),--upgrade) \
+	  --output-file .ci/constraints.txt pyproject.toml
 
 $(RUNTIME): pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "gxsim needs Python 3.11 or newer; set PYTHON=")'

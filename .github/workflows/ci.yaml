@@ -11,7 +11,8 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
-        with: { python-version: "${{ matrix.python }}", cache: pip, cache-dependency-path: pyproject.toml }
+        with: { python-version: "${{ matrix.python }}", cache: pip, cache-dependency-path: .ci/constraints.txt }
+      - uses: mamba-org/setup-micromamba@v3
       - run: .ci/run
   smoke:
     strategy:
