@@ -1,6 +1,7 @@
-"""Chart the working endpoints of each affected Service over the course of a failure."""
+"""Chart the working endpoints and the failed connections of each affected Service over the course of a failure."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
@@ -9,22 +10,26 @@ from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.impact import HOST, Impact
 from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state.selection import workloads_without_service
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows, end_axis_at
 from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.charts.time_axis import CLOSE_S, all_marks, first_failure_s
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since, service_series
+from gxsim.simulation.dependencies.error_series import ErrorSeries
 from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, GROUP, PATH
 from gxsim.simulation.dependencies.outages import Outage
 from gxsim.util.units import human_duration
 
 WHOLE, FEWER = Key("up", "whole"), Key("degraded (height: share of endpoints)", "warn")
 DOWN, NONE = Key("down", "bad", dotted=True), Key("no endpoint, not counted as an outage", "down")
+ERRORS = Key("new connections fail (height: share)", "waiting", dotted=True)
+STEPS_PER_SLOPE = 16
 NOUNS = {ENTRY: "users", PATH: "request path", CHANNEL: "channel", GROUP: "quorum", HOST: "host"}
 MARK_DASHES = (":", "--", "-.", "-")
 
 
 class Course(NamedTuple):
-    """The impacts and endpoints from ``from_s`` to ``to_s``, and events to mark. ``since`` names time zero."""
+    """The impacts, endpoints and errors from ``from_s`` to ``to_s``, and events to mark. ``since`` names time zero."""
 
     impacts: Sequence[Impact]
     series: Sequence[ServiceSeries]
@@ -32,6 +37,7 @@ class Course(NamedTuple):
     from_s: float
     to_s: float
     since: str
+    errors: Mapping[ObjectRef, ErrorSeries]
 
 
 def course_of_loss(answer: LossAnswer) -> Course:
@@ -51,7 +57,7 @@ def course_of_loss(answer: LossAnswer) -> Course:
     }
     marks = sorted((min(times), name) for name, times in known.items() if times)
     affected = [service for service in series if service.name in names]
-    return Course(answer.impacts, affected, marks, answer.lost_s, answer.played_s, "the failure")
+    return Course(answer.impacts, affected, marks, answer.lost_s, answer.played_s, "the failure", answer.errors)
 
 
 def course_of_run(result: Result) -> Course:
@@ -60,7 +66,9 @@ def course_of_run(result: Result) -> Course:
     alone = ready_series(result.timeline, workloads_without_service(result.timeline.state))
     series = [series_since(service, first_s or 0.0) for service in (*service_series(result.timeline), *alone)]
     when = "the start" if first_s is None else "the first failure"
-    return Course(result.impacts, series, all_marks(result), first_s or 0.0, result.timeline.horizon_s, when)
+    return Course(
+        result.impacts, series, all_marks(result), first_s or 0.0, result.timeline.horizon_s, when, result.errors
+    )
 
 
 def draw_course(course: Course, canvas: Canvas) -> None:
@@ -74,9 +82,10 @@ def draw_course(course: Course, canvas: Canvas) -> None:
         ),
     )
     felt = (impact for impact in course.impacts if impact.is_felt or impact.is_incident)
-    outages = {_label(impact): impact.outage for impact in felt if impact.outage}
+    outages = {_label(impact.object): impact.outage for impact in felt if impact.outage}
     all_rows = [_build_outage_row(name, outage, course) for name, outage in outages.items()]
     all_rows += [_build_row(service, course) for service in affected if service.name not in outages]
+    all_rows = _add_errors(all_rows, course)
     if not all_rows:
         canvas.notes.append("No Service or workload loses an endpoint or pod.")
         return
@@ -112,10 +121,34 @@ def _state_key(answering: int, expected: int) -> Key:
     return FEWER if answering else NONE
 
 
-def _label(impact: Impact) -> str:
-    """Name the object of *impact*, with its kind unless it is a Service or a workload."""
-    noun = NOUNS.get(impact.object.kind)
-    return f"{impact.object.name} ({noun})" if noun else impact.name
+def _label(ref: ObjectRef) -> str:
+    """Name an object, with its kind unless it is a Service or a workload."""
+    noun = NOUNS.get(ref.kind)
+    return f"{ref.name} ({noun})" if noun else str(ref)
+
+
+def _add_errors(rows: Sequence[BarRow], course: Course) -> list[BarRow]:
+    """Draw the failed connections over *rows*. Users and hosts without a row come first, and other callers last."""
+    by_label = {row.label: row for row in rows}
+    leading = []
+    for ref, errors in course.errors.items():
+        label = _label(ref)
+        if label not in by_label and ref.kind in NOUNS:
+            leading.append(label)
+        row = by_label.get(label) or BarRow(label, [Bar(0, course.to_s - course.from_s, WHOLE)], "")
+        down = [bar for bar in row.bars if bar.key is DOWN]
+        bars = [bar for bar in _build_error_bars(errors, course) if bar.height < 1 or not down]
+        text = row.text if down else ", ".join(filter(None, [row.text, f"{errors.peak:.0%} errors"]))
+        by_label[label] = BarRow(label, [*row.bars, *bars], text)
+    return [by_label[label] for label in dict.fromkeys([*leading, *by_label])]
+
+
+def _build_error_bars(errors: ErrorSeries, course: Course) -> Iterator[Bar]:
+    for from_s, to_s, first, last in errors.segments:
+        edges_s = np.linspace(from_s, to_s, 2 if first == last else STEPS_PER_SLOPE + 1).tolist()
+        for start_s, end_s in pairwise(edges_s):
+            share = first if first == last else errors.mean(start_s, end_s)
+            yield Bar(max(start_s - course.from_s, 0.0), end_s - course.from_s, ERRORS, share)
 
 
 def _build_outage_row(name: str, outage: Outage, course: Course) -> BarRow:

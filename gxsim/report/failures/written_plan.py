@@ -12,6 +12,7 @@ from gxsim.model.spec.suite import SUITE, Accepted
 from gxsim.report.common.answer import STATUS_WORDS, Answer
 from gxsim.report.common.document import API_VERSION, to_json_types
 from gxsim.report.common.patch_files import EXCEPTIONS, EXCEPTIONS_HEADER
+from gxsim.report.failures.connection_errors import error_fixes
 from gxsim.report.failures.plan import with_plan_summary
 from gxsim.report.failures.source import fix_files
 from gxsim.report.failures.unseen import unseen_fixes
@@ -34,7 +35,9 @@ def with_written_plan(answer: Answer, written: WrittenPlan, options: Sequence[st
         return content | {"plan": to_json_types(_plan_document(written)), "tables": tables}
 
     summary = with_plan_summary(answer, written.plan, options, folder)
-    summary = replace(summary, fixes=[*summary.fixes, *unseen_fixes(written.assessment)])
+    summary = replace(
+        summary, fixes=[*summary.fixes, *error_fixes(written.assessment), *unseen_fixes(written.assessment)]
+    )
     return replace(summary, document=document, next_command=() if written.change.written else summary.next_command)
 
 

@@ -10,10 +10,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.scenario.result import Result
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.charts.shapes import Area, Line, Picture, Point, Reading, Text, Tick, rectangle
 from gxsim.report.charts.time_axis import Span, ticks, visible_marks
 from gxsim.report.page.pods_over_time import ANSWERING, ARRIVED, DEAD, DOWN, STARTING, WAITING, NodePods, Replica
 from gxsim.report.text.formatting import counted
+from gxsim.simulation.dependencies.graph import ENTRY
 from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.util.kernels.quorum import majority
 
@@ -46,6 +48,7 @@ LEDGER_QUANTITIES = {
 SERVICE_STATES = {"none": "bad", "degraded": "warn", "whole": "whole"}
 BAND, LABEL = 0.5, 0.55  # height of the band and of the label, as shares of a row
 WHOLE_BAND, ACTUAL, REPORTED = (0.0, BAND), (0.22, BAND), (0.0, 0.18)  # lower and upper edge of a bar in its row
+NO_ERRORS = "all succeed"
 Steps = list[tuple[float, str]]
 
 
@@ -100,6 +103,24 @@ def _endpoints(intervals: Sequence[dict[str, Any]]) -> Steps:
         steps.append((row["from_s"], f"{row['answering']} of {counted(row['wanted'], 'endpoint')} up{undetected}"))
         steps.append((row["to_s"], whole))
     return steps
+
+
+def error_picture(result: Result, span: Span, shown: Sequence[ObjectRef]) -> Picture:
+    """Draw a row per user population, host or Service with the share of its new connections that fail."""
+    bars, outlines, labels, tooltips = _Bars(span), [], [], []
+    for base, ref in zip(bases(shown), shown, strict=True):
+        series = result.errors[ref]
+        bars.add(base, span.from_s, span.to_s, "whole")
+        times_s, shares = series.points(span.from_s, span.drawn_to_s)
+        top = [(time_s, base + BAND * share) for time_s, share in zip(times_s, shares, strict=True)]
+        outlines.append([*top, (times_s[-1], base)])
+        labels.append(f"{f'users in {ref}' if ref.kind == ENTRY else ref}: peak {series.peak:.0%}")
+        steps = {0.0: NO_ERRORS}
+        for from_s, to_s, first, last in series.segments:
+            steps[from_s] = f"{first:.0%} fail" if first == last else f"{first:.0%} to {last:.0%} fail"
+            steps[to_s] = NO_ERRORS
+        tooltips.append(list(steps.items()))
+    return over_time(result, span, labels, [*bars.areas(), Area(outlines, "bad")], tooltips=tooltips)
 
 
 def replica_picture(result: Result, span: Span, shown: Sequence[Replica]) -> Picture:

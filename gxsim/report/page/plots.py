@@ -15,6 +15,7 @@ from gxsim.report.page.charts import (
     CONDITION_WORDS,
     CONDITIONS,
     LEDGER_QUANTITIES,
+    error_picture,
     ledger_picture,
     load_picture,
     node_picture,
@@ -33,8 +34,10 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 MAX_SERVICES, MAX_PODS, MAX_GROUPS, MAX_CHANNELS, MIN_ROWS = 24, 40, 24, 8, 3
+MAX_ERROR_ROWS = 12
 MAX_TIMELINE_ROWS = 7  # what fits the first screen at 1366 x 768
-TIMELINE, PODS_BY_NODE = "timeline", "pods by node"  # other charts are named after the table that they illustrate
+# Other charts are named after the table that they illustrate.
+TIMELINE, PODS_BY_NODE, ERRORS = "timeline", "pods by node", "errors"
 WIDTH = 480  # of a panel, in pixels at the natural size of the page
 ABOVE, BELOW, SIDE, MARGIN = 24, 32, 6, 62
 Draw = Callable[..., Picture]  # result, span, what is shown
@@ -213,6 +216,17 @@ def _services(result: Result, extent: Extent, max_rows: int = MAX_SERVICES) -> C
     return Chart("services", title, caption, legend, panels, left_out=left_out, table="service_intervals")
 
 
+def _errors(result: Result, extent: Extent) -> Chart:
+    """Build the chart of the share of new connections that fail, with users and hosts first."""
+    legend = (("succeed", "whole", False), ("fail", "bad", False))
+    shown = list(result.errors)[: extent.limit(MAX_ERROR_ROWS)]
+    caption = "The height is the share that fails, without retries. It includes the errors of required dependencies."
+    if len(shown) < len(result.errors):
+        caption += f" {_left_out(len(shown), len(result.errors), 'objects')}"
+    panels = _over_time(result, error_picture, shown, 56, extent)
+    return Chart(ERRORS, "New connections that fail", caption, legend, panels, overview=False)
+
+
 def _failed_pods(result: Result, extent: Extent, max_rows: int = MAX_PODS) -> Chart:
     """Build the chart that follows each failed pod and its replacements over time."""
     legend = (
@@ -270,4 +284,4 @@ def _load(result: Result, extent: Extent) -> Chart:
     return Chart("nodes", "Node load", caption, tuple(legend), panels, left_out=left_out, table="nodes")
 
 
-BUILDERS = (_nodes, _services, _quorum, _ledger, _load, _failed_pods)
+BUILDERS = (_nodes, _services, _errors, _quorum, _ledger, _load, _failed_pods)

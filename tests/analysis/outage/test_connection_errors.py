@@ -1,0 +1,235 @@
+"""The share of new connections that fail, and how recovery targets count it."""
+
+import math
+
+import pytest
+
+import gxsim
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.connection_errors import ErrorTolerance
+from gxsim.analysis.outage.effects import Effect, ErrorCause
+from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.errors import ScenarioError
+from gxsim.report.page import files
+from gxsim.simulation.dependencies.error_series import ErrorSegment, ErrorSeries
+from tests.support import builders as b
+from tests.support.answers import screen
+from tests.support.cases.connection_errors import NODES, chain, needs, tier, users_model
+
+DETECTION_S = 55  # at its slowest, with the default grace period of 50 s
+
+
+def lose(objects, target=None, **options):
+    return gxsim.lose(objects, "a", advise=False, max_downtime=target, **options)
+
+
+def survive(objects, target=None, **options):
+    return gxsim.survive(objects, sizes=1, advise=False, score=False, max_downtime=target, **options)
+
+
+def peaks(result):
+    return {ref.name: series.peak for ref, series in result.errors.items()}
+
+
+def statuses(result):
+    return {row["application"]: row["status"] for row in result.tables["applications"].rows()}
+
+
+def error_impacts(result):
+    return {impact.object.name: impact for impact in result.impacts if impact.effect is Effect.CONNECTIONS_FAIL}
+
+
+def suite(*expect, kind="Suite", **spec):
+    return b.document(kind, "suite", expect=list(expect), **spec)
+
+
+def test_series_measures_the_time_above_a_share():
+    series = ErrorSeries((ErrorSegment(10, 40, 1, 1), ErrorSegment(40, 100, 1, 0), ErrorSegment(200, 210, 0.1, 0.1)))
+    assert series.windows(0.1).tolist() == [[10, 94], [200, 210]]
+    assert series.duration_s(1) == 30
+    assert series.mean(40, 160) == pytest.approx(0.25)
+    assert series.points(0, 70) == ([0, 0, 10, 10, 40, 40, 70], [0, 0, 0, 1, 1, 1, 0.5])
+
+
+def test_errors_compound_and_change_no_verdict_without_a_target():
+    result = lose(chain())
+    assert peaks(result) == {"front": 0.875, "basket": 0.75, "prices": 0.5}
+    assert result.verdict is gxsim.Verdict.OK
+    assert not error_impacts(result)
+    assert "up to 88% of connections to front" in screen(result)
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize(("target", "status"), [("54s", "violated"), ("55s", "met"), ("2m", "met")])
+def test_targets_assume_the_slowest_detection(target, status):
+    assert set(statuses(lose(chain(), target)).values()) == {status}
+
+
+@pytest.mark.slow
+def test_survive_without_a_target_gives_one_line():
+    result = survive(chain())
+    assert result.is_safe
+    assert "50% or more of connections to basket and 2 more fail" in " ".join(screen(result).split())
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize(("share", "missed"), [("80%", {"front"}), ("75%", {"front", "basket"}), ("100%", set())])
+def test_a_suite_sets_the_share(share, missed):
+    result = lose([*chain(), suite("unavailable(*) < 10s", errorShare=share)])
+    assert {name for name, status in statuses(result).items() if status != "met"} == missed
+
+
+@pytest.mark.slow
+def test_each_suite_keeps_its_own_share():
+    retrying = suite("unavailable(*) < 5s", errorShare="100%")
+    result = lose(chain(), suite=[retrying, suite("unavailable(shop/prices) < 30s")])
+    assert statuses(result) == {"front": "met", "basket": "met", "prices": "violated"}
+
+
+@pytest.mark.parametrize("share", ["0%", "150%", "many"])
+def test_an_invalid_share_is_rejected(share):
+    with pytest.raises(ScenarioError, match="errorShare"):
+        lose(chain(), suite=suite("unavailable(*) < 10s", errorShare=share))
+
+
+@pytest.mark.slow
+def test_a_bench_suite_counts_only_outages():
+    assert not lose([*chain(), suite("unavailable(*) < 10s", kind="BenchSuite")]).assessment.fails
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("pods", "status"), [(10, "violated"), (11, "met")])
+def test_a_tenth_is_the_default_share(pods, status):
+    assert statuses(lose([*NODES, *tier("web", "a" + "b" * (pods - 1))], "30s")) == {"web": status}
+
+
+@pytest.mark.slow
+def test_a_possible_dependency_and_cluster_dns_leave_a_target_undecided():
+    objects = [
+        *NODES,
+        *tier("api", "ab"),
+        *tier("guessed", "bc", env=[{"name": "API_URL", "value": "http://api:80"}]),
+        *tier("resolving", "bc"),
+        *tier("steady", "bc"),
+        *tier("kube-dns", "ab", namespace="kube-system"),
+        needs(("resolving", "steady")),
+    ]
+    result = lose(objects, "30s")
+    assert statuses(result) == {
+        "api": "violated",
+        "guessed": "undecided",
+        "resolving": "undecided",
+        "cluster DNS": "undecided",
+        "steady": "met",
+    }
+    assert error_impacts(result)["resolving"].payload.cause is ErrorCause.CLUSTER_DNS
+
+
+@pytest.mark.slow
+def test_alternatives_and_optional_dependencies_hide_errors():
+    tiers = [*NODES, *tier("web", "bc"), *tier("one", "ab"), *tier("two", "ab")]
+    assert peaks(lose([*tiers, needs(("web", "one"), ("web", "two"), group="either")]))["web"] == 0.25
+    assert "web" not in peaks(lose([*tiers, needs(("web", "one"), kind="degrades")]))
+
+
+def test_a_cycle_counts_each_service_once():
+    objects = [*NODES, *tier("one", "ab"), *tier("two", "ab"), needs(("one", "two"), ("two", "one"))]
+    assert peaks(lose(objects)) == {"one": 0.75, "two": 0.75}
+
+
+@pytest.mark.slow
+def test_a_host_compounds_its_proxy_and_its_backend():
+    path = {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": "web", "port": {"number": 80}}}}
+    spec = {"ingressClassName": "nginx", "rules": [{"host": "shop.example.com", "http": {"paths": [path]}}]}
+    image = "registry.k8s.io/ingress-nginx/controller:v1.11.0"
+    proxy = tier("ingress-nginx-controller", "abc", image=image, namespace="ingress-nginx", type="LoadBalancer")
+    ingress = b.live(b.resource("Ingress", "shop/web", "networking.k8s.io/v1", spec=spec))
+    result = lose([*NODES, *tier("web", "ab"), *proxy, ingress], "30s")
+    assert peaks(result)["shop.example.com"] == pytest.approx(2 / 3)
+    assert error_impacts(result)["shop.example.com"].dependency.name == "web"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("cluster_ip", "downtime_s"), [("None", pytest.approx(2, abs=2)), (None, DETECTION_S)])
+def test_a_headless_store_has_only_its_failover_and_overlaps_count_once(cluster_ip, downtime_s):
+    store = tier("etcd", "abc", "StatefulSet", "quay.io/coreos/etcd:v3.5.0", clusterIP=cluster_ip)
+    result = lose([*NODES, *store], "30s")
+    assert result.tables["applications"].columns["downtime_s"] == [downtime_s]
+
+
+@pytest.mark.slow
+def test_endpoints_that_are_never_removed_miss_a_long_target():
+    result = lose([*NODES, *tier("web", "ab", "StatefulSet", publishNotReadyAddresses=True)], "10m")
+    impact = error_impacts(result)["web"]
+    assert (impact.downtime_s, impact.payload.cause) == (math.inf, ErrorCause.KEPT_ENDPOINTS)
+    assert statuses(result) == {"web": "violated"}
+
+
+@pytest.mark.slow
+def test_a_service_for_peer_discovery_has_errors_only_until_detection():
+    peers = tier("web", "ab", "StatefulSet", publishNotReadyAddresses=True, clusterIP="None")
+    assert statuses(lose([*NODES, *peers], "2m")) == {"web": "met"}
+
+
+@pytest.mark.slow
+def test_survive_lose_and_run_agree_on_cached_dns_answers():
+    objects = [*NODES, *tier("api", "abc"), users_model(["shop/api"], ttl="10m")]
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "1s"}
+    run = gxsim.simulate([*objects, b.document("Scenario", "test", horizon="1h", faults=[fault])])
+    survival = survive(objects, "2m")
+    damage = next(damage for damage in survival.damages if damage.label == "a")
+    for result in (lose(objects), run, damage):
+        impact = error_impacts(result)["at-a"]
+        assert (impact.downtime_s, impact.payload.cause) == (pytest.approx(30 + 0.9 * 600), ErrorCause.DNS_CACHE)
+    assert statuses(survival)["at-a"] == "violated"
+
+
+@pytest.mark.slow
+def test_run_names_the_users_that_a_partition_cuts_off():
+    objects = [*NODES, *tier("api", "abc"), *tier("books", "a", "StatefulSet"), users_model(["shop/api", "shop/books"])]
+    sides = {"selector": {"nodes": ["a"]}, "target": {"nodes": ["b", "c"]}}
+    fault = {"kind": "NetworkChaos", "action": "partition", "at": "1m", "duration": "3m", **sides}
+    result = gxsim.simulate([*objects, b.document("Scenario", "test", horizon="10m", faults=[fault])])
+    impact = error_impacts(result)["at-b"]
+    assert (impact.downtime_s, impact.payload.cause) == (pytest.approx(180, abs=15), ErrorCause.PARTITION)
+    assert peaks(result)["at-a"] == pytest.approx(2 / 3)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("objects", "limit_s", "is_proven"),
+    [
+        (tier("web", "ab"), 30, False),
+        (tier("web", "ab"), 120, True),
+        (tier("web", "bc"), 30, True),
+        (tier("web", "ab", publishNotReadyAddresses=True), 120, False),
+        ([*tier("web", "bc"), users_model(["shop/web"])], math.inf, False),
+    ],
+)
+def test_the_screen_proves_only_failures_without_errors_that_count(objects, limit_s, is_proven):
+    start = SimulationStart(gxsim.load([*NODES, *objects]))
+    sweep = FailureSweep(start, tolerance=ErrorTolerance(limit_s=limit_s))
+    failure = sweep.node_sets(1)[0]
+    assert sweep.prove(failure).is_proven == is_proven
+    assert bool(error_impacts(sweep.evaluate(failure))) != is_proven
+
+
+@pytest.mark.slow
+def test_check_diff_and_the_plan_judge_like_survive():
+    web = [b.deployment("shop/web", 2, pod_spec={"affinity": b.anti_affinity("web")}), b.service("shop/web")]
+    targets = suite("unavailable(shop/*) < 30s")
+    for result in (gxsim.check([*NODES, *web, targets]), gxsim.diff([*NODES, targets], [*NODES, *web, targets])):
+        assert ("shop/web", "expectation") in {(row["object"], row["rule"]) for row in result.findings.rows()}
+    survival = gxsim.survive([*NODES, *web, targets], sizes=1, score=False)
+    assert statuses(survival) == {"web": "violated"}
+    assert not survival.plan.steps
+    assert "errorShare: 100%" in screen(survival)
+
+
+@pytest.mark.slow
+def test_the_plot_and_the_page_draw_the_series(tmp_path):
+    result = lose(chain())
+    bars = [collection.get_label() for ax in result.plot().axes for collection in ax.collections]
+    assert "new connections fail (height: share)" in bars
+    files.write_loss(result, tmp_path)
+    assert "shop/front: peak 88%" in (tmp_path / "report.html").read_text()
