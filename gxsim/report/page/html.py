@@ -16,7 +16,7 @@ from gxsim.report.common.recorded import recorded_lines
 from gxsim.report.page.dashboards import dashboard_section
 from gxsim.report.page.details import page_details
 from gxsim.report.page.placement_map import placement
-from gxsim.report.page.plots import PODS_BY_NODE, TIMELINE, Chart, page_charts
+from gxsim.report.page.plots import ERRORS, PODS_BY_NODE, TIMELINE, Chart, page_charts
 from gxsim.report.page.templating import page_context, render_page
 from gxsim.report.page.tiles import tiles
 from gxsim.report.run.expectations import describe_expectations
@@ -116,6 +116,7 @@ def _scaled_context(result: Result, details: Sequence[Grid], scale: float) -> di
             "steps_s": STEPS_S,
         },
         "timeline": drawings.get(TIMELINE),
+        "error_chart": drawings.get(ERRORS),
         "node_chart": drawings.get(PODS_BY_NODE),
         "placement": placement(result, scale),
         "groups": _group_sections(_sections(result, details, drawings)),

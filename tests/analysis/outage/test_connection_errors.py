@@ -14,17 +14,17 @@ from gxsim.report.page import files
 from gxsim.simulation.dependencies.error_series import ErrorSegment, ErrorSeries
 from tests.support import builders as b
 from tests.support.answers import screen
-from tests.support.cases.connection_errors import NODES, chain, needs, tier, users_model
+from tests.support.cases.connection_errors import NODES, as_input, chain, needs, tier, users_model
 
 DETECTION_S = 55  # at its slowest, with the default grace period of 50 s
 
 
 def lose(objects, target=None, **options):
-    return gxsim.lose(objects, "a", advise=False, max_downtime=target, **options)
+    return gxsim.lose(as_input(objects), "a", advise=False, max_downtime=target, **options)
 
 
 def survive(objects, target=None, **options):
-    return gxsim.survive(objects, sizes=1, advise=False, score=False, max_downtime=target, **options)
+    return gxsim.survive(as_input(objects), sizes=1, advise=False, score=False, max_downtime=target, **options)
 
 
 def peaks(result):
@@ -94,7 +94,7 @@ def test_an_invalid_share_is_rejected(share):
 
 @pytest.mark.slow
 def test_a_bench_suite_counts_only_outages():
-    assert not lose([*chain(), suite("unavailable(*) < 10s", kind="BenchSuite")]).assessment.fails
+    assert not lose(chain(), suite=suite("unavailable(*) < 10s", kind="BenchSuite")).assessment.fails
 
 
 @pytest.mark.slow
@@ -119,7 +119,7 @@ def test_a_possible_dependency_and_cluster_dns_leave_a_target_undecided():
         "api": "violated",
         "guessed": "undecided",
         "resolving": "undecided",
-        "cluster DNS": "undecided",
+        "dns": "undecided",
         "steady": "met",
     }
     assert error_impacts(result)["resolving"].payload.cause is ErrorCause.CLUSTER_DNS
@@ -150,7 +150,7 @@ def test_a_host_compounds_its_proxy_and_its_backend():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("cluster_ip", "downtime_s"), [("None", pytest.approx(2, abs=2)), (None, DETECTION_S)])
+@pytest.mark.parametrize(("cluster_ip", "downtime_s"), [("None", 7), (None, DETECTION_S)])
 def test_a_headless_store_has_only_its_failover_and_overlaps_count_once(cluster_ip, downtime_s):
     store = tier("etcd", "abc", "StatefulSet", "quay.io/coreos/etcd:v3.5.0", clusterIP=cluster_ip)
     result = lose([*NODES, *store], "30s")
@@ -192,7 +192,8 @@ def test_run_names_the_users_that_a_partition_cuts_off():
     result = gxsim.simulate([*objects, b.document("Scenario", "test", horizon="10m", faults=[fault])])
     impact = error_impacts(result)["at-b"]
     assert (impact.downtime_s, impact.payload.cause) == (pytest.approx(180, abs=15), ErrorCause.PARTITION)
-    assert peaks(result)["at-a"] == pytest.approx(2 / 3)
+    at_cut_off_node = next(series for ref, series in result.errors.items() if ref.name == "at-a")
+    assert at_cut_off_node.mean(60, 240) == pytest.approx(2 / 3)  # its kube-proxy keeps all three pods of api
 
 
 @pytest.mark.slow

@@ -5,6 +5,12 @@ from tests.support import builders as b
 NODES = [b.node(name, ready=True) for name in "abc"]
 
 
+def as_input(objects):
+    """Return *objects* with those of Kubernetes in one List, so that they count as one snapshot."""
+    documents = [obj for obj in objects if obj["apiVersion"].startswith("gxsim/")]
+    return [{"apiVersion": "v1", "kind": "List", "items": [obj for obj in objects if obj not in documents]}, *documents]
+
+
 def tier(name, on, kind="Deployment", image="a:1", namespace="shop", env=None, **service_spec):
     """Return a running workload with a pod on each node in *on*, and its Service."""
     container = b.container(image=image, readinessProbe={"tcpSocket": {"port": 80}}, **({"env": env} if env else {}))
