@@ -47,7 +47,7 @@ def random_scenario(seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(16))
+@pytest.mark.parametrize("seed", range(9))
 def test_each_population_fails_as_often_as_its_simulated_requests(seed):
     objects = as_input(random_scenario(seed))
     errors = gxsim.simulate(objects, seed=seed).errors

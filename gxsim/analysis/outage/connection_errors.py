@@ -38,6 +38,7 @@ REASONS = {
     ErrorCause.KEPT_ENDPOINTS: ReasonCode.KEPT_ENDPOINTS,
     ErrorCause.CLUSTER_DNS: ReasonCode.DEAD_DNS_ENDPOINTS,
     ErrorCause.DNS_CACHE: ReasonCode.STALE_DNS_ANSWERS,
+    ErrorCause.HEALTH_CHECKS: ReasonCode.NODE_STILL_BALANCED,
     ErrorCause.PARTITION: ReasonCode.CALLS_CROSS_PARTITION,
 }
 
@@ -63,8 +64,9 @@ def may_hide_errors(screen: FailureScreen, nodes: Nodes, tolerance: ErrorToleran
         return True
     if tolerance.limit_s == math.inf or tolerance.share >= 1:
         return False
-    is_short = not tolerance.is_within(exposure.detection_s)
-    return not (exposure.endpoint_nodes if is_short else exposure.kept_endpoint_nodes).isdisjoint(nodes)
+    if not tolerance.is_within(exposure.detection_s):
+        return exposure.has_users_anywhere or not exposure.endpoint_nodes.isdisjoint(nodes)
+    return not exposure.kept_endpoint_nodes.isdisjoint(nodes)
 
 
 class RunErrors:
@@ -114,7 +116,11 @@ class RunErrors:
             yield from self._examine_host(host, self._classifier.routes_by_host[host])
         for users in active_populations(self._model):
             entry = Vertex(ENTRY, "", users.name)
-            if services or (users.edge and self._run.health.intrinsic(entry) is not WORKING):
+            if users.edge:
+                may_lose_entry = self._run.health.intrinsic(entry) is not WORKING
+            else:  # a load balancer notices a failed node sooner than the control plane
+                may_lose_entry = not self._tolerance.is_within(self._detection_s)
+            if services or may_lose_entry:
                 yield from self._examine(
                     ObjectRef(*entry), [entry], partial(self._errors.of_users, users, has_outages=False)
                 )
@@ -201,12 +207,15 @@ class RunErrors:
 
     def _find_cause(self, ref: ObjectRef, errors: Errors, added: Windows) -> ErrorCause:
         """Return what keeps connections failing in the periods *added*."""
-        if any(cut.is_active_at(added.mean(axis=1)).any() for cut in self._errors.partitions):
+        cuts = union_windows([np.array([[cut.begin_s, cut.end_s]]) for cut in self._errors.partitions])
+        if len(intersect_windows(added, cuts)):
             return ErrorCause.PARTITION
         dead = union_windows([self._errors.dead.windows[source] for source in errors.sources])
         if ref.kind == ENTRY and self._has_stale_answers(ref.name, added, dead):
             return ErrorCause.DNS_CACHE
-        if len(dead) and self._is_lasting(dead):
+        if not len(dead):
+            return ErrorCause.HEALTH_CHECKS
+        if self._is_lasting(dead):
             return ErrorCause.KEPT_ENDPOINTS
         is_dns = ref.kind != SERVICE or Vertex(SERVICE, ref.namespace, ref.name) not in self._dns_services
         return ErrorCause.CLUSTER_DNS if is_dns and errors.sources <= self._dns_services else ErrorCause.DEAD_ENDPOINTS

@@ -253,6 +253,7 @@ class ErrorCause(Enum):
     KEPT_ENDPOINTS = auto()  # nothing removes them at the detection, or nothing detects the failure
     CLUSTER_DNS = auto()  # only cluster DNS has dead endpoints
     DNS_CACHE = auto()  # users still resolve the public name to a failed node
+    HEALTH_CHECKS = auto()  # a load balancer has not noticed the failed node yet
     PARTITION = auto()
 
 

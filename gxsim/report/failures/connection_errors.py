@@ -15,6 +15,7 @@ FIXES = {
     ErrorCause.DEAD_ENDPOINTS: RETRY,
     ErrorCause.CLUSTER_DNS: RETRY,
     ErrorCause.KEPT_ENDPOINTS: "Give {names} a selector, a readiness probe and no publishNotReadyAddresses.",
+    ErrorCause.HEALTH_CHECKS: "Shorten the load balancer's health checks, and describe them in the Model's edges.",
     ErrorCause.DNS_CACHE: "Lower the TTL of the public DNS record, or put a load balancer in front of the nodes.",
 }
 

@@ -32,6 +32,7 @@ from gxsim.simulation.dependencies.graph import (
     split_into_groups,
 )
 from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.load_balancers import find_balanced_nodes
 from gxsim.simulation.dependencies.partition_sides import POD_QUANTITIES, PartitionSides
 from gxsim.simulation.dependencies.propagation import FAILS, is_selector
 from gxsim.util.graph_search import strong_components
@@ -106,11 +107,17 @@ class ConnectionErrors:
         served = self._calls[is_possible].serve_paths(has_outages=has_outages)
         entries = self.health.intrinsic.entries
         if not entries.has_entry(users):
-            chance = served.chance[self.side_of_node].mean(axis=0)
+            hosts = self._balanced_nodes
+            chance = (entries.spread_over(hosts, self.times_s) * served.chance[self.side_of_node[hosts]]).sum(axis=0)
             return Errors(self._to_series(chance, chance), served.sources)
         nodes, at_start, at_end = entries.weigh_nodes(users, self.edges_s)
         by_node = served.chance[self.side_of_node[nodes]]
         return Errors(self._to_series((at_start * by_node).sum(axis=0), (at_end * by_node).sum(axis=0)), served.sources)
+
+    @cached_property
+    def _balanced_nodes(self) -> NDArray:
+        first_steps = {path.steps[0] for path in self.health.model.paths if path.share > 0}
+        return find_balanced_nodes(self.health.timeline.state, map(self.health.intrinsic.services.get, first_steps))
 
     def is_up(self, vertex: Vertex) -> NDArray[np.bool_]:
         """Return a mask of the periods in which *vertex* is neither down nor failing over."""
@@ -146,7 +153,7 @@ class ConnectionErrors:
         yield from (health.status(vertex).times_s for vertex in (*health.states.inheriting, *health.external_states))
         yield timeline.changes("pod_serving").times_s
         yield timeline.changes("pod_endpoint").times_s
-        for users in filter(health.intrinsic.entries.has_entry, active_populations(health.model)):
+        for users in active_populations(health.model):
             yield health.intrinsic.entries.list_changes_s(users)
         if self.partitions:
             yield change_times(timeline.degradations)

@@ -120,6 +120,7 @@ class ErrorExposure:
     def __init__(self, baseline: Health):
         self._baseline, self._state = baseline, baseline.timeline.state
         self.detection_s = slowest_detection_s(baseline.model.control_plane)
+        self.has_users_anywhere = any(not users.edge for users in active_populations(baseline.model))
 
     @cached_property
     def entry_nodes(self) -> set[int]:

@@ -163,6 +163,8 @@ class EntryNodes:
 
     def list_changes_s(self, users: Population) -> NDArray:
         """Return the times between which the share of *users* at each working node changes at a constant rate."""
+        if not self.has_entry(users):
+            return np.concatenate([self._times_s, self._default_checks[0]])
         from_s = self._routing(users)[0]
         return np.concatenate([self._times_s, from_s, *(from_s + cached_s for cached_s, _ in self._list_caches(users))])
 
@@ -184,8 +186,29 @@ class EntryNodes:
                 is_current = (from_s <= edges_s[:-1]) & (edges_s[:-1] < to_s)
                 at_start += clients * is_current
                 at_end += clients * is_current
-        is_up = ~self._unreachable[np.searchsorted(self._times_s, edges_s[:-1], side="right") - 1][:, nodes].T
+        is_up = self._are_up(nodes, edges_s[:-1])
         return nodes, at_start * is_up, at_end * is_up
+
+    def spread_over(self, hosts: NDArray, times_s: NDArray) -> NDArray:
+        """Return the (hosts, times) share of the users without an entry node that arrives at each of *hosts*.
+
+        A load balancer with default health checks spreads them, as in ``traffic.topology.load_balancers``.
+        """
+        changes_s, healthy = self._default_checks
+        is_used = healthy[np.searchsorted(changes_s, times_s, side="right") - 1][:, hosts].T
+        is_used |= ~is_used.any(axis=0)
+        return np.asarray(is_used * self._are_up(hosts, times_s) / is_used.sum(axis=0))
+
+    def _are_up(self, nodes: NDArray, times_s: NDArray) -> NDArray[np.bool_]:
+        """Return a (nodes, times) mask of when users reach each of *nodes*."""
+        return ~self._unreachable[np.searchsorted(self._times_s, times_s, side="right") - 1][:, nodes].T
+
+    @cached_property
+    def _default_checks(self) -> tuple[NDArray, NDArray]:
+        """The times at which a load balancer's default checks change their verdict, and a mask of the healthy nodes."""
+        patterns, node_pattern = np.unique(self._unreachable, axis=1, return_inverse=True)
+        changes_s, healthy = run_health_checks(HealthCheck(), self._times_s, ~patterns)
+        return changes_s, healthy[:, node_pattern.ravel()]
 
     def _list_caches(self, users: Population) -> list[tuple[float, float]]:
         """List for how long the clients of *users* keep an answer, each time with the share of those clients."""

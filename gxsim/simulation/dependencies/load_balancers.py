@@ -4,7 +4,7 @@ Clients inside the cluster use its cluster IP and notice nothing. The time that 
 node is not counted.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 import numpy as np
@@ -50,6 +50,14 @@ def find_eligible_nodes(state: ClusterState, service: Service | None) -> NDArray
     eligible = np.array([_is_eligible(announcement, node) for node in state.nodes], bool)
     # Where nothing could ever be served, the assumed load balancer is not the real one.
     return eligible if announcement.implementation or eligible.any() else ~eligible
+
+
+def find_balanced_nodes(state: ClusterState, services: Iterable[Service | None]) -> NDArray:
+    """Return the rows of the nodes to which the load balancers of all *services* send; if none, of all nodes."""
+    eligible = np.ones(len(state.nodes), bool)
+    for service in services:
+        eligible &= find_eligible_nodes(state, service)
+    return np.flatnonzero(eligible) if eligible.any() else np.arange(len(state.nodes))
 
 
 def find_restricted_load_balancers(state: ClusterState) -> Iterator[LoadBalancer]:

@@ -346,6 +346,7 @@ class ReasonCode(Enum):
     DEAD_DNS_ENDPOINTS = "dead DNS pods get lookups until detection"
     KEPT_ENDPOINTS = "dead pods are not removed from {object}"
     STALE_DNS_ANSWERS = "DNS caches still name the failed node"
+    NODE_STILL_BALANCED = "the load balancer still uses the failed node"
     CALLS_CROSS_PARTITION = "calls cannot cross the partition"
     PROXY_AT_RISK = "its proxy {object} <is|was> at risk"
     BACKEND_AT_RISK = "its backend {object} <is|was> at risk"

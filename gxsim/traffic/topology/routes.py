@@ -12,7 +12,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.state import ClusterState
 from gxsim.kube.state.degradation import Degradation
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.cluster import Service
@@ -26,7 +25,7 @@ from gxsim.simulation.dependencies.entry_nodes import node_changes_s, unreachabl
 from gxsim.simulation.dependencies.graph import Graph, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.keepalive import keeps_connections
-from gxsim.simulation.dependencies.load_balancers import find_eligible_nodes
+from gxsim.simulation.dependencies.load_balancers import find_balanced_nodes
 from gxsim.simulation.dependencies.paths import needs_lookup_per_call
 from gxsim.traffic.topology.call_order import expand_calls
 from gxsim.traffic.topology.cpu_shares import CoreSchedule, replica_cores
@@ -331,7 +330,7 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
         entry=np.array(
             [state.node_index[population.edge] if population.edge else 0 for population in model.populations], np.int64
         ),
-        balanced_nodes=_load_balanced_nodes(state, [stops[route.stops[0]] for route in routes]),
+        balanced_nodes=find_balanced_nodes(state, [stops[route.stops[0]].service for route in routes]),
         down_s=down_s,
         down=unreachable_nodes(timeline, down_s),
         degradations=timeline.degradations,
@@ -343,14 +342,6 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
             if (windows := connection_windows(health, dns_works, *ends))
         },
     )
-
-
-def _load_balanced_nodes(state: ClusterState, first_stops: Sequence[RouteStop]) -> NDArray:
-    """Return the rows of the nodes to which the load balancers of all *first_stops* send; if none, of all nodes."""
-    eligible = np.ones(len(state.nodes), bool)
-    for stop in first_stops:
-        eligible &= find_eligible_nodes(state, stop.service)
-    return np.flatnonzero(eligible if eligible.any() else ~eligible)
 
 
 def _build_stop(model: Model, health: Health, name: str, *, written: bool) -> RouteStop:
