@@ -67,12 +67,15 @@ from gxsim.analysis.review.diff_rules.workloads_without_pods import unchecked_wo
 from gxsim.analysis.review.findings import (
     ERROR,
     FINDINGS,
+    LOOSER_SUITE,
+    UNRENDERED,
     WARNING,
     Finding,
     Key,
     check_fail_on,
     findings_table,
     has_failing_finding,
+    is_failing,
     qualified_name,
     rank_findings,
     worst_verdict,
@@ -81,13 +84,13 @@ from gxsim.analysis.review.source.drift import Drift, drop_duplicate_notes
 from gxsim.analysis.review.source.render_command import RenderCommand
 from gxsim.analysis.review.source.sides import ChangeInputs, Sides, open_sides
 from gxsim.analysis.review.source.skipped_input import notes_on_ignored
-from gxsim.analysis.review.suite.acceptance import Acceptance
+from gxsim.analysis.review.suite.acceptance import Acceptance, propose_for_findings
 from gxsim.analysis.review.suite.change_review import review_suite
 from gxsim.analysis.review.suite.detection import has_policy, is_suite
 from gxsim.analysis.review.suite.exemptions import exemption_findings
 from gxsim.analysis.review.suite.expectation_rules import EXPECTED
 from gxsim.analysis.review.suite.loosening import loosening_findings
-from gxsim.analysis.targets.exceptions import EXCEPTIONS
+from gxsim.analysis.targets.exceptions import EXCEPTIONS, suggest_last_day
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
 from gxsim.errors import ScenarioError
 from gxsim.loader.apply.immutable_fields import demote_rejection_notes
@@ -99,6 +102,7 @@ from gxsim.loader.render.unrendered import Unrendered
 from gxsim.model.base.notes import NO_EFFECT, GapReason, Note, NoteCode
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import namespace_in, split_key
+from gxsim.model.spec.suite import Accepted
 from gxsim.util.gc_tuning import collector_paused
 
 # Whether these leave a target undecided follows from comparing both sides, whatever the change touches.
@@ -139,6 +143,16 @@ class DiffResult(Difference):
     object_changes: tuple[ObjectChange, ...] = field(default=(), repr=False)
     downtime_fixes: tuple[Proposal, ...] = field(default=(), repr=False)  # also for downtime that any restart causes
     allowed_downtime: frozenset[str] = field(default=frozenset(), repr=False)
+    acceptance: Acceptance | None = field(default=None, repr=False, compare=False)
+
+    def propose_exceptions(self, namespace: str = "") -> tuple[Accepted, ...]:
+        """Return the exceptions that accept the findings in *namespace* that fail the gate, for a month."""
+        findings = self.in_namespace(namespace).all_findings
+        acceptable = (finding for finding in findings if finding.rule not in (UNRENDERED, LOOSER_SUITE))
+        failing = [finding for finding in acceptable if is_failing(finding.rule, finding.severity, self.fail_on)]
+        if not (failing and self.acceptance):
+            return ()
+        return propose_for_findings(self.acceptance.judge, failing, suggest_last_day(Path(self.suite_file).parent))
 
     @property
     def unexcused_interruptions(self) -> Table:
@@ -497,6 +511,7 @@ def _review(
         allowed_downtime=reviewed.allowed_downtime,
         exceptions=acceptance.exceptions_table(),
         suite_file=next(iter(suite.names), ""),
+        acceptance=acceptance,
         suite=suite,
     )
 

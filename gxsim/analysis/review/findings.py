@@ -1,12 +1,13 @@
 """The catalogue of rules, and the Finding that a rule reports about one object."""
 
 from collections.abc import Hashable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
+from gxsim.analysis.targets.judge import Judgement
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
@@ -501,6 +502,10 @@ class Finding:
         The finding describes an outage, for which another finding on the same workloads may name the cause.
     impacts, failure
         What the finding reports of a failure, and the kind of that failure. Recovery targets apply to these.
+    judgements
+        The missed targets that the finding stands for, in every failure and including those of hosts.
+    downtime_s
+        The downtime that the maxDowntime of an exception bounds, if the finding has no *impacts*.
     misses_target
         An expectation of the suite, or ``--max-downtime``, is violated or undecided.
     exception
@@ -535,6 +540,8 @@ class Finding:
     is_symptom: bool = False
     impacts: tuple[Impact, ...] = ()
     failure: Disruption | None = None
+    judgements: tuple[Judgement, ...] = field(default=(), repr=False, compare=False)
+    downtime_s: float | None = None
     misses_target: bool = False
     exception: Accepted | None = None
 

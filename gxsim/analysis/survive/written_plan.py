@@ -15,7 +15,7 @@ from gxsim.analysis.remediation.outcomes import count_affordable_nodes
 from gxsim.analysis.remediation.plan import Decision, Plan, Step
 from gxsim.analysis.remediation.planner import REDUNDANCY_FIXES
 from gxsim.analysis.survive.assess import HORIZON_S
-from gxsim.analysis.survive.proposed_exceptions import propose_exceptions, with_exceptions
+from gxsim.analysis.survive.proposed_exceptions import propose_for_plan, with_exceptions
 from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.survive.survive import survive
 from gxsim.analysis.targets.assessment import Assessment
@@ -88,7 +88,7 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     assessment = after.assessment
     if has_source and previews:  # what a patch fixes is not to be accepted
         after = rerun(apply_fixes(merged, nodes + previews))
-    exceptions = propose_exceptions([after, *_rerun_other_seeds(after, merged, nodes + previews, rerun)], plan)
+    exceptions = propose_for_plan([after, *_rerun_other_seeds(after, merged, nodes + previews, rerun)], plan)
     verdict = with_exceptions(after, exceptions).verdict
     by_hand = tuple(step.target for step in unwritten)
     return WrittenPlan(

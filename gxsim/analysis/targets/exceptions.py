@@ -33,14 +33,10 @@ EXCEPTIONS = TableSchema(
 )
 
 
-def suggest_exceptions(findings: Iterable[tuple[str, str]], folder: Path) -> list[Accepted]:
-    """Return the exceptions that would accept *findings*, as (object, rule), for a month, in a suite in *folder*."""
+def suggest_last_day(folder: Path) -> str:
+    """Return the last day of an exception that lasts a month, in a suite in *folder*."""
     commit = find_commit(folder)
-    last_day = (commit.made.date() if commit else date.today()) + SUGGESTED_VALIDITY
-    subjects = dict.fromkeys(findings)
-    return [
-        Accepted(object=name, rule=rule, reason="Intended", last_day=last_day.isoformat()) for name, rule in subjects
-    ]
+    return ((commit.made.date() if commit else date.today()) + SUGGESTED_VALIDITY).isoformat()
 
 
 def takes_down(exception: Accepted, names: Collection[str]) -> bool:

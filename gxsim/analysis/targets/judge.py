@@ -1,6 +1,5 @@
 """Mark each impact as met, accepted, violated or undecided. Every command that has targets asks ``Judge.judge``."""
 
-import glob
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -115,6 +114,11 @@ def disruption_of(kind: str) -> Disruption | None:
     return Disruption(kind) if kind in (FailureKind.NODE, FailureKind.ZONE) else None
 
 
+def can_be_accepted(judgement: Judgement) -> bool:
+    """Return False if *judgement* needs no exception, or is a blocked drain, which none accepts."""
+    return judgement.verdict not in (Verdict.OK, Verdict.BLOCKED)
+
+
 def is_indirect(impact: Impact) -> bool:
     """Return True if only a dependency causes *impact*. A host has no pods of its own."""
     return impact.dependency is not None and (is_route(impact) or not (impact.outage and impact.outage.is_direct))
@@ -222,18 +226,6 @@ class Judge:
             if objects:
                 remaining.append(replace(gap, objects=tuple(objects)) if gap.objects else gap)
         return tuple(remaining)
-
-    def accept(self, judgement: Judgement, reason: str, last_day: str) -> Accepted:
-        """Return the narrowest exception that accepts *judgement*. Its maxDowntime leaves no margin."""
-        downtime_s = None if _list_rules(judgement)[0] == DATA_LOSS else judgement.downtime_s
-        return Accepted(
-            object=glob.escape(self.applications.names(judgement.impact.object)[0]),
-            rule=_list_rules(judgement)[0],
-            reason=reason,
-            last_day=last_day,
-            failure=str(judgement.failure or ""),
-            max_downtime_s=math.ceil(downtime_s) if downtime_s is not None and downtime_s < math.inf else None,
-        )
 
     def list_accepting_names(self, judgement: Judgement) -> list[str]:
         """List the names by which an exception accepts *judgement*. A host also has those of its backend."""
@@ -356,10 +348,10 @@ class Judge:
         return {member.key for member in self._disks.members}
 
     def _apply_exceptions(self, judgement: Judgement) -> Judgement:
-        if not self.suite.exceptions or judgement.verdict in (Verdict.OK, Verdict.BLOCKED):
+        if not (self.suite.exceptions and can_be_accepted(judgement)):
             return judgement
         impact = judgement.impact
-        names, rules = self.list_accepting_names(judgement), _list_rules(judgement)
+        names, rules = self.list_accepting_names(judgement), list_rules(judgement)
         matches = self.exceptions.match(names, rules, judgement.failure, is_indirect=is_indirect(impact))
         has_duration = impact.is_downtime or (impact.counts_as is Meaning.LOST_REDUNDANCY and not judgement.loses_data)
         if not has_duration:  # a limit of 0 accepts it without accepting any outage
@@ -426,7 +418,7 @@ def _count_errors(errors: FailedConnections, targets: Sequence[Target]) -> tuple
     return next(((target, time_s) for target, time_s in counted if not target.allows(time_s)), counted[0])
 
 
-def _list_rules(judgement: Judgement) -> list[str]:
+def list_rules(judgement: Judgement) -> list[str]:
     """List the rules by which an exception accepts *judgement*, the usual one first."""
     impact = judgement.impact
     if impact.loses_files or judgement.loses_data:

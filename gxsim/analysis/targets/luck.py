@@ -51,8 +51,8 @@ class Luck:
         The HPA that may scale it down to one pod, if there is one.
     downtime_s
         How long it is down without the luck; inf until repair.
-    judgement
-        The target that it then misses, which may be that of a host or a client.
+    missed
+        The judgements that then fail, which may be those of hosts and clients. Its own comes first.
     """
 
     subject: Vertex
@@ -61,7 +61,12 @@ class Luck:
     is_unspread: bool
     hpa: HorizontalPodAutoscaler | None
     downtime_s: float
-    judgement: Judgement
+    missed: tuple[Judgement, ...]
+
+    @property
+    def judgement(self) -> Judgement:
+        """The first target that it then misses."""
+        return self.missed[0]
 
     @property
     def key(self) -> tuple[Disruption, ObjectRef]:
@@ -124,7 +129,7 @@ class _LuckFinder:
             return
         downtimes_s = [self._estimate_downtime_s(pod) for pod in redundancy.pods]
         downtime_s = max(downtimes_s) if subject.kind == GROUP else min(downtimes_s)
-        if judgement := self._find_missed_target(subject, downtime_s):
+        if missed := self._find_missed_targets(subject, downtime_s):
             yield Luck(
                 subject=subject,
                 failure=self._failure,
@@ -132,7 +137,7 @@ class _LuckFinder:
                 is_unspread=is_unspread,
                 hpa=hpa if is_reduced else None,
                 downtime_s=downtime_s,
-                judgement=judgement,
+                missed=missed,
             )
 
     @cached_property
@@ -190,13 +195,11 @@ class _LuckFinder:
         eviction_s = toleration_s(state.templates[state.pod_template[pod]].tolerations, [UNREACHABLE])
         return slowest_detection_s(control_plane) + tainting_s + eviction_s + start_s
 
-    def _find_missed_target(self, subject: Vertex, downtime_s: float) -> Judgement | None:
-        """Judge an outage of *subject*, and then those of its clients, and return the first that fails."""
+    def _find_missed_targets(self, subject: Vertex, downtime_s: float) -> tuple[Judgement, ...]:
+        """Judge an outage of *subject* and those of its clients, and return the judgements that fail."""
         outage = Impact(ObjectRef(*subject), Effect.DOWN, downtime_s=downtime_s)
-        if missed := self._find_failing([outage]):
-            return missed
         if not self._graph.direct_dependents(subject):
-            return None
+            return self._find_failing([outage])
         effects = {FAILS: Effect.DOWN, MAY_FAIL: Effect.AT_RISK}
         clients = [
             replace(outage, object=ObjectRef(*client), effect=effects[status], dependency=outage.object)
@@ -212,7 +215,7 @@ class _LuckFinder:
     def _objects(self) -> frozenset[ObjectRef]:
         return frozenset(self._judge.applications.objects)
 
-    def _find_failing(self, outages: Sequence[Impact]) -> Judgement | None:
+    def _find_failing(self, outages: Sequence[Impact]) -> tuple[Judgement, ...]:
         impacts = find_impacts(outages, self._judge.classifier, self._namespace)
         failing = [judgement for judgement in self._judge.judge(impacts, self._failure) if judgement.fails]
-        return min(failing, key=lambda judgement: judgement.impact.dependency is not None, default=None)
+        return tuple(sorted(failing, key=lambda judgement: judgement.impact.dependency is not None))

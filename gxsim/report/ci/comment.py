@@ -1,12 +1,12 @@
 """The pull request comment of ``gxsim diff``."""
 
-import json
 from collections.abc import Sequence
 from dataclasses import replace
 
 from gxsim.model.spec.suite import Accepted
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
+from gxsim.report.common.exception_entries import format_entry
 from gxsim.report.markdown import fix_markdown
 from gxsim.report.text.grid import Grid
 from gxsim.report.text.markdown import SIGNS, escape_markdown, grid_markdown, table_markdown
@@ -43,11 +43,7 @@ def format_comment(answer: Answer, namespace: str = "", acceptance: str = "") ->
 
 def format_acceptance(exceptions: Sequence[Accepted], suite_file: str) -> str:
     """Say how to accept an intended change, with the *exceptions* to paste into *suite_file* or into a new suite."""
-    lines = [
-        f"    - {{object: {json.dumps(exception.object)}, rule: {exception.rule}, reason: {exception.reason}, "
-        f"lastDay: {exception.last_day}}}"
-        for exception in exceptions[:MAX_EXCEPTIONS]
-    ]
+    lines = [f"    - {format_entry(exception)}" for exception in exceptions[:MAX_EXCEPTIONS]]
     if suite_file:
         instruction = f"Add this to `spec.exceptions` in {escape_markdown(suite_file)}, with your reason:"
     else:

@@ -4,7 +4,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from math import inf
-from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.core.input_summary import InputSummary
@@ -16,15 +15,12 @@ from gxsim.analysis.review.diff_rules.removal import RECREATED
 from gxsim.analysis.review.findings import (
     ACCEPTED,
     ERROR,
-    LOOSER_SUITE,
     NOT_JUDGED,
     UNRENDERED,
     Finding,
-    is_failing,
     qualified_name,
 )
 from gxsim.analysis.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT, UNDECIDED
-from gxsim.analysis.targets.exceptions import suggest_exceptions
 from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.base.notes import ASSUMED, CAPACITY_NOT_JUDGED
 from gxsim.model.k8s.names import namespace_in
@@ -108,16 +104,8 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
 
 def diff_comment(review: DiffResult, namespace: str = "") -> str:
     """Return the pull request comment. If findings fail the gate, it ends with the exceptions that accept them."""
-    failing = [
-        finding
-        for finding in review.in_namespace(namespace).all_findings
-        if finding.rule not in (UNRENDERED, LOOSER_SUITE) and is_failing(finding.rule, finding.severity, review.fail_on)
-    ]
-    acceptance = ""
-    if failing:
-        subjects = [(finding.object, finding.rule) for finding in failing]
-        exceptions = suggest_exceptions(subjects, Path(review.suite_file).parent)
-        acceptance = format_acceptance(exceptions, review.suite_file)
+    exceptions = review.propose_exceptions(namespace)
+    acceptance = format_acceptance(exceptions, review.suite_file) if exceptions else ""
     if review.has_assumed_nodes and review.beginning:  # the settings of a made-up cluster tell a reviewer nothing
         notes = tuple(note for note in review.beginning.notes if note.category != ASSUMED or note.first)
         review = replace(review, beginning=replace(review.beginning, notes=notes))

@@ -1,7 +1,5 @@
 """Word the applications that a recovery target covers but that were not simulated, and the step that settles each."""
 
-import glob
-import json
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -10,9 +8,11 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.exceptions import SUGGESTED_VALIDITY
 from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.targets.proposals import OpenFinding, propose_exceptions
 from gxsim.loader.render.unrendered import UnrenderedCause
 from gxsim.model.base.notes import GapReason
 from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.exception_entries import format_entry
 from gxsim.report.common.gaps import describe_gap
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
@@ -95,8 +95,9 @@ def _list_fixes(assessment: Assessment, workloads: Sequence[UnseenWorkload]) -> 
 def _describe_exception(assessment: Assessment, workloads: Sequence[UnseenWorkload]) -> str:
     """Word the exception that accepts the first of *workloads*, as an entry to paste into a Suite."""
     first = workloads[0]
-    name, last_day = json.dumps(glob.escape(str(first.ref))), assessment.judge.suite.day + SUGGESTED_VALIDITY
-    entry = f"{{object: {name}, rule: {first.reason.value}, reason: Reviewed, lastDay: {last_day}}}"
+    gap, last_day = OpenFinding(str(first.ref), first.reason.value, "Reviewed"), assessment.judge.suite.day
+    (exception,) = propose_exceptions(assessment.judge, (), [gap], last_day=str(last_day + SUGGESTED_VALIDITY))
+    entry = format_entry(exception)
     if len(workloads) == 1:
         return f"accept it under exceptions in a Suite: {entry}"
     return f"accept each under exceptions in a Suite, as in {entry}"

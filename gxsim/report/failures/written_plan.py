@@ -8,9 +8,10 @@ from typing import Any
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.analysis.survive.written_plan import WrittenPlan
 from gxsim.loader.write_back.yaml_text import dump_yaml
-from gxsim.model.spec.suite import SUITE, Accepted
+from gxsim.model.spec.suite import SUITE
 from gxsim.report.common.answer import STATUS_WORDS, Answer
 from gxsim.report.common.document import API_VERSION, to_json_types
+from gxsim.report.common.exception_entries import exception_fields
 from gxsim.report.common.patch_files import EXCEPTIONS, EXCEPTIONS_HEADER
 from gxsim.report.failures.connection_errors import error_fixes
 from gxsim.report.failures.plan import with_plan_summary
@@ -21,7 +22,7 @@ from gxsim.util.units import counted, listed
 EXCEPTIONS_USAGE = """\
 # Each entry accepts a risk until its lastDay. Delete what you would rather fix, and put your own reasons.
 # A node-loss entry without maxDowntime accepts an outage until repair.
-# An indirect entry accepts only the outages that a dependency causes.
+# takesDown lists what may go down with the object. A client that is added later needs to be listed too.
 # gxsim ignores this file while its name ends in .proposed. It is not for the cluster.
 """
 
@@ -45,7 +46,7 @@ def plan_files(written: WrittenPlan) -> dict[str, str]:
     """Return the text of the patches, source edits and proposed exceptions by their paths in the output folder."""
     files = fix_files(written.full.patches, written.change, written.plan)
     if written.exceptions:
-        spec = {"exceptions": [_exception_fields(exception) for exception in written.exceptions]}
+        spec = {"exceptions": [exception_fields(exception) for exception in written.exceptions]}
         suite = {"apiVersion": API_VERSION, "kind": SUITE, "metadata": {"name": "accepted-risks"}, "spec": spec}
         files[EXCEPTIONS] = f"{EXCEPTIONS_HEADER}\n{EXCEPTIONS_USAGE}{dump_yaml(suite)}"
     return files
@@ -61,17 +62,6 @@ def exception_instructions(written: WrittenPlan, folder: Path) -> Iterator[str]:
             "remove .proposed from its name and add it with -f. "
             f"The verdict is then {STATUS_WORDS[written.verdict]}{condition}."
         )
-
-
-def _exception_fields(exception: Accepted) -> dict[str, str | bool]:
-    fields: dict[str, str | bool] = {"object": exception.object, "rule": exception.rule}
-    if exception.failure:
-        fields["failure"] = exception.failure
-    if exception.indirect:
-        fields["indirect"] = True
-    if exception.max_downtime_s is not None:
-        fields["maxDowntime"] = f"{exception.max_downtime_s / 60:g}m"
-    return fields | {"reason": exception.reason, "lastDay": exception.last_day}
 
 
 def _plan_document(written: WrittenPlan) -> dict[str, Any]:
@@ -92,7 +82,7 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
         "decisions": [
             {"object": item.name, "cause": item.grounds.cause, "remedy": item.action} for item in plan.decisions
         ],
-        "exceptions": [_exception_fields(exception) for exception in written.exceptions],
+        "exceptions": [exception_fields(item) | {"indirect": item.indirect} for item in written.exceptions],
         "by_hand": [target.key for target in written.by_hand],
         "verdict_with_exceptions": str(written.verdict),
     }

@@ -143,6 +143,7 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
             is_symptom=True,
             impacts=(impact,) if outage.ends_with_drain else (),
             failure=_disruption_of(outage),
+            downtime_s=None if outage.ends_with_drain else outage.downtime_s,
         )
 
 

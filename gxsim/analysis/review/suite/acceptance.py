@@ -10,7 +10,9 @@ from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, EXPECTATION, INFO, Finding
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.exceptions import RULE_FAILURES, ExceptionTracker
-from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.judge import Judge, Judgement, can_be_accepted
+from gxsim.analysis.targets.proposals import OpenFinding, propose_exceptions
+from gxsim.analysis.targets.root_causes import JudgedFailure
 from gxsim.analysis.targets.suite import Suite
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
@@ -26,6 +28,22 @@ def without_bench_exceptions(suite: Suite) -> Suite:
     """Return *suite* with the exceptions that accept impacts. Those of a BenchSuite accept only findings, by name."""
     exceptions = (exception for file in suite.files if file.relaxes for exception in file.suite.exceptions)
     return replace(suite, exceptions=tuple(exceptions))
+
+
+def propose_for_findings(judge: Judge, findings: Iterable[Finding], last_day: str) -> tuple[Accepted, ...]:
+    """Return the exceptions that accept *findings* in the first file of the suite, or in a new Suite."""
+    accepts_impacts = all(file.relaxes for file in judge.suite.files[:1])
+    judgements, by_name = list[Judgement](), []
+    for finding in findings:
+        judged = judge.judge(finding.impacts, finding.failure) if finding.failure else ()
+        unsettled = [judgement for judgement in (*finding.judgements, *judged) if not judgement.is_settled]
+        if accepts_impacts and unsettled and all(map(can_be_accepted, unsettled)):
+            judgements += unsettled
+        else:
+            failure = finding.failure if accepts_impacts else None
+            by_name.append(OpenFinding(finding.object, finding.rule, failure=failure, downtime_s=finding.downtime_s))
+    failures = [JudgedFailure("", judgement.failure, (judgement,)) for judgement in judgements]
+    return propose_exceptions(judge, failures, by_name, last_day=last_day)
 
 
 class Acceptance:
@@ -94,7 +112,7 @@ class Acceptance:
         if finding.effect is Verdict.DATA_LOSS or any(impact.recovery for impact in finding.impacts):
             matches = [match for match in matches if match not in self.judge.suite.exceptions]
             matches += self._exceptions.match(names, [DATA_LOSS], failure)
-        return self._exceptions.use(matches)
+        return self._exceptions.use(matches, finding.downtime_s)
 
 
 def _accept(finding: Finding, exception: Accepted) -> Finding:

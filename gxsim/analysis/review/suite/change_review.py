@@ -157,7 +157,7 @@ def _merge(findings: Sequence[Finding], judged: Sequence[Finding]) -> Iterator[F
         key = finding.object, finding.rule
         if key in errors and finding.impacts and finding.severity != ACCEPTED:
             merged.add(key)
-            yield replace(finding, severity=ERROR, misses_target=True)
+            yield replace(finding, severity=ERROR, misses_target=True, judgements=errors[key].judgements)
         else:
             yield finding
     yield from (finding for finding in judged if (finding.object, finding.rule) not in merged)

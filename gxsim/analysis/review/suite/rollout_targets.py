@@ -56,6 +56,7 @@ class RolloutJudgement:
     def findings(self) -> Iterator[Finding]:
         """Yield an error for each object that misses its target. That of a backend stands for its hosts."""
         gaps = {gap.name: gap for gap in self._change.rollout.interruptions}
+        missed = [now.judgement for now in self._misses.values() if now.judgement]
         for name, now in self._misses.items():
             assert now.judgement is not None
             assert now.judgement.target is not None
@@ -65,6 +66,8 @@ class RolloutJudgement:
             finding = expectation_finding(self._change.new, now.judgement.target.expectation, name, now)
             proposal = propose_for_downtime(self._change, gaps[name]) if name in gaps else None
             needed = impact.dependency or name
+            hosts = (item for item in missed if is_route(item.impact) and item.impact.dependency == impact.object)
+            finding = replace(finding, judgements=(now.judgement, *hosts))
             yield replace(finding, fix=proposal or finding.fix or f"Keep a pod of {needed} ready during the rollout")
 
     def excuse(self, findings: Iterable[Finding]) -> Iterator[Finding]:

@@ -187,7 +187,24 @@ class TargetComparison:
                 and subject._replace(object=impact.dependency) in self._regressions
             ):
                 continue  # the finding on its backend or proxy says it all
-            yield self._describe_regression(subject, now)
+            yield replace(self._describe_regression(subject, now), judgements=tuple(self._list_misses(subject)))
+
+    def _list_misses(self, subject: Subject) -> Iterator[Judgement]:
+        """Yield the new misses of *subject* in every failure, and those of the hosts that its finding stands for."""
+        for other in (subject, *self._regressed_hosts.get(subject, ())):
+            for observation in self._new.observations[other]:
+                if _judgement(observation).fails and not self._was_as_bad(other, observation):
+                    yield _judgement(observation)
+
+    @cached_property
+    def _regressed_hosts(self) -> dict[Subject, list[Subject]]:
+        """The hosts among the ``_regressions``, by their backend or proxy."""
+        hosts = defaultdict[Subject, list[Subject]](list)
+        for subject, now in self._regressions.items():
+            impact = _judgement(now).impact
+            if is_route(impact) and impact.dependency:
+                hosts[subject._replace(object=impact.dependency)].append(subject)
+        return hosts
 
     def _describe_regression(self, subject: Subject, now: Observation) -> Finding:
         judgement, name = _judgement(now), str(subject.object)
@@ -271,7 +288,8 @@ class TargetComparison:
             if is_outage and judgement.status is Status.UNTARGETED:
                 finding = _error(name, "node-loss", now.text, f"is down {now.text}, and has no target", Verdict.AT_RISK)
                 fix = f"{SEE_SURVIVE.format(name=name)}, or give it a recovery target"
-                findings.append(replace(finding, fix=fix, workloads=now.workloads, cause=judgement.impact.vertex))
+                finding = replace(finding, fix=fix, workloads=now.workloads, cause=judgement.impact.vertex)
+                findings.append(replace(finding, judgements=(judgement,)))
         if findings or not survival.is_unsafe:
             return findings
         finding = _error(CLUSTER, "node-loss", "unsafe", "no longer passes gxsim survive", Verdict.AT_RISK)

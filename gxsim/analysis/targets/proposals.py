@@ -1,0 +1,136 @@
+"""Propose one narrow, bounded exception for each root cause. Every command does so with ``propose_exceptions``."""
+
+import glob
+import math
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from gxsim.analysis.outage.impact import HOST, is_route
+from gxsim.analysis.targets.exceptions import takes_down
+from gxsim.analysis.targets.judge import Judge, Judgement, list_rules
+from gxsim.analysis.targets.root_causes import Harm, JudgedFailure, RootCause, find_root_causes
+from gxsim.model.spec.suite import Accepted, Disruption
+from gxsim.simulation.dependencies.graph import PATH, SERVICE
+
+MARGIN, MIN_MARGIN_S = 0.2, 60.0  # assumed: covers random start times and restart back-offs
+INTENDED = "Intended"  # the reason of a proposal for which gxsim knows none
+
+
+class OpenFinding(NamedTuple):
+    """A finding or gap that is accepted by its *object* and *rule*, since no judged impact stands for it."""
+
+    object: str
+    rule: str
+    reason: str = INTENDED
+    failure: Disruption | None = None
+    downtime_s: float | None = None
+
+
+def propose_exceptions(
+    judge: Judge,
+    failures: Iterable[JudgedFailure],
+    findings: Iterable[OpenFinding] = (),
+    *,
+    last_day: str,
+    is_open: Callable[[Judgement], bool] = lambda judgement: not judgement.is_settled,
+    explain: Callable[[RootCause], str] = lambda cause: INTENDED,
+) -> tuple[Accepted, ...]:
+    """Return the exceptions that accept the open judgements of *failures*, and *findings*, until *last_day*.
+
+    Each names a root cause and what it takes down today. It allows today's downtime plus a margin.
+    """
+    exceptions = []
+    for cause in find_root_causes(judge, failures, is_open):
+        exception = Accepted(
+            object=glob.escape(_name_cause(judge, cause)),
+            rule="overload" if cause.harm is Harm.OVERLOAD else list_rules(cause.lead)[0],
+            reason=explain(cause),
+            last_day=last_day,
+            failure=str(cause.failure or ""),
+            max_downtime_s=None if cause.harm is Harm.DATA_LOSS else _bound_s(cause.judgements),
+        )
+        exceptions.append(_with_dependants(exception, judge, cause.dependants))
+    for finding in findings:
+        exception = Accepted(
+            object=glob.escape(finding.object),
+            rule=finding.rule,
+            reason=finding.reason,
+            last_day=last_day,
+            failure=str(finding.failure or ""),
+            max_downtime_s=_add_margin_s(finding.downtime_s),
+        )
+        exceptions.append(exception)
+    return _merge(exceptions)
+
+
+def _name_cause(judge: Judge, cause: RootCause) -> str:
+    """Name the workload of *cause*, or only its Service if it has several pods and the others may stay up."""
+    applications = judge.applications
+    first, *others = {judgement.impact.root_object for judgement in cause.judgements}
+    if first.kind == SERVICE and not others:
+        workloads = [applications.find_workload(vertex) for vertex in applications.workloads(first)]
+        if not all(workload and workload.replicas == 1 for workload in workloads):
+            return str(first)
+    return applications.names(cause.object)[0]
+
+
+def _with_dependants(exception: Accepted, judge: Judge, dependants: Sequence[Judgement]) -> Accepted:
+    """Add *dependants* to the ``takesDown`` of *exception*. A host is listed only if its backend does not cover it."""
+    clients = {_name_dependant(judge, item) for item in dependants if not is_route(item.impact)}
+    exception = replace(exception, takes_down=tuple(sorted(clients)))
+    hosts = set()
+    for host in (item for item in dependants if is_route(item.impact)):
+        names = judge.list_accepting_names(host)
+        has_backend = host.impact.is_downtime and exception.object in map(glob.escape, names)
+        if not (has_backend or takes_down(exception, names)):
+            hosts.add(_name_dependant(judge, host))
+    return replace(exception, takes_down=(*exception.takes_down, *sorted(hosts)))
+
+
+def _name_dependant(judge: Judge, judgement: Judgement) -> str:
+    """Name a workload rather than its application, so that a client that joins the same release is not covered."""
+    ref = judgement.impact.object
+    workloads = judge.applications.workloads(ref)
+    if ref.kind == HOST:
+        name = ref.name.partition("/")[0]
+    elif ref.kind == PATH:
+        name = judgement.application.selector
+    elif len(workloads) == 1:
+        name = workloads[0].key
+    else:
+        name = judge.applications.names(ref)[0]
+    return glob.escape(name)
+
+
+def _bound_s(judgements: Iterable[Judgement]) -> float | None:
+    """Return the limit that allows all *judgements*; None if one of them lasts until repair or for an unknown time."""
+    return _add_margin_s(max(math.inf if item.downtime_s is None else item.downtime_s for item in judgements))
+
+
+def _add_margin_s(downtime_s: float | None) -> float | None:
+    """Return *downtime_s* with a margin, in whole minutes. No downtime stays 0, and a permanent one has no limit."""
+    if downtime_s is None or downtime_s == math.inf:
+        return None
+    if downtime_s == 0:
+        return 0.0
+    return 60.0 * math.ceil((downtime_s + max(MIN_MARGIN_S, MARGIN * downtime_s)) / 60)
+
+
+def _merge(exceptions: Iterable[Accepted]) -> tuple[Accepted, ...]:
+    """Keep one exception for each object, rule and failure.
+
+    A limit of 0 stays apart from other limits, since only it accepts harm that has no duration.
+    """
+    groups: dict[tuple[str, str, str], list[Accepted]] = {}
+    for exception in exceptions:
+        groups.setdefault((exception.object, exception.rule, exception.failure), []).append(exception)
+    merged = []
+    for _, group in sorted(groups.items()):
+        widest = max(group, key=lambda item: math.inf if item.max_downtime_s is None else item.max_downtime_s)
+        dependants = dict.fromkeys(name for exception in group for name in exception.takes_down)
+        merged.append(replace(widest, takes_down=tuple(dependants)))
+        untimed = [exception for exception in group if exception.max_downtime_s == 0]
+        if untimed and widest.max_downtime_s:
+            merged.append(replace(untimed[0], takes_down=()))
+    return tuple(merged)
