@@ -11,7 +11,7 @@ from gxsim.report.charts.palette import LIGHT
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
 from gxsim.report.terminal import MAX_FIXES
-from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns
+from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, with_inline_notes
 from gxsim.report.text.printable import printable
 
 MAX_ROWS = 30  # in a notebook, where the DataFrame has all
@@ -61,7 +61,7 @@ def table_html(grid: Grid, max_rows: int | None = None) -> str:
     def table_row(tag: str, cells: Iterable[Cell]) -> str:
         return f"<tr>{''.join(_table_cell(tag, cell, side) for cell, side in zip(cells, sides, strict=True))}</tr>"
 
-    shown = grid.rows[:max_rows]
+    shown = with_inline_notes(grid).rows[:max_rows]
     head = table_row("th", (Cell(column.title) for column in grid.columns))
     body = "".join(table_row("td", cells) for cells in shown)
     table = f'<table style="{TABLE_STYLE}"><thead>{head}</thead><tbody>{body}</tbody></table>'
@@ -74,7 +74,7 @@ def page_table_html(grid: Grid, max_rows: int | None = None) -> str:
     """Return the first *max_rows* rows of *grid* as a table for a page, whose script sorts and searches it."""
     if not grid.rows:
         return ""
-    shown = grid.rows[:max_rows]
+    shown = with_inline_notes(grid).rows[:max_rows]
     head = "".join(
         f'<th scope="col"{_class_attribute("number" if column.numeric else "")}>{_text(column.title)}</th>'
         for column in grid.columns

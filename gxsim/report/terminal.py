@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
 from gxsim.report.text.formatting import counted
-from gxsim.report.text.grid import Grid, Tone, drop_constant_columns
+from gxsim.report.text.grid import Grid, Tone, drop_constant_columns, with_brief_notes
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.terminal_table import Line, Span, lay_out, line_text
 from gxsim.report.text.wrapping import display_width, wrap_text
@@ -46,7 +46,10 @@ def terminal_lines(answer: Answer, screen: Screen = Screen()) -> list[str]:
             closing = _fit_closing(answer, screen, SCREEN_LINES - len(opening) - pinned_lines - 2)
         blank_lines = 2 if closing else 1
         space = SCREEN_LINES - len(opening) - len(closing) - blank_lines
-        blocks.append(_table(answer.table, screen, None if screen.verbose or screen.wide else space))
+        if screen.verbose or screen.wide:
+            blocks.append(_table(answer.table, screen, None))
+        else:
+            blocks.append(_table(_fit_notes(answer.table, screen, space), screen, space))
     blocks.append(closing)
     if screen.verbose:
         blocks += [_titled_table(grid, screen) for grid in detail_grids(answer)]
@@ -84,6 +87,26 @@ def _table(grid: Grid, screen: Screen, max_lines: int | None) -> list[Line]:
     if hidden and screen.verbose:
         lines += _paragraph(f"With -o wide: {', '.join(hidden)}.", screen.width, "quiet")
     return lines
+
+
+def _fit_notes(grid: Grid, screen: Screen, max_lines: int) -> Grid:
+    """Shorten the notes of *grid*, last first, while the rows that are always shown exceed *max_lines*."""
+    if not grid.notes:
+        return grid
+    has_more_rows = len(grid.rows) - grid.minor_rows > grid.min_rows
+    noted = [position for position, cells in enumerate(grid.rows[: grid.min_rows]) if cells in grid.notes]
+    for position in reversed(noted[1:]):
+        lines, brief = _count_pinned_lines(grid, screen), with_brief_notes(grid, position)
+        if lines + has_more_rows <= max_lines:
+            break
+        if _count_pinned_lines(brief, screen) < lines:
+            grid = brief
+    return grid
+
+
+def _count_pinned_lines(grid: Grid, screen: Screen) -> int:
+    header, rows, _ = lay_out(replace(grid, rows=grid.rows[: grid.min_rows]), screen.width)
+    return len(header) + sum(map(len, rows))
 
 
 def _without_minor_rows(grid: Grid) -> Grid:

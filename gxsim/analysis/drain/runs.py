@@ -57,11 +57,17 @@ class MaintenancePlan(CommandResult):
         return limit_to_namespace(self.cluster_impacts, self.namespace)
 
     @property
+    def judged(self) -> Assessment | None:
+        """The same as ``assessment``, but also without a suite."""
+        if self.observed.classifier is None:
+            return None
+        return self.assessment or self.assess(Suite())
+
+    @property
     def root_causes(self) -> tuple[RootCause, ...]:
         """The causes of ``impacts``, each with what it takes down, worst first."""
-        if self.observed.classifier is None:
-            return ()
-        return (self.assessment or self.assess(Suite())).root_causes
+        judged = self.judged
+        return judged.root_causes if judged else ()
 
     @property
     def unprobed_starts(self) -> tuple[Impact, ...]:

@@ -1,6 +1,6 @@
 """Decide which application each object belongs to, and by which names a suite can refer to it."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -114,6 +114,12 @@ class Applications:
         if application.kind is not ApplicationKind.APP:
             return application.selector
         return application.name if self._name_counts[application.name] == 1 else application.key
+
+    def label_workload(self, ref: ObjectRef) -> str:
+        """Return the name of the only workload behind *ref*, or else its own, with the namespace if it is ambiguous."""
+        workloads = self.workloads(ref)
+        named = workloads[0] if len(workloads) == 1 else ref
+        return named.name if len(self._workload_namespaces[named.name]) < 2 else f"{named.namespace}/{named.name}"
 
     def names(self, ref: ObjectRef) -> list[str]:
         """List the names that stand for *ref*: its own, that of its only workload, and those of its application."""
@@ -237,6 +243,13 @@ class Applications:
             state.pod_key(pod): state.pod_names[pod].removesuffix(f"-{state.nodes[state.pod_node[pod]].name}")
             for pod in (state.pod_static & (state.pod_node >= 0)).nonzero()[0].tolist()
         }
+
+    @cached_property
+    def _workload_namespaces(self) -> defaultdict[str, set[str]]:
+        namespaces = defaultdict[str, set[str]](set)
+        for workload in self._graph.workloads:
+            namespaces[workload.name].add(workload.namespace)
+        return namespaces
 
     @cached_property
     def _name_counts(self) -> Counter[str]:

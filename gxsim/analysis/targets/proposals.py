@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.outage.impact import HOST, is_route
 from gxsim.analysis.targets.exceptions import takes_down
-from gxsim.analysis.targets.judge import Judge, Judgement, list_rules
+from gxsim.analysis.targets.judge import ANY_FAILURE_RULE, Judge, Judgement, list_rules
 from gxsim.analysis.targets.root_causes import Harm, JudgedFailure, RootCause, find_root_causes
 from gxsim.model.spec.suite import Accepted, Disruption
 from gxsim.simulation.dependencies.graph import PATH, SERVICE
@@ -120,7 +120,7 @@ def _add_margin_s(downtime_s: float | None) -> float | None:
 def _merge(exceptions: Iterable[Accepted]) -> tuple[Accepted, ...]:
     """Keep one exception for each object, rule and failure.
 
-    A limit of 0 stays apart from other limits, since only it accepts harm that has no duration.
+    Beside a longer limit, harm without a duration needs a limit of 0, which it gets under the general rule.
     """
     groups: dict[tuple[str, str, str], list[Accepted]] = {}
     for exception in exceptions:
@@ -132,5 +132,5 @@ def _merge(exceptions: Iterable[Accepted]) -> tuple[Accepted, ...]:
         merged.append(replace(widest, takes_down=tuple(dependants)))
         untimed = [exception for exception in group if exception.max_downtime_s == 0]
         if untimed and widest.max_downtime_s:
-            merged.append(replace(untimed[0], takes_down=()))
+            merged.append(replace(untimed[0], rule=ANY_FAILURE_RULE, takes_down=()))
     return tuple(merged)

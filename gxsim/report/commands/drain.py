@@ -157,7 +157,7 @@ def _answer(
         ],
         beginning=plan.beginning,
         cluster_wide_parts="blockers, side effects, times and quorums",
-        unfiltered_tables=("impacts", "obstacles", "upgrade_quorums"),
+        unfiltered_tables=("impacts", "root_causes", "obstacles", "upgrade_quorums"),
         **fields,
     )
     return with_store_notes(with_assessment(answer, plan.assessment), plan.impacts, plan.assessment)

@@ -20,7 +20,7 @@ from gxsim.simulation.results.health import HEALTH
 Row = Mapping[str, Any]
 MAX_PLUGINS = 2  # named per node; -v has all
 MAX_POOLS = 4
-STATE_WORDS = {"works": "up", "degraded": "degraded", "may fail": "at risk", "fails": "down"}
+STATE_WORDS = {"works": "up", "degraded": "degraded", "may fail": "may be down", "fails": "down"}
 
 
 def explain_answer(result: Explained | ExplainedFailure) -> Answer:

@@ -172,7 +172,7 @@ def _impact(result: StorageForecast, index: int) -> Cell:
         if index in outage.rows and outage.fails:
             return Cell(f"{counted(len(outage.fails), 'Service')} down", "bad")
         if index in outage.rows and outage.may_fail:
-            return Cell(f"{counted(len(outage.may_fail), 'Service')} at risk", "warn")
+            return Cell(f"{counted(len(outage.may_fail), 'Service')} may go down", "warn")
     return Cell("–")
 
 

@@ -69,7 +69,7 @@ def lose_answer(
     answer = Answer(
         verdict=result.verdict,
         headline=headline,
-        table=impact_grid(rows),
+        table=impact_grid(rows, result.judged),
         facts=[*facts[:shown], *no_fix],
         fixes=loss_fixes(result, command) if with_fixes else [],
         next_command=_next_command(result, arguments, is_written=is_written) if with_fixes else (),
@@ -116,7 +116,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
     rows = (
         (
             full_title(item),
-            Cell("down", "bad" if item.is_felt else "warn") if item.is_down else Cell("at risk", "warn"),
+            Cell("down", "bad" if item.is_felt else "warn") if item.is_down else Cell("may go down", "warn"),
             "background" if item.is_background else str(item.reason),
         )
         for item in impact.impacts
@@ -124,7 +124,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
     answer = Answer(
         verdict=impact.verdict,
         headline=headline,
-        table=_grid("failing", "Down or at risk", ("Object", "State", "Cause"), rows),
+        table=_grid("failing", "Impact", ("Object", "State", "Cause"), rows),
         facts=["Recovery is unknown, because the snapshot has no Nodes."],
         fixes=[Fix(export_hint(impact.beginning, ["Node"]))],
         document=lambda: tables_document(
@@ -284,7 +284,7 @@ def _lesser_clause(result: LossAnswer, rows: Sequence[ImpactRow]) -> str:
     if count := counts.total() - counts[Effect.AT_RISK]:
         return f"causes no outage, but disrupts {counted(count, 'workload')}"
     if count := counts[Effect.AT_RISK]:
-        return f"puts {counted(count, 'dependant')} at risk"
+        return f"may take down {counted(count, 'dependant')}"
     if len(result.lost_voters):
         return (
             f"causes no outage, but {listed(list(dict.fromkeys(result.lost_voters.columns['group'])), 2)} loses a voter"

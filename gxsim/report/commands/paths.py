@@ -102,7 +102,7 @@ def _summarise(
     findings += [(problem.verdict, problem.text) for problem in problems]
     if at_risk_s := result.at_risk_s:
         longest = approximate_duration(max(at_risk_s.values()))
-        text = f"Inferred dependencies put {listed(list(at_risk_s), 2)} at risk for {longest}."
+        text = f"Inferred dependencies may take down {listed(list(at_risk_s), 2)} for {longest}."
         findings.append((concerns[PathConcern.INFERRED_DEPENDENCIES], text))
     if figure := result.failures_in_other_runs:
         text = (

@@ -17,6 +17,7 @@ from gxsim.analysis.survive.result import IGNORES_REPAIR, Survival
 from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome
 from gxsim.analysis.targets.exceptions import EXCEPTIONS
 from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES, GapReason
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.capacity.names import join_names
@@ -42,6 +43,7 @@ from gxsim.report.failures.impacts import background_names, describe_entry_point
 from gxsim.report.failures.lose import impact_rows
 from gxsim.report.failures.luck import luck_clause, luck_fixes
 from gxsim.report.failures.overloads import overload_facts, overload_fixes, overloaded_names, with_load
+from gxsim.report.failures.root_causes import summarise_accepted_risks
 from gxsim.report.failures.score import score_grids, score_notes
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.survive import (
@@ -112,7 +114,7 @@ def survive_answer(
         beginning=result.beginning,
         about=ABOUT_SURVIVAL,
         reports_baseline=bool(len(result.failing_before)),
-        unfiltered_tables=(APPLICATIONS.name, EXCEPTIONS.name),
+        unfiltered_tables=(APPLICATIONS.name, ROOT_CAUSES.name, EXCEPTIONS.name),
         cluster_wide_parts="the control plane and node loads",
     )
     impacts = (judgement.impact for judgement in result.assessment.judgements)
@@ -321,10 +323,8 @@ def _summary(result: Survival) -> Iterator[str]:
     assessment = result.assessment
     with_rows = list_shown(assessment)
     others = len(assessment.applications) - len(with_rows)
-    accepted = len(assessment.applications_with(Status.ACCEPTED))
-    if accepted and assessment.has_targets and not result.verdict.is_error and not assessment.fails:
-        rest, total = len(assessment.applications) - accepted, counted(len(assessment.applications), "application")
-        yield f"{rest} of {total} {plural(rest, 'passes', 'pass')} without an exception, and {accepted} with one."
+    if result.verdict is Verdict.OK and (accepted := summarise_accepted_risks(assessment)):
+        yield accepted
     elif others and with_rows and not result.has_one_node:
         is_uncertain = result.inconclusive_nodes or result.lacks_nodes or _may_miss_races(result)
         outage = "known outage" if is_uncertain else "outage"

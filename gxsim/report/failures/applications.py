@@ -42,23 +42,12 @@ def applications_grid(
 ) -> Grid:
     """Tabulate the applications that suffer anything, worst first. *owners* adds a column."""
     has_suite = bool(assessment.judge.suite)
-    leading = {next(iter(outcomes)) for outcomes in assessment.outcomes.values() if not only_pauses(outcomes)}
-    columns = [Heading("Application", wrapping=Wrapping.NEVER)]
-    for kind in assessment.kinds:
-        is_optional = kind is Disruption.ZONE and Disruption.NODE in leading and not assessment.is_targeted(kind)
-        width = FULL_TABLE_WIDTH if is_optional else 0
-        columns.append(Heading(TITLES[kind], min_terminal_width=width, keep_if_constant=True, wrapping=Wrapping.NEVER))
-    if has_suite:
-        columns.append(Heading("Target", keep_if_constant=True, wrapping=Wrapping.NEVER))
-    if owners:
-        columns.append(Heading("Owners", keep_if_constant=True, wrapping=Wrapping.WORDS))
-    columns.append(Heading("Cause", keep_if_constant=True, wrapping=Wrapping.WORDS))
-
+    columns = application_columns(assessment, has_owners=owners is not None)
     rows, narrow_rows, pinned = [], [], 0
     shown = list_shown(assessment)
     for application in shown:
         cells = [Cell(assessment.judge.applications.label(application))]
-        if doubt := _describe_doubt(assessment, application):
+        if doubt := describe_doubt(assessment, application):
             cells += [*doubt.outcomes, doubt.status, *([Cell("–")] if owners else [])]
             rows.append(row(*cells, doubt.cause))
             narrow_rows.append(rows[-1])
@@ -67,7 +56,7 @@ def applications_grid(
         worst = next(iter(outcomes.values())).worst
         cells += (outcome_cell(assessment, outcomes.get(kind)) for kind in assessment.kinds)
         if has_suite:
-            cells.append(_target_cell(assessment, worst))
+            cells.append(target_cell(assessment, worst))
         if owners:
             impacts = (judgement.impact for outcome in outcomes.values() for judgement in outcome.judgements)
             cells.append(Cell(", ".join(owners(impacts)) or "–"))
@@ -78,12 +67,28 @@ def applications_grid(
     grid = Grid(
         name=APPLICATIONS.name,
         title="Applications",
-        columns=tuple(columns),
+        columns=columns,
         rows=tuple(rows),
         min_rows=min(pinned, MAX_PINNED_ROWS),
         minor_rows=sum(_is_minor(assessment, application) for application in shown),
     )
     return replace(grid, narrow=replace(grid, rows=tuple(narrow_rows)))
+
+
+def application_columns(assessment: Assessment, *, has_owners: bool) -> tuple[Heading, ...]:
+    """Return the columns of a table by application: one for each kind of failure, the target and the cause."""
+    leading = {next(iter(outcomes)) for outcomes in assessment.outcomes.values() if not only_pauses(outcomes)}
+    columns = [Heading("Application", wrapping=Wrapping.NEVER)]
+    for kind in assessment.kinds:
+        is_optional = kind is Disruption.ZONE and Disruption.NODE in leading and not assessment.is_targeted(kind)
+        width = FULL_TABLE_WIDTH if is_optional else 0
+        columns.append(Heading(TITLES[kind], min_terminal_width=width, keep_if_constant=True, wrapping=Wrapping.NEVER))
+    if assessment.judge.suite:
+        columns.append(Heading("Target", keep_if_constant=True, wrapping=Wrapping.NEVER))
+    if has_owners:
+        columns.append(Heading("Owners", keep_if_constant=True, wrapping=Wrapping.WORDS))
+    columns.append(Heading("Cause", keep_if_constant=True, wrapping=Wrapping.WORDS))
+    return tuple(columns)
 
 
 class Doubt(NamedTuple):
@@ -99,16 +104,16 @@ def list_shown(assessment: Assessment) -> list[Application]:
     shown = [
         application
         for application in assessment.applications
-        if application in assessment.outcomes or _describe_doubt(assessment, application)
+        if application in assessment.outcomes or describe_doubt(assessment, application)
     ]
     return sorted(shown, key=partial(_is_minor, assessment))
 
 
 def _is_minor(assessment: Assessment, application: Application) -> bool:
-    return only_pauses(assessment.outcomes.get(application, {})) and not _describe_doubt(assessment, application)
+    return only_pauses(assessment.outcomes.get(application, {})) and not describe_doubt(assessment, application)
 
 
-def _describe_doubt(assessment: Assessment, application: Application) -> Doubt | None:
+def describe_doubt(assessment: Assessment, application: Application) -> Doubt | None:
     """Describe the part of *application* that was not simulated or is lucky, unless a simulated one is worse."""
     outcomes = assessment.outcomes.get(application, {}).values()
     if any(outcome.worst.fails for outcome in outcomes):
@@ -139,7 +144,7 @@ def _describe_lucky(assessment: Assessment, application: Application) -> Doubt:
 
 def explain_doubt(assessment: Assessment, application: Application) -> str:
     """Say why the status of *application* does not follow from the simulation alone; "" if it does."""
-    doubt = _describe_doubt(assessment, application)
+    doubt = describe_doubt(assessment, application)
     return doubt.cause if doubt else ""
 
 
@@ -185,11 +190,11 @@ def describe_harm(judgement: Judgement) -> str:
     if judgement.unknown_start and judgement.fails:
         return f"{approximate_duration(downtime_s)} plus start-up" if downtime_s else "start-up"
     if downtime_s == 0:
-        return "at risk" if impact.effect is Effect.MAY_GO_DOWN else "degraded"
+        return "may go down" if impact.effect is Effect.MAY_GO_DOWN else "degraded"
     if not impact.is_certain:
-        return f"maybe {approximate_duration(downtime_s)}" if downtime_s and downtime_s < math.inf else "at risk"
+        return f"maybe {approximate_duration(downtime_s)}" if downtime_s and downtime_s < math.inf else "may go down"
     if downtime_s is None:
-        return "down" if impact.is_down else "at risk"
+        return "down" if impact.is_down else "may go down"
     if impact.is_overload and downtime_s == math.inf:
         return "overloaded"
     text = approximate_duration(downtime_s, "stays down" if judgement.failure is Disruption.DRAIN else UNTIL_REPAIR)
@@ -198,7 +203,7 @@ def describe_harm(judgement: Judgement) -> str:
     return f"{text} ({describe_share(impact)} errors)" if impact.effect is Effect.CONNECTIONS_FAIL else text
 
 
-def _target_cell(assessment: Assessment, worst: Judgement) -> Cell:
+def target_cell(assessment: Assessment, worst: Judgement) -> Cell:
     """Show the target that is missed, or else the status."""
     if not assessment.counts(worst):
         has_target = assessment.judge.find_application_target(worst.application, Disruption.NODE)
@@ -215,11 +220,11 @@ def _target_cell(assessment: Assessment, worst: Judgement) -> Cell:
 
 def status_cell(assessment: Assessment, application: Application) -> Cell:
     """Show the status of any *application* together with its target, as a page has room for both."""
-    if doubt := _describe_doubt(assessment, application):
+    if doubt := describe_doubt(assessment, application):
         return doubt.status
     outcome = next(iter(assessment.outcomes.get(application, {}).values()), None)
     if outcome and assessment.counts(outcome.worst):
-        cell, target = _target_cell(assessment, outcome.worst), outcome.worst.target
+        cell, target = target_cell(assessment, outcome.worst), outcome.worst.target
         if outcome.worst.status is Status.VIOLATED:
             unit = " of writes" if target and target.measure != UNAVAILABLE else ""
             is_erased = _describe_limit(outcome.worst) == NO_LOSS
@@ -264,8 +269,8 @@ def name_component(assessment: Assessment, judgement: Judgement) -> str:
     return "" if component == application else component
 
 
-def describe_cause(judgement: Judgement) -> str:
-    """Say in a few words why an object is affected."""
+def describe_cause(judgement: Judgement, place: str = "") -> str:
+    """Say in a few words why an object is affected for that long. *place* is a phrase such as "on worker-1"."""
     impact, reason = judgement.impact, judgement.impact.reason
     if impact.recovery:
         return f"disk lost, {reason}"
@@ -279,8 +284,9 @@ def describe_cause(judgement: Judgement) -> str:
         return "down, then too little CPU"
     if is_route(impact) and isinstance(reason, Reason) and reason.code in ROUTE_CAUSES:
         return route_cause(impact)
-    if impact.dependency and not is_route(impact):
-        return f"{'depends' if impact.is_certain else 'may depend'} on {dependency_name(impact.dependency)}"
+    if (impact.dependency or impact.own_outage) and not is_route(impact):
+        needed = dependency_name(impact.dependency or impact.root_object)
+        return f"{'depends' if impact.is_certain else 'may depend'} on {needed}"
     if open_cause := describe_open_cause(impact):
         return open_cause
     if timeout := describe_slow_failover(judgement):
@@ -292,7 +298,7 @@ def describe_cause(judgement: Judgement) -> str:
     if impact.object.kind == GROUP:
         return "elects a leader" if is_election(impact) else "loses quorum"
     here = "in one zone" if judgement.failure is Disruption.ZONE else "on one node"
-    cause = short_cause(reason, here, outlasts_failure=impact.is_permanent)
+    cause = short_cause(reason, place or here, outlasts_failure=impact.is_permanent)
     return cause or ("not simulated" if judgement.downtime_s is None else impact.effect.kind.phrase)
 
 
@@ -300,7 +306,9 @@ def targets_sentence(assessment: Assessment) -> str:
     """Say how many applications miss their recovery target. Return "" if no target applies."""
     total = counted(len(assessment.applications), "application")
     if violated := len(assessment.applications_with(Status.VIOLATED)):
-        return f"{violated} of {total} {plural(violated, 'misses its', 'miss their')} recovery target."
+        causes = len({cause.key for cause in assessment.root_causes if cause.status is Status.VIOLATED})
+        count = f", for {counted(causes, 'cause')}" if max(violated, causes) > 1 else ""
+        return f"{violated} of {total} {plural(violated, 'misses its', 'miss their')} recovery target{count}."
     if undecided := len(assessment.applications_with(Status.UNDECIDED)):
         return f"{undecided} of {total} may miss {plural(undecided, 'its', 'their')} recovery target."
     if incomplete := assessment.incomplete:
@@ -309,9 +317,12 @@ def targets_sentence(assessment: Assessment) -> str:
         return ""
     covered = len(assessment.covered)
     scope = total if covered == len(assessment.applications) else f"{covered} of {total}"
-    if assessment.accepted_risks:
-        return f"Recovery targets cover {scope}, and none is missed."
-    return f"All recovery targets are met for {scope}."
+    met = len(set(assessment.covered).difference(assessment.applications_with(Status.ACCEPTED)))
+    if met == covered:
+        return f"All recovery targets are met for {scope}."
+    if not met:
+        return f"Recovery targets cover {scope}, and none is missed without an exception."
+    return f"{met} of {total} {plural(met, 'meets its', 'meet their')} recovery target."
 
 
 def with_accepted_risks(sentence: str, assessment: Assessment) -> str:

@@ -99,7 +99,7 @@ def _services_grid(plan: Plan) -> Grid:
     rows = tuple(
         row(
             outage["service"],
-            Cell("down", "bad") if outage["state"] == STATES[FAILS] else Cell("at risk", "warn"),
+            Cell("down", "bad") if outage["state"] == STATES[FAILS] else Cell("may go down", "warn"),
             _downtime(outage),
             f"{outage['runs_away']} of {plan.runs}" if plan.runs > 1 else "",
             outage["first_cause"],

@@ -32,6 +32,7 @@ from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace
 from gxsim.report.common.answer import verdict_tone
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
+from gxsim.report.failures.dependants import Folding
 from gxsim.report.failures.effects import describe_effect
 from gxsim.report.failures.impacts import (
     BACKGROUND_CAUSE,
@@ -145,7 +146,7 @@ def describe_drain_effect(plan: Plan, impact: Impact) -> str:
         return f"{wording.effect} {outage_end(plan)}" if wording.is_timed and impact.is_permanent else wording.effect
     effect = "no quorum" if impact.object.kind == GROUP else "down"
     if impact.effect is Effect.AT_RISK:
-        effect = "at risk"
+        effect = "may go down"
     if impact.is_permanent:
         effect = f"{effect} {_until(plan, impact)}"
         if min(impact.downtimes_s) < math.inf:
@@ -232,14 +233,19 @@ def obstacle_cause(obstacle: Row, node_phrase: str) -> str:
 
 
 def impacts_grid(plan: Plan, impacts: Sequence[Impact]) -> Grid:
-    """Tabulate the harmful *impacts*, with one row per effect and cause, and one for all background pauses."""
+    """Tabulate the harmful *impacts*, with one row per effect and cause, and one for all background pauses.
+
+    Root causes come first, each with what it takes down.
+    """
     obstacles = _find_stopped_pods(plan)
     node_phrase = "this node" if len(plan.nodes) == 1 else "one node"
     groups = defaultdict[tuple[Verdict, object, str, str], list[Impact]](list)
-    for impact in impacts:
-        is_harmless = impact.verdict is Verdict.OK and not impact.is_side_effect
-        if is_harmless or impact.object == CLUSTER or is_race(impact):
+    shown = list(filter(_has_row, impacts))
+    folding = Folding(plan.judged, shown)
+    for whole in sorted(shown, key=folding.position):
+        if folding.is_folded(whole):
             continue
+        impact = whole if is_route(whole) else whole.own_part or whole
         if impact.is_pause:
             groups[impact.verdict, None, "paused", BACKGROUND_CAUSE].append(impact)
             continue
@@ -260,7 +266,13 @@ def impacts_grid(plan: Plan, impacts: Sequence[Impact]) -> Grid:
     name_width = max(MIN_NAME_WIDTH, TABLE_TEXT_WIDTH - effect_width - cause_width)
     rows = [row(_names_cell(group, name_width, namespace), effect, cause) for group, effect, cause in entries]
     columns = (Heading(title_with_namespace("Affected", namespace)), Heading("Impact"), Heading("Cause"))
-    return Grid(name="impacts", title="Impact", columns=columns, rows=tuple(rows))
+    notes = {cells: folding.notes(group) for cells, (group, _, _) in zip(rows, entries, strict=True)}
+    return Grid(name="impacts", title="Impact", columns=columns, rows=tuple(rows), notes=notes)
+
+
+def _has_row(impact: Impact) -> bool:
+    is_harmless = impact.verdict is Verdict.OK and not impact.is_side_effect
+    return not (is_harmless or impact.object == CLUSTER or is_race(impact))
 
 
 def describe_impacts(plan: Plan, impacts: Sequence[Impact]) -> dict[Impact, tuple[str, str]]:
@@ -268,7 +280,7 @@ def describe_impacts(plan: Plan, impacts: Sequence[Impact]) -> dict[Impact, tupl
     obstacles, texts = _find_stopped_pods(plan), {}
     for impact in impacts:
         if is_race(impact):
-            texts[impact] = "at risk", "depends on scheduling order"
+            texts[impact] = "may go down", "depends on scheduling order"
             continue
         cause = _describe_cause(plan, impact, obstacles)
         if impact.dependency and not cause:

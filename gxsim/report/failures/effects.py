@@ -215,7 +215,7 @@ def _traffic_problem(impact: Impact) -> Wording:
 
 def _denied(impact: Impact) -> Wording:
     denial = impact.payload_as(effects.Denial)
-    effect, verb = ("denied", "denies") if impact.is_certain else ("at risk", "may deny")
+    effect, verb = ("denied", "denies") if impact.is_certain else ("may be denied", "may deny")
     source = f" ({denial.source})" if denial.source else ""
     return Wording(
         effect,
@@ -369,7 +369,7 @@ WORDINGS: dict[Effect, Wording | Callable[[Impact], Wording]] = {
     Effect.DOWN_AS_PLACED: Wording("down", "if its pods run where gxsim places them", is_timed=True),
     Effect.MAY_GO_DOWN: Wording("may go down", clause=f"{NAMES} may go down in another scheduling order"),
     Effect.AT_RISK: Wording(
-        "at risk", clause=f"{NAMES} may go down", summary="some workloads may lose a dependency", is_timed=True
+        "may go down", clause=f"{NAMES} may go down", summary="some workloads may lose a dependency", is_timed=True
     ),
     Effect.UNKNOWN_PLACEMENT: Wording("unknown", has_own_sentence=True),
     Effect.NO_PODS: Wording("no pods", "the selector matches nothing", f"the selector of {NAMES} matches no pod"),

@@ -22,14 +22,14 @@ OTHER_RUN_TEXTS = {
     ranges.STUCK_ROLLOUT: "rollout stuck",
     ranges.REFUSED: "pods rejected",
     ranges.LOST_VOTER: "loses a voter",
-    ranges.MAY_FAIL_FOR: "at risk",
+    ranges.MAY_FAIL_FOR: "may go down",
     ranges.FAILED: "Job fails",
 }
 ROUTE_CAUSES = {
     ReasonCode.PROXY_DOWN: "ingress proxy is down",
     ReasonCode.BACKEND_DOWN: "backend is down",
-    ReasonCode.PROXY_AT_RISK: "ingress proxy is at risk",
-    ReasonCode.BACKEND_AT_RISK: "backend is at risk",
+    ReasonCode.PROXY_AT_RISK: "ingress proxy may go down",
+    ReasonCode.BACKEND_AT_RISK: "backend may go down",
 }
 TITLES = {
     graph.GROUP: "{} quorum",

@@ -14,8 +14,10 @@ from gxsim.analysis.outage.effects import Denial, Effect, Meaning, MissingPods
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import CLUSTER, Impact, ImpactClass, is_route, object_ref
 from gxsim.analysis.outage.outage_reasons import DEPENDENCY_GRACE_S
+from gxsim.analysis.targets.assessment import Assessment
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES, ABOUT_RUN_TIMES
 from gxsim.model.k8s.names import name_in
+from gxsim.report.failures.dependants import Folding
 from gxsim.report.failures.effects import describe_effect, effect_with_duration
 from gxsim.report.failures.impacts import (
     BACKGROUND_CAUSE,
@@ -136,8 +138,14 @@ def outage_causes(result: LossAnswer) -> dict[Vertex, ImpactRow]:
     return {impact.vertex: row for row in _OutageRows(result).rows() for impact in row.impacts}
 
 
-def impact_grid(impact_rows: Sequence[ImpactRow]) -> Grid:
-    """Tabulate *impact_rows* with one line each. If there are many, those with the same cause share a line."""
+def impact_grid(impact_rows: Sequence[ImpactRow], assessment: Assessment | None) -> Grid:
+    """Tabulate the root causes in *assessment* with what each takes down, and then the other *impact_rows*.
+
+    If there are many rows, those with the same cause share one.
+    """
+    folding = Folding(assessment, [impact for impact_row in impact_rows for impact in impact_row.impacts])
+    impact_rows = [item for item in impact_rows if not all(map(folding.is_folded, item.impacts))]
+    impact_rows.sort(key=lambda item: min(map(folding.position, item.impacts)))
     groups = _group_rows(impact_rows)
     namespaces = {impact_row.namespace for impact_row in impact_rows} - {""}
     shared = namespaces.pop() if len(namespaces) == 1 else ""
@@ -146,9 +154,13 @@ def impact_grid(impact_rows: Sequence[ImpactRow]) -> Grid:
     downtime_width = max([len("Downtime"), *(len(downtime.text) for downtime in downtimes)])
     name_width = TABLE_WIDTH - downtime_width - max(map(len, causes), default=0)
     names = [_name_cell(group, name_width, shared) for group in groups]
-    title = "Affected" if any(is_route(impact_row.first) for impact_row in impact_rows) else "Workload"
+    title = "Workload" if all(impact_row.namespace for impact_row in impact_rows) else "Affected"
     columns = (Heading(f"{title} ({shared})" if shared else title), Heading("Downtime"), Heading("Cause"))
-    return Grid(name="services", title="Impact", columns=columns, rows=tuple(map(row, names, downtimes, causes)))
+    rows, notes = tuple(map(row, names, downtimes, causes)), {}
+    for cells, group in zip(rows, groups, strict=True):
+        if below := folding.notes(impact for impact_row in group for impact in impact_row.impacts):
+            notes[cells] = below
+    return Grid(name="services", title="Impact", columns=columns, rows=rows, notes=notes)
 
 
 def _group_rows(rows: Sequence[ImpactRow]) -> list[list[ImpactRow]]:

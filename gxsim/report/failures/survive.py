@@ -4,6 +4,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.damage import (
     AREAS,
     FULL_PERCENT,
@@ -23,6 +24,7 @@ from gxsim.report.failures.applications import applications_grid, exceptions_gri
 from gxsim.report.failures.impacts import ShortNames, background_clause
 from gxsim.report.failures.lose import ImpactRow, outage_causes
 from gxsim.report.failures.overloads import overload_clause
+from gxsim.report.failures.root_causes import folded_grids, root_causes_grid
 from gxsim.report.sections.node_pools import pool_facts
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
@@ -49,8 +51,9 @@ def area_noun(result: Survival, kind: str) -> str:
 
 
 def main_grid(result: Survival) -> Grid:
-    """Tabulate the applications that suffer anything. If there are none, tabulate the nodes or pairs that do damage."""
-    grid = applications_grid(result.assessment, result.owners_of if result.owner_label else None)
+    """Tabulate the root causes. If there are none, tabulate the nodes or pairs that do damage."""
+    owners = result.owners_of if result.owner_label else None
+    grid = root_causes_grid(result.assessment, owners, is_ok=result.verdict is Verdict.OK)
     damages = list(filter(_is_listed, result.harmful()))
     if result.already_down and not damages:
         return drop_constant_columns(_already_down_grid(result))
@@ -77,8 +80,8 @@ def describe_impact(damage: Damage, short_name: ShortNames, width: int) -> str:
         if clause := overload_clause(damage.impacts, "until repair"):
             return clause
         missing = [f"{counted(damage.pods_short, 'pod')} not replaced"] if damage.pods_short else []
-        at_risk = [f"{counted(len(damage.may_fail), 'Service')} at risk"] if damage.may_fail else []
-        return ", ".join([*at_risk, *missing]) or background_clause(damage.impacts) or "dependents at risk"
+        at_risk = [f"{counted(len(damage.may_fail), 'Service')} may go down"] if damage.may_fail else []
+        return ", ".join([*at_risk, *missing]) or background_clause(damage.impacts) or "dependants may go down"
     named = _named_outages(damage)
     downtimes_s = [downtime_s for impact in named for downtime_s in impact.downtimes_s]
     suffix = f" ({approximate_range(downtimes_s)})" if downtimes_s and math.inf not in downtimes_s else ""
@@ -140,6 +143,10 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
 
 def detail_grids(result: Survival, *, with_causes: bool = True) -> Iterator[Grid]:
     """Yield the tables that ``-v`` adds."""
+    owners = result.owners_of if result.owner_label else None
+    yield from folded_grids(result.assessment, main_grid(result), owners)
+    if any(cause.dependants for cause in result.root_causes):
+        yield applications_grid(result.assessment, owners)
     yield _already_down_grid(result)
     yield exceptions_grid(result.assessment)
     yield _damage_grid(result, "Failure of a node", result.harmful())
@@ -190,7 +197,7 @@ def _causes_grid(result: Survival) -> Grid:
         for failing in damage.causes:
             why = details.get((failing["kind"], failing["object"])) or failing["why"]
             downtime_s = math.inf if failing["to_s"] is None else failing["failing_s"]
-            downtime = approximate_duration(downtime_s) if failing["state"] == STATES[FAILS] else "at risk"
+            downtime = approximate_duration(downtime_s) if failing["state"] == STATES[FAILS] else "may go down"
             kind = f"{failing['kind'].lower()} " if failing["kind"] in (PATH, CHANNEL) else ""
             owner = str(result.owners.get((failing["kind"], failing["object"]), ""))
             rows.append(row(damage.label, f"{kind}{failing['object']}", downtime, why, owner))

@@ -32,7 +32,7 @@ class OutageWording:
             lasts = f"up to {lasts}"
         wording = Wording(f"down {lasts}", self._cause(impact, outage), fix=_fix_by_rule(impact.root_cause))
         if impact.is_preexisting:
-            return replace(wording, effect="already down" if outage.is_certain else "already at risk")
+            return replace(wording, effect="already down" if outage.is_certain else "may be down already")
         if impact.effect is Effect.DOWN or not describe_effect(impact).is_timed:
             return wording
         lesser = describe_effect(impact)

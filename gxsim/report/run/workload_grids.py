@@ -58,7 +58,7 @@ def _dependants(result: Result) -> Grid:
     )
     columns: Columns = {
         "Object": lambda item: f"{item['kind']} {item['object']}",
-        "State": lambda item: Cell("down", "bad") if item["state"] == STATES[FAILS] else Cell("at risk", "warn"),
+        "State": lambda item: Cell("down", "bad") if item["state"] == STATES[FAILS] else Cell("may go down", "warn"),
         "For": "failing_s",
         "Why": "why",
         "Root cause": "first_cause",

@@ -1,6 +1,7 @@
 """The table that reports build and that the terminal, HTML and Markdown renderers display."""
 
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import Literal, NamedTuple
 
@@ -30,6 +31,13 @@ class Cell(NamedTuple):
 
     text: str
     tone: Tone = ""
+
+
+class RowNote(NamedTuple):
+    """A line below a row. On a full screen it may give way to its ``brief`` form, if any, within the last cell."""
+
+    text: str
+    brief: str = ""
 
 
 class Heading(NamedTuple):
@@ -75,6 +83,8 @@ class Grid:
         Name of the result table that holds the underlying values.
     note, missing, legend
         Text above the table: the verdict, what the input lacks, and how to read the table.
+    notes
+        The lines below a row, by its cells. Only a terminal has them apart; see ``with_inline_notes``.
     narrow
         An alternative with fewer columns, for terminals in which this one does not fit.
     records_below
@@ -90,6 +100,7 @@ class Grid:
     legend: str = ""
     columns: tuple[Heading, ...]
     rows: tuple[tuple[Cell, ...], ...]
+    notes: Mapping[tuple[Cell, ...], tuple[RowNote, ...]] = field(default_factory=dict, hash=False)
     narrow: "Grid | None" = None
     records_below: int = 0
     min_rows: int = 0
@@ -115,6 +126,29 @@ def row(*values: str | Cell) -> tuple[Cell, ...]:
     return tuple(value if isinstance(value, Cell) else Cell(value) for value in values)
 
 
+def with_inline_notes(grid: Grid) -> Grid:
+    """Return *grid* with the notes of each row at the end of its last cell."""
+    if not grid.notes:
+        return grid
+    rows = (_extend_row(cells, [note.text for note in grid.notes.get(cells, ())]) for cells in grid.rows)
+    return replace(grid, rows=tuple(rows), notes={})
+
+
+def with_brief_notes(grid: Grid, position: int) -> Grid:
+    """Return *grid* with those notes of the row at *position* in its last cell that have a brief form."""
+    notes = grid.notes.get(grid.rows[position], ())
+    cells = _extend_row(grid.rows[position], [note.brief for note in notes if note.brief])
+    return replace(
+        grid,
+        rows=(*grid.rows[:position], cells, *grid.rows[position + 1 :]),
+        notes={**grid.notes, cells: tuple(note for note in notes if not note.brief)},
+    )
+
+
+def _extend_row(cells: tuple[Cell, ...], texts: list[str]) -> tuple[Cell, ...]:
+    return *cells[:-1], cells[-1]._replace(text="; ".join([cells[-1].text, *texts]))
+
+
 def drop_constant_columns(grid: Grid) -> Grid:
     """Drop the columns that are empty or have the same value in every row, and put those values in the legend.
 
@@ -136,4 +170,5 @@ def drop_constant_columns(grid: Grid) -> Grid:
         legend=f"{grid.legend} In every row: {'; '.join(values).rstrip('.')}.".strip() if values else grid.legend,
         columns=tuple(grid.columns[index] for index in kept),
         rows=tuple(tuple(cells[index] for index in kept) for cells in grid.rows),
+        notes={tuple(cells[index] for index in kept): notes for cells, notes in grid.notes.items()},
     )

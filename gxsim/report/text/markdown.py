@@ -3,7 +3,7 @@
 import re
 from collections.abc import Sequence
 
-from gxsim.report.text.grid import Grid
+from gxsim.report.text.grid import Grid, with_inline_notes
 from gxsim.report.text.printable import printable
 
 SIGNS = {"bad": "❌ ", "warn": "⚠️ "}
@@ -23,6 +23,7 @@ def grid_markdown(grid: Grid) -> str:
 
 def table_markdown(grid: Grid) -> str:
     """Return the rows of *grid* as a table. Signs replace the colours."""
+    grid = with_inline_notes(grid)
     lines = [_table_row([escape_markdown(column.title) for column in grid.columns])]
     lines.append(_table_row(["---:" if column.numeric else "---" for column in grid.columns]))
     lines += [

@@ -6,11 +6,12 @@ from itertools import zip_longest
 from typing import NamedTuple
 
 from gxsim.report.text.column_widths import MeasuredColumn, allocate_widths, can_fit_readably, pad_cell, wrap_cell
-from gxsim.report.text.grid import Cell, Grid, Tone
+from gxsim.report.text.grid import Cell, Grid, RowNote, Tone
 from gxsim.report.text.printable import printable_line
-from gxsim.report.text.wrapping import is_command
+from gxsim.report.text.wrapping import is_command, wrap_text
 
 MIN_TABLE_WIDTH = 64  # in a narrower terminal each row becomes a record
+NOTE_INDENT = "  "
 ANSI_CODES: dict[Tone, str] = {"good": "32", "warn": "33", "bad": "31", "quiet": "2"}
 
 
@@ -68,15 +69,23 @@ def lay_out(grid: Grid, width: int, *, wide: bool = False) -> TableLayout:
     rows = [[cells[index] for index in columns] for cells in rows]
     hidden = [heading.title for index, heading in enumerate(grid.columns) if index not in columns]
     layout = allocate_widths(shown, width) if width >= max(MIN_TABLE_WIDTH, grid.records_below) else None
+    notes = [list(_note_lines(grid.notes.get(cells, ()), width)) for cells in grid.rows]
     if layout is None:
-        return TableLayout([], [list(_record(shown, cells, width)) for cells in rows], hidden)
+        records = [[*_record(shown, cells, width), *below] for cells, below in zip(rows, notes, strict=True)]
+        return TableLayout([], records, hidden)
     widths, gap = layout
     header = _row_lines([Cell(column.title) for column in shown], shown, widths, gap)
     return TableLayout(
         [[Span(line_text(line), is_bold=True)] for line in header],
-        [_row_lines(cells, shown, widths, gap) for cells in rows],
+        [[*_row_lines(cells, shown, widths, gap), *below] for cells, below in zip(rows, notes, strict=True)],
         hidden,
     )
+
+
+def _note_lines(notes: Sequence[RowNote], width: int) -> Iterator[Line]:
+    for note in notes:
+        for text in wrap_text(printable_line(note.text), max(width - len(NOTE_INDENT), 1)):
+            yield [Span(NOTE_INDENT), Span(text)]
 
 
 def _header(title: str) -> str:

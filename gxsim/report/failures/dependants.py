@@ -1,0 +1,122 @@
+"""Fold what a root cause takes down into one line below its row, for ``survive``, ``lose`` and ``drain``."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+
+from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.judge import Judge, Judgement
+from gxsim.analysis.targets.root_causes import Consequence, RootCause
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.report.failures.impacts import TITLES, entry_point_name
+from gxsim.report.text.formatting import approximate_duration, counted, listed
+from gxsim.report.text.grid import RowNote
+from gxsim.simulation.dependencies.graph import ENTRY, PATH
+
+MAX_NOTE_WIDTH = 96  # 100 columns less the indentation
+MAX_BRIEF_WIDTH = 30
+MIN_LONGER_RATIO = 1.5  # a dependant that is down this much longer than its cause shows its own downtime
+VERBS = {
+    Consequence.DOWN: "takes down",
+    Consequence.MAY_BE_DOWN: "may take down",
+    Consequence.DEGRADED: "degrades",
+}
+
+
+def describe_dependants(judge: Judge, dependants: Iterable[Judgement], cause_s: float | None) -> RowNote | None:
+    """Say what a cause that lasts *cause_s* takes down. Users and hosts come first. Return None if that is nothing."""
+    by_consequence = _name_dependants(judge, sorted(dependants, key=Consequence.of, reverse=True), cause_s)
+    if not by_consequence:
+        return None
+    first = next(iter(by_consequence))
+    brief = _fit_clauses({first: by_consequence[first]}, MAX_BRIEF_WIDTH)
+    if len(brief) > MAX_BRIEF_WIDTH:
+        brief = f"{VERBS[first]} {counted(len(by_consequence[first]), 'other')}"
+    return RowNote(_fit_clauses(by_consequence, MAX_NOTE_WIDTH), brief)
+
+
+def _fit_clauses(by_consequence: dict[Consequence, list[str]], width: int) -> str:
+    """Join a clause for each consequence, with as many names as fit *width*. Later clauses give up theirs first."""
+    limits = {consequence: min(len(names), width) for consequence, names in by_consequence.items()}
+    while True:
+        text = "; ".join(f"{VERBS[key]} {listed(names, limits[key])}" for key, names in by_consequence.items())
+        shortenable = [consequence for consequence, limit in limits.items() if limit > 1]
+        if len(text) <= width or not shortenable:
+            return text
+        limits[shortenable[-1]] -= 1
+
+
+def _name_dependants(
+    judge: Judge, dependants: Sequence[Judgement], cause_s: float | None
+) -> dict[Consequence, list[str]]:
+    """Name each of *dependants*, which are sorted worst first, under its worst consequence."""
+    worst: dict[str, Judgement] = {}
+    paths = defaultdict[Consequence, set[str]](set)
+    for judgement in dependants:
+        if judgement.impact.object.kind == PATH:
+            paths[Consequence.of(judgement)].add(judgement.impact.name)
+        else:
+            worst.setdefault(_name_object(judge, judgement.impact), judgement)
+
+    names = defaultdict[Consequence, list[str]](list)
+    for consequence, path_names in paths.items():
+        share = sum(path.share for path in judge.classifier.model.paths if path.name in path_names)
+        names[consequence].append(f"{100 * share:.2g}% of requests" if share < 0.995 else "all requests")
+    for name, judgement in sorted(worst.items(), key=lambda pair: _rank_visibility(pair[1].impact)):
+        is_longer = cause_s and judgement.downtime_s and judgement.downtime_s > MIN_LONGER_RATIO * cause_s
+        remark = f" ({approximate_duration(judgement.downtime_s or 0.0)})" if is_longer else ""
+        names[Consequence.of(judgement)].append(name + remark)
+    return dict(sorted(names.items(), reverse=True))
+
+
+def _rank_visibility(impact: Impact) -> tuple[bool, bool, int]:
+    return impact.object.kind != ENTRY, not is_route(impact), -impact.impact_class
+
+
+def _name_object(judge: Judge, impact: Impact) -> str:
+    """Name the object of *impact*. A workload stands for its Services."""
+    if is_route(impact):
+        return entry_point_name(impact)
+    if impact.object.kind in TITLES:
+        return TITLES[impact.object.kind].format(impact.object.name)
+    return judge.applications.label_workload(impact.object)
+
+
+class Folding:
+    """The rows of one event's table that fold into others. *impacts* are those that would each have a row."""
+
+    def __init__(self, assessment: Assessment | None, impacts: Collection[Impact]):
+        self._assessment = assessment
+        shown = {_identify(impact) for impact in impacts}
+        self._causes: dict[tuple[ObjectRef, Effect], tuple[int, RootCause]] = {}
+        self._folded = set[tuple[ObjectRef, Effect]]()
+        for position, cause in enumerate(assessment.root_causes if assessment else ()):
+            own = [key for key in (_identify(item.impact) for item in cause.own) if key in shown]
+            if own and not cause.is_pause:
+                self._folded.update(_identify(item.impact) for item in cause.dependants)
+                for key in own:
+                    self._causes.setdefault(key, (position, cause))
+        self._folded -= self._causes.keys()
+
+    def is_folded(self, impact: Impact) -> bool:
+        """Return True if *impact* is named below the row of its cause, and so needs none of its own."""
+        return _identify(impact) in self._folded
+
+    def position(self, impact: Impact) -> float:
+        """Return the rank of the root cause that *impact* is; inf if it is none."""
+        return self._causes.get(_identify(impact), (float("inf"),))[0]
+
+    def notes(self, impacts: Iterable[Impact]) -> tuple[RowNote, ...]:
+        """Return the line below the row of *impacts*, if they take anything down."""
+        causes = dict(self._causes[key] for key in map(_identify, impacts) if key in self._causes).values()
+        if not (causes and self._assessment):
+            return ()
+        dependants = [judgement for cause in causes for judgement in cause.dependants]
+        cause_s = max(cause.lead.downtime_s or 0.0 for cause in causes)
+        note = describe_dependants(self._assessment.judge, dependants, cause_s)
+        return (note,) if note else ()
+
+
+def _identify(impact: Impact) -> tuple[ObjectRef, Effect]:
+    return impact.object, impact.effect

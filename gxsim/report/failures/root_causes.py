@@ -1,0 +1,207 @@
+"""The main table of ``survive``: one row for each root cause, with what it takes down folded below it."""
+
+import math
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm, RootCause
+from gxsim.model.spec.suite import Disruption
+from gxsim.report.failures.applications import (
+    application_columns,
+    describe_cause,
+    describe_doubt,
+    describe_harm,
+    name_component,
+    target_cell,
+)
+from gxsim.report.failures.dependants import describe_dependants
+from gxsim.report.text.formatting import listed
+from gxsim.report.text.grid import Cell, Grid, RowNote, Tone, row
+
+MAX_UNMERGED_ROWS = 8  # with more open causes, those that read alike share a row
+MAX_MERGED_NAMES = 16
+MAX_PINNED_ROWS = 14  # causes that miss a target or last until repair are shown even if the screen is full
+MAX_PLACE_WIDTH = 24  # a longer name of a node would crowd out the cause
+MAX_ACCEPTED_NAMES = 4
+Owners = Callable[[Iterable[Impact]], Sequence[str]]
+
+
+class _Row(NamedTuple):
+    """The *cells* of a row and the *notes* below it. Rows with the same *likeness* can be merged under *title*."""
+
+    cells: tuple[Cell, ...]
+    status: Status
+    is_open: bool
+    is_pinned: bool = False
+    is_pause: bool = False
+    notes: tuple[RowNote, ...] = ()
+    title: str = ""
+    harm: str = ""
+    likeness: Hashable = None
+
+
+def root_causes_grid(
+    assessment: Assessment, owners: Owners | None = None, *, is_ok: bool = False, may_merge: bool = True
+) -> Grid:
+    """Tabulate the root causes, worst first. *owners* adds a column.
+
+    Accepted risks are left to ``-v`` if the answer *is_ok*, and all that is settled if open causes fill the screen.
+    """
+    by_key: dict[Hashable, list[RootCause]] = {}
+    for cause in assessment.root_causes:
+        by_key.setdefault(cause.key, []).append(cause)
+    doubts = dict(_list_doubts(assessment, has_owners=owners is not None))
+    rows = []
+    for causes in by_key.values():
+        cause_row = _build_row(assessment, causes, owners)
+        if cause_row.is_open or causes[0].application not in doubts:
+            rows.append(cause_row)
+    rows += doubts.values()
+
+    open_rows = [item for item in rows if item.is_open]
+    open_rows.sort(key=lambda item: item.status < Status.UNDECIDED)
+    is_crowded = len(open_rows) > MAX_UNMERGED_ROWS
+    if is_crowded and may_merge:
+        open_rows = _merge_alike(open_rows)
+    settled, minor = list[_Row](), list[_Row]()
+    for item in (item for item in rows if not item.is_open):
+        is_minor = item.is_pause or (is_crowded and assessment.fails) or (is_ok and item.status is Status.ACCEPTED)
+        (minor if is_minor else settled).append(item)
+    rows = [*open_rows, *settled, *minor]
+    pinned = max((number for number, item in enumerate(rows, 1) if item.is_pinned), default=0)
+    return Grid(
+        name=ROOT_CAUSES.name,
+        title="Root causes",
+        columns=application_columns(assessment, has_owners=owners is not None),
+        rows=tuple(item.cells for item in rows),
+        notes={item.cells: item.notes for item in rows if item.notes},
+        min_rows=min(pinned, MAX_PINNED_ROWS),
+        minor_rows=len(minor),
+    )
+
+
+def summarise_accepted_risks(assessment: Assessment) -> str:
+    """Name the causes that exceptions accept in one sentence, lost data first. Return "" if there are none."""
+    label = assessment.judge.applications.label
+    losing_data: dict[str, bool] = {}
+    for cause in assessment.root_causes:
+        if assessment.counts(cause.worst) and cause.status is Status.ACCEPTED:
+            losing_data.setdefault(label(cause.application), cause.loses_data)
+    for outcome in assessment.unseen:
+        if outcome.status is Status.ACCEPTED:
+            losing_data.setdefault(label(outcome.application), False)
+    data = [name for name, loses_data in losing_data.items() if loses_data]
+    others = [name for name, loses_data in losing_data.items() if not loses_data]
+    most = 2 if data and others else MAX_ACCEPTED_NAMES
+    parts = [f"data loss in {listed(data, most)}"] if data else []
+    if others:
+        parts.append(f"{'other risks' if data else 'risks'} in {listed(others, most)}")
+    return f"Accepted: {'; '.join(parts)} (-v)." if parts else ""
+
+
+def _list_doubts(assessment: Assessment, *, has_owners: bool) -> Iterator[tuple[Hashable, _Row]]:
+    """Yield a row for each application that is not simulated, or meets its target only by luck."""
+    for application in assessment.applications:
+        if doubt := describe_doubt(assessment, application):
+            name = assessment.judge.applications.label(application)
+            owners = [Cell("–")] if has_owners else []
+            cells = row(name, *doubt.outcomes, doubt.status, *owners, doubt.cause)
+            statuses = [outcome.status for outcome in assessment.find_unseen(application)]
+            status = max(statuses, default=Status.MET)
+            is_open = status is not Status.ACCEPTED or application in assessment.lucky_applications
+            yield application, _Row(cells, status, is_open)
+
+
+def _build_row(assessment: Assessment, causes: Sequence[RootCause], owners: Owners | None) -> _Row:
+    """Build the row of one cause from its *causes*, one for each kind of failure, worst first."""
+    main, by_kind = causes[0], {cause.failure: cause for cause in causes}
+    name = assessment.judge.applications.label(main.lead.application)
+    cells = [Cell(name), *(_harm_cell(assessment, by_kind.get(kind)) for kind in assessment.kinds)]
+    details = [target_cell(assessment, main.worst)] if assessment.judge.suite else []
+    if owners:
+        impacts = (judgement.impact for cause in causes for judgement in cause.judgements)
+        details.append(Cell(", ".join(owners(impacts)) or "–"))
+    component, text = name_component(assessment, main.lead), _explain(assessment, causes)
+    counts, is_permanent = assessment.counts(main.worst), main.lead.downtime_s == math.inf
+    is_open = counts and not (main.worst.is_settled or main.is_pause)
+    notes = _list_notes(assessment, main)
+    likeness = (main.harm, is_permanent, main.lead.impact.is_certain, describe_cause(main.lead), tuple(details))
+    return _Row(
+        row(*cells, *details, f"{component}: {text}" if component else text),
+        main.status if counts else Status.MET,
+        is_open,
+        is_pinned=is_open and (main.worst.fails or (is_permanent and main.lead.impact.is_felt)),
+        is_pause=all(cause.is_pause for cause in causes),
+        notes=notes,
+        title=f"{name} {component}".strip(),
+        harm=describe_harm(main.lead),
+        likeness=None if notes else likeness,
+    )
+
+
+def _harm_cell(assessment: Assessment, cause: RootCause | None) -> Cell:
+    """Show how long the object of *cause* is affected, coloured if that counts against the verdict."""
+    if cause is None:
+        return Cell("–", "quiet")
+    stays_down = cause.lead.impact.is_felt and cause.lead.downtime_s == math.inf
+    tone: Tone = "bad" if cause.status is Status.VIOLATED or stays_down else "warn"
+    if cause.worst.verdict is Verdict.OK or not assessment.counts(cause.worst):
+        tone = ""
+    return Cell(describe_harm(cause.lead), tone)
+
+
+def _explain(assessment: Assessment, causes: Sequence[RootCause]) -> str:
+    """Give the reason for the worst downtime, and that for a longer one in another kind of failure."""
+    main, *others = causes
+    text = describe_cause(main.lead, _name_place(assessment, main))
+    for other in others:
+        is_longer = other.lead.downtime_s == math.inf != main.lead.downtime_s
+        if is_longer and other.harm is Harm.OUTAGE and (further := describe_cause(other.lead)) != text:
+            return f"{text}; {other.failure}: {further}"
+    return text
+
+
+def _name_place(assessment: Assessment, cause: RootCause) -> str:
+    """Return a phrase such as "on worker-1" if one real node sets off *cause*, or else ""."""
+    is_one_node = cause.failure is Disruption.NODE and len(cause.failed) == 1
+    if not is_one_node or has_assumed_nodes(assessment.judge.classifier.state.cluster):
+        return ""
+    return f"on {cause.failed[0]}" if len(cause.failed[0]) <= MAX_PLACE_WIDTH else ""
+
+
+def _list_notes(assessment: Assessment, cause: RootCause) -> tuple[RowNote, ...]:
+    """Say what *cause* takes down. If it is accepted, say only what its exception does not cover."""
+    dependants = [item for item in cause.dependants if item.impact.object != cause.lead.impact.object]
+    uncovered = [item for item in dependants if not item.is_settled]
+    is_partly_accepted = bool(uncovered) and cause.lead.status is Status.ACCEPTED
+    shown = uncovered if is_partly_accepted else dependants
+    note = describe_dependants(assessment.judge, shown, cause.lead.downtime_s)
+    if note and is_partly_accepted:
+        return (RowNote(f"is accepted, but also {note.text}; see takesDown"),)
+    return (note,) if note else ()
+
+
+def _merge_alike(rows: Sequence[_Row]) -> list[_Row]:
+    """Keep the first of the *rows* that read alike, and name the others below it."""
+    groups: dict[Hashable, list[_Row]] = {}
+    for position, item in enumerate(rows):
+        groups.setdefault(item.likeness or position, []).append(item)
+    merged = []
+    for first, *others in groups.values():
+        names = [item.title if item.harm == first.harm else f"{item.title} ({item.harm})" for item in others]
+        notes = (RowNote(f"the same for {listed(names, MAX_MERGED_NAMES)}"),) if others else first.notes
+        merged.append(first._replace(notes=notes))
+    return merged
+
+
+def folded_grids(assessment: Assessment, shown: Grid, owners: Owners | None) -> Iterator[Grid]:
+    """Yield a table with a row for each cause, if the *shown* one has merged some."""
+    unmerged = root_causes_grid(assessment, owners, may_merge=False)
+    if shown.name == unmerged.name and len(shown.rows) < len(unmerged.rows):
+        yield replace(unmerged, title="All root causes")
