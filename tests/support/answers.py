@@ -20,6 +20,11 @@ def grid_rows(grid):
     return [{title: cell.text for title, cell in zip(titles, cells, strict=True)} for cells in grid.rows]
 
 
+def row_notes(grid):
+    """Return the texts of the lines below the rows of a Grid."""
+    return [note.text for cells in grid.rows for note in grid.notes.get(cells, ())]
+
+
 def assert_fits_screen(text):
     lines = text.splitlines()
     assert len(lines) <= SCREEN_LINES, text

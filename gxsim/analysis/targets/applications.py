@@ -121,6 +121,10 @@ class Applications:
         named = workloads[0] if len(workloads) == 1 else ref
         return named.name if len(self._workload_namespaces[named.name]) < 2 else f"{named.namespace}/{named.name}"
 
+    def name_without_node(self, vertex: Vertex) -> str:
+        """Return the name of *vertex*. That of a static pod is cut before the name of its node."""
+        return self._static_pods.get(vertex.key, vertex.name) if vertex.kind == "Pod" else vertex.name
+
     def names(self, ref: ObjectRef) -> list[str]:
         """List the names that stand for *ref*: its own, that of its only workload, and those of its application."""
         application, workloads = self.of(ref), self.workloads(ref)

@@ -264,7 +264,7 @@ def name_component(assessment: Assessment, judgement: Judgement) -> str:
     if impact.vertex in (DNS, CONTROL_PLANE):
         return ""
     workloads = assessment.judge.applications.workloads(impact.object)
-    name = workloads[0].name if len(workloads) == 1 else impact.object.name
+    name = assessment.judge.applications.name_without_node(workloads[0] if len(workloads) == 1 else impact.vertex)
     component = name.rpartition(f"{application}-")[2]
     return "" if component == application else component
 

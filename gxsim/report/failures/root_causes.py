@@ -23,17 +23,22 @@ from gxsim.report.failures.applications import (
 from gxsim.report.failures.dependants import describe_dependants
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, RowNote, Tone, row
+from gxsim.report.text.short_names import shorten
 
 MAX_UNMERGED_ROWS = 8  # with more open causes, those that read alike share a row
 MAX_MERGED_NAMES = 16
 MAX_PINNED_ROWS = 14  # causes that miss a target or last until repair are shown even if the screen is full
 MAX_PLACE_WIDTH = 24  # a longer name of a node would crowd out the cause
+MAX_COMPONENT_WIDTH = 36
 MAX_ACCEPTED_NAMES = 4
 Owners = Callable[[Iterable[Impact]], Sequence[str]]
 
 
 class _Row(NamedTuple):
-    """The *cells* of a row and the *notes* below it. Rows with the same *likeness* can be merged under *title*."""
+    """The *cells* of a row and the *notes* below it. Rows with the same *likeness* can be merged.
+
+    A merged row is named by its *title* and *harm*. The *general_cause* names no node, and so holds for all of them.
+    """
 
     cells: tuple[Cell, ...]
     status: Status
@@ -43,6 +48,8 @@ class _Row(NamedTuple):
     notes: tuple[RowNote, ...] = ()
     title: str = ""
     harm: str = ""
+    place: str = ""
+    general_cause: str = ""
     likeness: Hashable = None
 
 
@@ -62,7 +69,7 @@ def root_causes_grid(
         cause_row = _build_row(assessment, causes, owners)
         if cause_row.is_open or causes[0].application not in doubts:
             rows.append(cause_row)
-    rows += doubts.values()
+    rows = [*{(item.cells, item.notes): item for item in rows}.values(), *doubts.values()]  # static pods read alike
 
     open_rows = [item for item in rows if item.is_open]
     open_rows.sort(key=lambda item: item.status < Status.UNDECIDED)
@@ -127,13 +134,17 @@ def _build_row(assessment: Assessment, causes: Sequence[RootCause], owners: Owne
     if owners:
         impacts = (judgement.impact for cause in causes for judgement in cause.judgements)
         details.append(Cell(", ".join(owners(impacts)) or "–"))
-    component, text = name_component(assessment, main.lead), _explain(assessment, causes)
+    component, place = (
+        shorten(name_component(assessment, main.lead), MAX_COMPONENT_WIDTH),
+        _name_place(assessment, main),
+    )
+    prefix = f"{component}: " if component else ""
     counts, is_permanent = assessment.counts(main.worst), main.lead.downtime_s == math.inf
     is_open = counts and not (main.worst.is_settled or main.is_pause)
     notes = _list_notes(assessment, main)
-    likeness = (main.harm, is_permanent, main.lead.impact.is_certain, describe_cause(main.lead), tuple(details))
+    likeness = (main.harm, is_permanent, main.lead.impact.is_certain, _explain(causes), tuple(details))
     return _Row(
-        row(*cells, *details, f"{component}: {text}" if component else text),
+        row(*cells, *details, prefix + _explain(causes, place)),
         main.status if counts else Status.MET,
         is_open,
         is_pinned=is_open and (main.worst.fails or (is_permanent and main.lead.impact.is_felt)),
@@ -141,6 +152,8 @@ def _build_row(assessment: Assessment, causes: Sequence[RootCause], owners: Owne
         notes=notes,
         title=f"{name} {component}".strip(),
         harm=describe_harm(main.lead),
+        place=place,
+        general_cause=prefix + _explain(causes),
         likeness=None if notes else likeness,
     )
 
@@ -156,13 +169,17 @@ def _harm_cell(assessment: Assessment, cause: RootCause | None) -> Cell:
     return Cell(describe_harm(cause.lead), tone)
 
 
-def _explain(assessment: Assessment, causes: Sequence[RootCause]) -> str:
+def _explain(causes: Sequence[RootCause], place: str = "") -> str:
     """Give the reason for the worst downtime, and that for a longer one in another kind of failure."""
     main, *others = causes
-    text = describe_cause(main.lead, _name_place(assessment, main))
+    text = describe_cause(main.lead, place)
     for other in others:
         is_longer = other.lead.downtime_s == math.inf != main.lead.downtime_s
-        if is_longer and other.harm is Harm.OUTAGE and (further := describe_cause(other.lead)) != text:
+        if (
+            is_longer
+            and other.harm is Harm.OUTAGE
+            and (further := describe_cause(other.lead)) != describe_cause(main.lead)
+        ):
             return f"{text}; {other.failure}: {further}"
     return text
 
@@ -195,8 +212,10 @@ def _merge_alike(rows: Sequence[_Row]) -> list[_Row]:
     merged = []
     for first, *others in groups.values():
         names = [item.title if item.harm == first.harm else f"{item.title} ({item.harm})" for item in others]
-        notes = (RowNote(f"the same for {listed(names, MAX_MERGED_NAMES)}"),) if others else first.notes
-        merged.append(first._replace(notes=notes))
+        names = [name for name in dict.fromkeys(names) if name != first.title]
+        cause = first.cells[-1] if all(item.place == first.place for item in others) else Cell(first.general_cause)
+        notes = (RowNote(f"the same for {listed(names, MAX_MERGED_NAMES)}"),) if names else first.notes
+        merged.append(first._replace(cells=(*first.cells[:-1], cause), notes=notes))
     return merged
 
 

@@ -148,10 +148,11 @@ def test_the_diff_and_the_exceptions_reach_ok_until_the_next_regression():
     subprocess.run(["git", "apply", "plan/source.diff"], check=True)
     assert rerun().tables["applications"].columns["status"].count("violated") == 2
     adopted = Path("plan/exceptions.yaml.proposed").rename("exceptions.yaml")
-    assert {entry["object"] for entry in yaml.safe_load(adopted.read_text())["spec"]["exceptions"]} == {
-        "shop/api",
-        "shop/db",
-    }
+    entries = yaml.safe_load(adopted.read_text())["spec"]["exceptions"]
+    assert [(entry["object"], entry["rule"], entry.get("takesDown")) for entry in entries] == [
+        ("shop/db", "data-loss", None),
+        ("shop/db", "node-loss", ["shop/api"]),
+    ]
     assert {rerun(seed).verdict for seed in (None, 7, 8)} == {Verdict.OK}
 
     k8s.write_yaml("db.yaml", database(pod_spec={"nodeSelector": {k8s.HOSTNAME: "a"}}))

@@ -14,12 +14,12 @@ from gxsim.model.spec.suite import Accepted
 from gxsim.report.common.exception_entries import exception_fields
 from gxsim.report.render import render
 from tests.support import builders as b
-from tests.support.answers import assert_fits_screen, grid_rows, screen
+from tests.support.answers import assert_fits_screen, grid_rows, row_notes, screen
 from tests.support.suites import component, exception, ingress, suite
 
 pytestmark = pytest.mark.slow
 
-NODES = [b.node(name, zone=name) for name in "abc"]
+NODES = [b.node(name, zone=f"zone-{name}") for name in "abc"]
 ON_A = {"nodeSelector": {b.HOSTNAME: "a"}}
 PREFERENCE = {"matchExpressions": [{"key": b.HOSTNAME, "operator": "In", "values": ["a"]}]}
 PREFERS_A = {
@@ -95,8 +95,7 @@ def test_lose_and_drain_fold_the_clients_without_a_suite(command):
     assert answer.tables["root_causes"].columns["object"][0] == "shop/db"
     table = render(answer).table
     assert [cells[0].text for cells in table.rows] == ["db", "front"]
-    (note,) = table.notes[table.rows[0]]
-    assert note.text == "takes down shop.example.com, web and front"
+    assert row_notes(table) == ["takes down shop.example.com, web and front"]
 
 
 def test_a_client_of_two_stores_is_under_both():

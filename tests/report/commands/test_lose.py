@@ -12,7 +12,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli import app
 from gxsim.report.render import render
 from tests.support import builders
-from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
+from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, row_notes, screen
 from tests.support.cases import dependencies
 from tests.support.cases.admission import members
 from tests.support.cases.remediation import store
@@ -55,14 +55,14 @@ def test_the_busiest_node_of_a_real_cluster_fits_one_screen(name):
 
 def test_dependants_follow_their_root_cause(tmp_path):
     files = dependencies.shop(tmp_path, dependencies.need("web", "db"))
-    rows = table(render(gxsim.lose(files, "b", advise=False)))
-    assert [(name, downtime) for name, downtime, _ in rows] == [("db", "until repair"), ("web", "until repair")]
-    assert rows[1][2] == "depends on db"
+    answer = render(gxsim.lose(files, "b", advise=False))
+    assert [(name, downtime) for name, downtime, _ in table(answer)] == [("db", "until repair")]
+    assert row_notes(answer.table) == ["takes down web"]
 
 
-def test_inferred_dependants_are_at_risk(tmp_path):
+def test_inferred_dependants_may_go_down(tmp_path):
     files = dependencies.shop(tmp_path, env=[{"name": "DB_HOST", "value": "db"}])
-    assert table(render(gxsim.lose(files, "b", advise=False)))[-1] == ("web", "at risk", "may depend on db")
+    assert row_notes(render(gxsim.lose(files, "b", advise=False)).table) == ["may take down web"]
 
 
 @pytest.mark.slow

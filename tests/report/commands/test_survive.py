@@ -44,10 +44,9 @@ def test_transcript_of_several_clusters(request, tmp_path, monkeypatch):
 def test_a_real_cluster_fits_one_screen(name):
     result = gxsim.survive(real_cluster(name))
     answer = render(result)
-    rows = result.tables["applications"].rows()
-    down = [row["application"] for row in rows if row["failure"] == "node" and row["permanent"] and row["certain"]]
-    shown = {re.split("[/:]", line.partition("  ")[0])[-1] for line in screen(answer, width=80).splitlines()}
-    assert shown >= set(down[:12])
+    causes = (cause for cause in result.root_causes if cause.failure == "node" and cause.lead.impact.is_felt)
+    down = [cause.lead.application.name for cause in causes if cause.lead.impact.is_permanent]
+    assert set(re.findall(r"[\w-]+", screen(answer, width=80))) >= set(down[:12])
     assert_fits_screen(screen(answer))
     assert screen(answer, verbose=True)
 
