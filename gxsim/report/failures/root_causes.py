@@ -27,7 +27,8 @@ from gxsim.report.text.short_names import shorten
 
 MAX_UNMERGED_ROWS = 8  # with more open causes, those that read alike share a row
 MAX_MERGED_NAMES = 16
-MAX_PINNED_ROWS = 14  # causes that miss a target or last until repair are shown even if the screen is full
+# Causes that miss a target, or else last until repair, are shown even if the screen is full.
+MAX_PINNED_MISSES, MAX_PINNED_OUTAGES = 16, 10
 MAX_PLACE_WIDTH = 24  # a longer name of a node would crowd out the cause
 MAX_COMPONENT_WIDTH = 36
 MAX_ACCEPTED_NAMES = 4
@@ -88,7 +89,7 @@ def root_causes_grid(
         columns=application_columns(assessment, has_owners=owners is not None),
         rows=tuple(item.cells for item in rows),
         notes={item.cells: item.notes for item in rows if item.notes},
-        min_rows=min(pinned, MAX_PINNED_ROWS),
+        min_rows=min(pinned, MAX_PINNED_MISSES if assessment.fails else MAX_PINNED_OUTAGES),
         minor_rows=len(minor),
     )
 
@@ -134,10 +135,8 @@ def _build_row(assessment: Assessment, causes: Sequence[RootCause], owners: Owne
     if owners:
         impacts = (judgement.impact for cause in causes for judgement in cause.judgements)
         details.append(Cell(", ".join(owners(impacts)) or "–"))
-    component, place = (
-        shorten(name_component(assessment, main.lead), MAX_COMPONENT_WIDTH),
-        _name_place(assessment, main),
-    )
+    component = shorten(name_component(assessment, main.lead), MAX_COMPONENT_WIDTH)
+    place = _name_place(assessment, main)
     prefix = f"{component}: " if component else ""
     counts, is_permanent = assessment.counts(main.worst), main.lead.downtime_s == math.inf
     is_open = counts and not (main.worst.is_settled or main.is_pause)
@@ -174,12 +173,9 @@ def _explain(causes: Sequence[RootCause], place: str = "") -> str:
     main, *others = causes
     text = describe_cause(main.lead, place)
     for other in others:
-        is_longer = other.lead.downtime_s == math.inf != main.lead.downtime_s
-        if (
-            is_longer
-            and other.harm is Harm.OUTAGE
-            and (further := describe_cause(other.lead)) != describe_cause(main.lead)
-        ):
+        is_longer = other.lead.downtime_s == math.inf and main.lead.downtime_s != math.inf
+        further = describe_cause(other.lead)
+        if is_longer and other.harm is Harm.OUTAGE and further != describe_cause(main.lead):
             return f"{text}; {other.failure}: {further}"
     return text
 

@@ -111,7 +111,7 @@ def test_background_software_is_left_alone():
 def test_a_drain_target_gets_its_fix():
     written = write_plan(
         survive(
-            *served("web"),
+            *served("web", containers=[k8s.container(readinessProbe={"tcpSocket": {"port": 80}})]),
             document("Suite", expect=["unavailable(shop/web, drain) <= 0s", "unavailable(shop/web) < 10m"]),
             confirmed=["web"],
         )
