@@ -202,7 +202,19 @@ class AllFailures:
             for vertex, impacts in self.before.impacts(kind).items():
                 for problem in filter(None, (self._diagnose_outage(vertex, impacts), self._diagnose_overload(impacts))):
                     goals.assign(problem.advice, vertex)
+                    if problem.advice.goal and not (problem.advice.obstacle or problem.overload):
+                        problem.advice.obstacle = self._find_prolonging_dependency(problem.advice, impacts)
                     yield problem
+
+    def _find_prolonging_dependency(
+        self, advice: Advice, impacts: Sequence[tuple[Impact, Failure]]
+    ) -> Objection | None:
+        """Return the dependency that prolongs the outage of *advice*, if its own pods are back within the target."""
+        direct = [entry[0] for entry in impacts if entry[0].is_down and _is_direct(self.before, advice.subject, *entry)]
+        origins = [impact.origin for impact in direct if impact.own_outage and impact.origin]
+        if origins and all(advice.is_met_by(_judged_downtime_s(advice, impact, is_direct=True)) for impact in direct):
+            return Objection(ObjectionCode.DEPENDENT, str(origins[0]))
+        return None
 
     def _diagnose_luck(self) -> Iterator[Problem]:
         """Yield a problem for each target that is met only by luck in node or zone failures."""
@@ -291,7 +303,7 @@ class AllFailures:
             own = impacts.get(Vertex(target.kind, target.namespace, target.name), ())
             return max((impact.downtime_s or 0.0 for impact, _ in own if impact.is_overload), default=0.0)
         downtimes_s = [
-            impact.outage.downtime_s + _margin_s(advice, impact.outage) if impact.outage else None
+            _judged_downtime_s(advice, impact, is_direct=is_direct)
             for impact, failure in impacts.get(self.before.baseline.vertex(subject), ())
             if impact.is_down and (not is_direct or _is_direct(after, subject, impact, failure))
         ]
@@ -338,6 +350,18 @@ def _duration_s(impact: Impact) -> float | None:
 def _margin_s(advice: Advice, outage: Outage | None) -> float:
     """Return what the slowest heartbeat adds to *outage*. That counts only against a target, as for the Judge."""
     return outage.detection_margin_s if outage and advice.goal else 0.0
+
+
+def _judged_downtime_s(advice: Advice, impact: Impact, *, is_direct: bool) -> float | None:
+    """Return the downtime of *impact* as the target of *advice* counts it; None if its failure was only screened.
+
+    With *is_direct*, the wait for a dependency does not count once the object's own pods are back within the target.
+    """
+    if is_direct and impact.own_outage:
+        own_s = impact.own_outage.downtime_s + _margin_s(advice, impact.own_outage)
+        if advice.is_met_by(own_s):
+            return own_s
+    return impact.outage.downtime_s + _margin_s(advice, impact.outage) if impact.outage else None
 
 
 def _is_direct(cluster: Outcomes, subject: OutageSubject, impact: Impact, failure: Failure) -> bool:

@@ -204,6 +204,8 @@ class SourceEditor:
         """Return True if *manifest* is neither in a base of *tree* nor known to be shared."""
         file = Path(manifest.file)
         is_in_base = tree is not None and not real_path(file).is_relative_to(real_path(tree.folder))
+        if tree and manifest.kind != "Kustomization":  # that is where a cluster's own settings go
+            is_in_base |= self.environments.may_be_base(file)
         return self._is_editable(file) and not is_in_base and not self._is_shared(file)
 
     def _find_overlay(self, tree: KustomizationTree) -> Path | None:
@@ -221,7 +223,7 @@ class SourceEditor:
         overlay = self._find_overlay(producer.rendering.tree)
         if release and (path := _find_patches_path(release, rendering)):
             is_overridden = may_patch_kind(list_at(release.value, *path), document.kind)
-            if overlay is None or is_overridden or self._is_shared(overlay):
+            if overlay is None or is_overridden or self._is_shared(overlay) or self.environments.may_be_base(overlay):
                 with suppress(CannotWrite):
                     return self._patch_in_release(release, path, document, changes, rendering)
         if overlay:

@@ -5,6 +5,7 @@ a chart, or another destination of Argo CD. Start with ``OtherEnvironments``.
 """
 
 import os
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import Context
 from dataclasses import dataclass
@@ -135,6 +136,19 @@ class OtherEnvironments:
             self._users[file] = readers
         return self._users[file]
 
+    def may_be_base(self, file: Path) -> bool:
+        """Return True if there are other clusters, and the path of *file* does not tie it to the one in the input."""
+        file = real_path(file)
+        clusters = [other.paths[0] for other in self.all if other.kind is EnvironmentKind.CLUSTER]
+        for given in () if self.is_in_input(file) else self._inputs:
+            if siblings := [folder for folder in clusters if given.is_relative_to(folder.parent)]:
+                own_words = _words(given.relative_to(siblings[0].parent)).difference(
+                    *(_words(Path(folder.name)) for folder in siblings)
+                )
+                path_words = _words(file.relative_to(os.path.commonpath([given, file])))
+                return not any(word.startswith(own) or own.startswith(word) for word in path_words for own in own_words)
+        return False
+
     def list_related(self, files: Iterable[Path]) -> list[Environment]:
         """Return the other clusters, and the other environments that use one of *files*."""
         users = {environment for file in set(files) for environment in self.find_users(file)}
@@ -253,6 +267,11 @@ class OtherEnvironments:
         return sorted(
             folder for folder in bootstrapped if not any(path.is_relative_to(folder) for path in self._inputs)
         )
+
+
+def _words(path: Path) -> set[str]:
+    """Return the words in *path*, such as ``eu`` and ``prod`` in ``eu-prod/apps.yaml``."""
+    return set(re.findall(r"[a-z0-9]{2,}", path.as_posix().lower().removesuffix(".yaml")))
 
 
 def _outermost(folders: Sequence[Path], checkout: Checkout) -> list[Path]:

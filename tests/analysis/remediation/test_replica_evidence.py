@@ -86,6 +86,23 @@ def test_a_target_that_only_a_replica_meets_waits_for_the_confirmation():
 
 
 @pytest.mark.slow
+def test_a_client_gets_its_toleration_although_a_dependency_keeps_it_down():
+    need = {"from": "shop/Deployment/web", "to": "db", "source": "test"}
+    pods = [{"namespace": "shop", "deployment": name, "nodes": ["a"]} for name in ("web", "db")]
+    documents = [
+        {"apiVersion": "gxsim/v1alpha1", "kind": kind, "metadata": {"name": "shop"}, "spec": spec}
+        for kind, spec in (("Model", {"needs": [need]}), ("Placement", {"pods": pods}))
+    ]
+    cluster = [*NODES, *served("db", pod_spec={"nodeSelector": {b.HOSTNAME: "a"}}), *documents]
+    plan = plan_for(gxsim.load([*cluster, *served()]))
+    assert [(fix.kind, fix.target.name) for fix in plan.fixes] == [(FixKind.FAST_EVICTION, "web")]
+
+    tolerations = plan.patches[0].spec["template"]["spec"]
+    merged = plan_for(gxsim.load([*cluster, *served(pod_spec=tolerations)]))
+    assert (merged.fixes, [decision.name for decision in merged.decisions]) == ((), ["shop/db"])
+
+
+@pytest.mark.slow
 def test_without_a_target_the_plan_adds_the_replica():
     assert FixKind.REPLICA in {fix.kind for fix in plan_for(gxsim.load([*NODES, *served()]), None).fixes}
 

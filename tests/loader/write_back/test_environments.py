@@ -75,6 +75,13 @@ def test_a_shared_base_is_patched_in_the_kustomization_of_the_cluster():
     assert (replicas("clusters/prod"), replicas("clusters/staging")) == ({"web": 2}, {"web": 1})
 
 
+def test_a_base_stays_even_if_only_this_cluster_uses_it_today():
+    write_base()
+    b.write_yaml("clusters/prod/apps.yaml", [kustomization("apps", "./base")])
+    b.write_yaml("clusters/staging/apps.yaml", [kustomization("apps", "./clusters/staging")])
+    assert write("clusters/prod", SCALE)[1] == {"clusters/prod/apps.yaml"}
+
+
 def test_a_variable_is_set_for_the_cluster_and_stays_in_the_base():
     write_base("${replicas:=1}")
     write_clusters("./base", *({"postBuild": {"substitute": values}} for values in ({"a": "b"}, {"replicas": "8"})))
@@ -109,13 +116,13 @@ def test_the_overlay_of_a_cluster_takes_the_edit():
     assert write("apps/staging", SCALE)[1] == {"apps/staging/kustomization.yaml"}
 
 
-@pytest.mark.parametrize(("path", "overlay"), [("base", "dr"), ("prod", "dr")])
-def test_an_input_that_another_overlay_builds_on_is_not_edited(path, overlay):
+@pytest.mark.parametrize("path", ["base", "prod"])
+def test_an_input_that_another_overlay_builds_on_is_not_edited(path):
     write_base()
     b.write_text("prod/kustomization.yaml", "resources: [../base]\nnamespace: shop\n")
     b.write_text("dr/kustomization.yaml", "resources: [../prod]\nnameSuffix: -dr\n")
     change, files = write(path, SCALE)
-    assert (files, change.edits[0].omissions) == (set(), (Omission(Obstacle.SHARED_FILE, overlay),))
+    assert (files, change.edits[0].omissions) == (set(), (Omission(Obstacle.SHARED_FILE, "dr"),))
 
 
 def test_a_shared_file_is_edited_if_the_other_overlay_renders_as_before():
