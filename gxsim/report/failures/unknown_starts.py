@@ -11,7 +11,7 @@ from gxsim.report.text.grid import Grid, Heading, row
 
 def describe_unprobed(services: Sequence[str]) -> str:
     """Say that *services* send requests to new pods which may not listen yet."""
-    return f"Requests to {listed(services, 2)} may fail until new pods listen (no readiness probe)."
+    return f"Requests to {listed(services, 1)} may fail during start-up (no readiness probe)."
 
 
 def describe_unknown_start(judgement: Judgement, start: UnknownStart) -> str:
