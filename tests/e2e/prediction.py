@@ -178,7 +178,8 @@ def _read_whatif(tables):
     for move in tables["moves"]:
         if move["new"] == "Pending":
             pending[move["workload"]] += move["pods"]
-    return {row["service"]: row["none_s"] for row in tables["interrupted_services"]}, pending
+    outages = [row for row in tables["interrupted_services"] if row["effect"] == "down"]
+    return {row["service"]: row["none_s"] for row in outages}, pending
 
 
 def _downtime_s(tables):
