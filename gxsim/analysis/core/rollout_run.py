@@ -235,11 +235,12 @@ class Rollout:
         This applies only to ReplicaSets that were inferred from pods. One that is in the snapshot has its own template.
         """
         deployment = self.state.owners[row]
-        for owner in (self.state.owners[index] for index in replica_sets):
+        for index in replica_sets:
+            owner = self.state.owners[index]
             is_old = owner.revision_name != deployment.revision_name
             if is_old and owner.workload.kind != owner.kind and deployment.template.matches_running_pod(owner.template):
                 labels = {**deployment.template.labels, HASH_LABEL: owner.template.labels[HASH_LABEL]}
-                owner.template = replace(deployment.template, labels=labels)
+                self.state.owners[index] = replace(owner, template=replace(deployment.template, labels=labels))
 
     def _has_settled(self, now: float) -> bool:
         """Return True if no pod of an affected workload has appeared, gone or changed readiness for ``deadline_s``.

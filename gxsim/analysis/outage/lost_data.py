@@ -119,6 +119,8 @@ class LostData:
     @cached_property
     def pvcs_with_assumed_topology(self) -> set[str]:
         """The ``pvcs_without_pv`` whose StorageClass is not in the input either."""
+        if not self.pvcs_without_pv:
+            return set()
         cluster = self.failure.start.case.cluster
         known_classes = {storage_class.name for storage_class in cluster.storage_classes if not storage_class.assumed}
         with_known_class = {
@@ -142,13 +144,19 @@ def persistent_pvc_keys(state: ClusterState, pod: int) -> list[str]:
 
 def find_pvcs_without_pv(state: ClusterState, cluster: Cluster, pods: Sequence[int]) -> set[str]:
     """Return the keys of the PVCs of *pods* whose PV should exist but is missing from the snapshot."""
+    keys = {key for pod in pods for key in persistent_pvc_keys(state, pod)}
+    if not keys:
+        return set()
+    claims = [claim for claim in cluster.claims if claim.key in keys]
     volumes = {volume.name for volume in cluster.volumes}
     known = {volume.claim for volume in cluster.volumes}
-    known |= {claim.key for claim in cluster.claims if claim.volume in volumes}
-    ran = state.pod_origin == ORIGIN_SNAPSHOT
-    ran[[row for row, pod in enumerate(cluster.pods) if pod.placed]] = True  # rolled-out pods replace pods that ran
-    assumed = {claim.key for claim in cluster.claims if claim.assumed}
-    used = {claim for pod in pods for claim in persistent_pvc_keys(state, pod) if ran[pod] or claim in assumed}
-    unbound = {claim.key for claim in cluster.claims if not (claim.bound or claim.volume)}
+    known |= {claim.key for claim in claims if claim.volume in volumes}
+    assumed = {claim.key for claim in claims if claim.assumed}
+    used = keys & assumed
+    for pod in pods:
+        is_placed = pod < len(cluster.pods) and cluster.pods[pod].placed  # rolled-out pods replace pods that ran
+        if is_placed or state.pod_origin[pod] == ORIGIN_SNAPSHOT:
+            used.update(persistent_pvc_keys(state, pod))
+    unbound = {claim.key for claim in claims if not (claim.bound or claim.volume)}
     new = set() if cluster.lacks("PersistentVolumeClaim") else unbound  # such as PVCs that manifests add
     return used - ((known | new) - assumed)

@@ -146,8 +146,7 @@ class SimulatedFailure(ObservedRun):
 
     def _find_ready_pods(self, names: Sequence[str]) -> list[int]:
         """Return the pods with one of *names*, in any namespace, that were serving just before the failure."""
-        wanted = set(names)
-        return [pod for pod, name in enumerate(self.state.pod_names) if name in wanted and self.ready[pod]]
+        return [pod for pod in self.state.find_pods_named(set(names)) if self.ready[pod]]
 
     @property
     def location_phrase(self) -> str:

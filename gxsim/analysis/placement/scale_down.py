@@ -92,9 +92,10 @@ def predict_scale_down(placed: Placed) -> ScaleDown:
 def _simulate_consolidation(placed: Placed) -> ClusterState:
     """Return the state in which Karpenter comes to rest, while HPAs and CronJobs stand still and Jobs keep running."""
     start, state = SimulationStart(placed.case, state=placed.state).with_endless_jobs(), placed.state.copy()
-    for owner in state.owners:
+    for row, owner in enumerate(state.owners):
         if owner.kind == "CronJob" and owner.workload.cron:
-            owner.workload = replace(owner.workload, cron=replace(owner.workload.cron, suspend=True))
+            suspended = replace(owner.workload, cron=replace(owner.workload.cron, suspend=True))
+            state.owners[row] = replace(owner, workload=suspended)
     removal = RemovalSetup(2 * DEFAULT_WORK, is_settling=True)
     run = create_simulation(start, state, Streams(start.seed), (), follows_load=False, every_job=True, removal=removal)
 

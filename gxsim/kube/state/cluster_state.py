@@ -8,7 +8,8 @@ may be out of date.
 import copy
 import dataclasses
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
+from itertools import compress
 from operator import attrgetter
 
 import numpy as np
@@ -595,24 +596,21 @@ class ClusterState(PodColumns):
 
     def scale(self, owner: int, replicas: int) -> None:
         """Set the desired number of replicas."""
-        self.owners[owner].replicas = replicas
-        self.revised.append(owner)
+        self._revise_owner(owner).replicas = replicas
 
     def update_template(self, owner: int, template: PodTemplate) -> None:
         """Replace the pod template of *owner*, creating a new revision."""
-        controller = self.owners[owner]
+        controller = self._revise_owner(owner)
         controller.current_template = controller.current_template or controller.template
         controller.template = template
         controller.revision += 1
-        self.revised.append(owner)
 
     def apply(self, owner: int, workload: Workload) -> None:
         """Update *owner* to match *workload*. A changed pod template creates a new revision."""
-        controller = self.owners[owner]
-        controller.workload = workload
-        if controller.template != workload.template:
+        if self.owners[owner].template != workload.template:
             self.update_template(owner, workload.template)
-        self.scale(owner, workload.replicas)
+        controller = self._revise_owner(owner)
+        controller.workload, controller.replicas = workload, workload.replicas
 
     def touch_owner(self, owner: int) -> None:
         """Log a status change of *owner* so that controllers sync it."""
@@ -620,8 +618,13 @@ class ClusterState(PodColumns):
 
     def delete_owner(self, owner: int) -> None:
         """Mark a controller object as deleted. Its controller then deletes its pods."""
-        self.owners[owner].deleted = True
+        self._revise_owner(owner).deleted = True
+
+    def _revise_owner(self, owner: int) -> Owner:
+        """Log a change to *owner*, and return a new version to modify. Copies of the state keep the old one."""
+        self.owners[owner] = self.owners[owner].copy()
         self.revised.append(owner)
+        return self.owners[owner]
 
     def emit(self, event: Event) -> None:
         """Record an Event, aggregating identical Events from retries. Events never influence the simulation."""
@@ -629,9 +632,8 @@ class ClusterState(PodColumns):
         self.last_event = event
 
     def copy(self, *, same_owners: bool = False, with_history: bool = True) -> "ClusterState":
-        """Return an independent copy with the same rows. Immutable objects are shared.
+        """Return an independent copy with the same rows. Immutable objects are shared, and so are the Owners.
 
-        With *same_owners*, the Owner objects are shared too. The caller may then add owners but must not modify any.
         A copy that is not *with_history* lacks the Events and the records of controllers that grow during a run. It
         serves only to schedule pods.
         """
@@ -641,8 +643,6 @@ class ClusterState(PodColumns):
         for name, value in vars(clone).items():
             if isinstance(value, (np.ndarray, list, dict)) and name not in self._columns:
                 setattr(clone, name, copy.copy(value))  # copy.copy preserves an array's memory order.
-        if not same_owners:
-            clone.owners = [owner.copy() for owner in self.owners]
         clone._templates = self._templates.copy()
         clone.storage, clone.degradations = self.storage.copy(), self.degradations.copy()
         clone.records = self.records.copy(with_history=with_history)
@@ -677,6 +677,10 @@ class ClusterState(PodColumns):
     def pod_key(self, pod: int) -> str:
         """Return the pod's ``namespace/name``."""
         return f"{self.templates[self.pod_template[pod]].namespace}/{self.pod_names[pod]}"
+
+    def find_pods_named(self, names: Set[str]) -> list[int]:
+        """Return the rows of the pods that have one of *names*, in any namespace. Deleted pods are included."""
+        return list(compress(range(len(self.pod_names)), map(names.__contains__, self.pod_names))) if names else []
 
     def _touch_pod(self, pod: int, allowed: bool, problem: str) -> None:
         """Log a change to *pod*.

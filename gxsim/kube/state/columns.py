@@ -253,6 +253,8 @@ RETRY_REASONS = frozenset({*NOT_CREATED, "FailedScheduling", "EvictionRefused", 
 class Owner(NamespacedName):
     """A live controller object, such as a Deployment, ReplicaSet or Job.
 
+    Once the initial state is built, an Owner is shared between copies of the state. A change replaces it in its row.
+
     ``parent`` is the row of the owner that created it, such as a ReplicaSet's Deployment. ``revision_name`` is the
     revision label that a snapshot's pods of ``named_template`` carry. ``current_template`` is the template of a
     StatefulSet's current revision during a rollout to ``template``.

@@ -1,9 +1,10 @@
 """History of the objects that have no columns: controller objects, PVCs, PVs and policies."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from gxsim.kube.state.cluster_state import ClusterState
+from gxsim.kube.state.columns import Owner
 from gxsim.kube.state.control_plane import QuotaOverrides
 from gxsim.model.k8s.cluster import Claim, Cluster, Volume, Workload
 from gxsim.model.k8s.pod import PodTemplate
@@ -26,22 +27,27 @@ class ObjectHistory:
     """
 
     def __init__(self) -> None:
-        self.owners: list[tuple[float, dict[int, OwnerSpec]]] = []
+        self._owners: list[tuple[float, Sequence[int], list[Owner]]] = []  # The time, the rows and their versions.
         self.claims: list[tuple[float, Mapping[str, Claim | None]]] = []
         self.volumes: list[tuple[float, dict[str, Volume]]] = []
         self.policies: list[tuple[float, PolicySnapshot]] = []
         self._revised = self._touched_claims = 0  # Positions in the state's change logs.
 
+    @property
+    def owners(self) -> list[tuple[float, dict[int, OwnerSpec]]]:
+        log = []
+        for time_s, rows, owners in self._owners:
+            specs = [(owner.replicas, owner.template, owner.workload, owner.deleted) for owner in owners]
+            log.append((time_s, dict(zip(rows, specs, strict=True))))
+        return log
+
     def record(self, state: ClusterState, now: float) -> None:
         """Log the objects that changed since the last call."""
         storage, is_first = state.storage, not self.policies
-        if is_first or self._revised < len(state.revised):
-            rows = range(len(state.owners)) if is_first else state.revised[self._revised :]
-            specs: dict[int, OwnerSpec] = {}
-            for row in rows:
-                owner = state.owners[row]
-                specs[row] = (owner.replicas, owner.template, owner.workload, owner.deleted)
-            self.owners.append((now, specs))
+        if is_first:
+            self._owners.append((now, range(len(state.owners)), state.owners.copy()))
+        elif rows := state.revised[self._revised :]:
+            self._owners.append((now, rows, [state.owners[row] for row in rows]))
         if is_first:
             self.claims.append((now, storage.claims.copy()))
             self.volumes.append((now, storage.volumes.copy()))

@@ -1,6 +1,7 @@
 """The pods that operator profiles describe: their groups, whether their operator runs, and their released PDBs."""
 
 from collections.abc import Iterator
+from dataclasses import dataclass, field
 
 import numpy as np
 from msgspec import Struct
@@ -8,7 +9,8 @@ from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import NO_OWNER
-from gxsim.kube.state.ownership import live_owners, pod_top_owner
+from gxsim.kube.state.ownership import pod_top_owner
+from gxsim.kube.state.records import LogCursor
 from gxsim.model.k8s.operator_profile import ON_SAME_NODE, GroupKey, ManagedGroup, OperatorProfile
 from gxsim.model.k8s.pod import PodTemplate
 
@@ -24,6 +26,14 @@ class ManagedPods(Struct):
     operator_pods: dict[str, tuple[int, ...]] = {}
     is_used: bool = False  # Some template is marked.
     seen: tuple[int, int, int] = (0, 0, 0)  # The numbers of templates, owners and pods that have been indexed.
+
+
+@dataclass(slots=True)
+class ManagedOwners:
+    """State record of the owners that are not deleted and whose pods a profile describes."""
+
+    rows: set[int] = field(default_factory=set)
+    revised: LogCursor = field(default_factory=LogCursor)
 
 
 class ReleasedPDBs(Struct):
@@ -61,7 +71,13 @@ def _operator_of_owner(state: ClusterState, pod: int) -> OperatorProfile | None:
 
 def has_operators(state: ClusterState) -> bool:
     """Return True if a profile describes any pod that the run starts with or may create."""
-    if managed_pods(state).is_used or any(state.owners[row].template.managed for row in live_owners(state)):
+    managed = state.records.get_or_create(ManagedOwners)
+    for row in managed.revised.read_new(state.revised):
+        if state.owners[row].template.managed and not state.owners[row].deleted:
+            managed.rows.add(row)
+        else:
+            managed.rows.discard(row)
+    if managed_pods(state).is_used or managed.rows:
         return True
     return any(is_marked(template) for later in state.cluster.later_manifests.values() for template in later.templates)
 

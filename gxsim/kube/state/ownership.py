@@ -1,13 +1,15 @@
 """Resolve pods to their top-level workload by following owner references."""
 
 from collections import defaultdict
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import NO_OWNER
+from gxsim.kube.state.records import LogCursor, SharedGroups
 from gxsim.model.k8s.pod import OwnerReference
 
 
@@ -24,6 +26,58 @@ class LiveOwners:
 
     rows: tuple[int, ...] = ()
     seen: int = 0
+
+
+@dataclass(slots=True)
+class OwnerIndex:
+    """State record of the owner rows by the fields that never change, among the first ``seen`` rows.
+
+    Each list is sorted and includes deleted owners. Copies of the state share the lists until they add to them.
+    """
+
+    by_parent: SharedGroups[int, list[int]] = field(default_factory=lambda: SharedGroups(list))
+    by_kind: SharedGroups[str, list[int]] = field(default_factory=lambda: SharedGroups(list))
+    seen: int = 0
+
+    def copy(self) -> "OwnerIndex":
+        return replace(self, by_parent=self.by_parent.copy(), by_kind=self.by_kind.copy())
+
+
+def get_owner_index(state: ClusterState) -> OwnerIndex:
+    """Return the index, updated for new owners."""
+    index = state.records.get_or_create(OwnerIndex)
+    for row in range(index.seen, len(state.owners)):
+        index.by_parent.edit(state.owners[row].parent).append(row)
+        index.by_kind.edit(state.owners[row].kind).append(row)
+    index.seen = len(state.owners)
+    return index
+
+
+def children_of(state: ClusterState, parent: int) -> Sequence[int]:
+    """Return the rows of the owners that *parent* created, oldest first. Those of NO_OWNER are the top-level owners."""
+    return get_owner_index(state).by_parent.get(parent, ())
+
+
+def owners_of_kind(state: ClusterState, kind: str) -> Sequence[int]:
+    """Return the sorted rows of the owners of *kind*, including the deleted ones."""
+    return get_owner_index(state).by_kind.get(kind, ())
+
+
+@dataclass(slots=True)
+class DesiredReplicas:
+    """State record of each owner's replicas, which are 0 once it is deleted."""
+
+    counts: NDArray[np.int64] = field(default_factory=lambda: np.zeros(0, np.int64))
+    revised: LogCursor = field(default_factory=LogCursor)
+
+
+def desired_replicas(state: ClusterState) -> NDArray[np.int64]:
+    """Return the replicas of each owner with shape (owners,), and 0 for a deleted one. Do not modify the result."""
+    known = state.records.get_or_create(DesiredReplicas)
+    if rows := known.revised.read_new(state.revised):
+        known.counts = np.pad(known.counts, (0, len(state.owners) - len(known.counts)))
+        known.counts[rows] = [0 if state.owners[row].deleted else state.owners[row].replicas for row in rows]
+    return known.counts
 
 
 def live_owners(state: ClusterState) -> tuple[int, ...]:

@@ -21,6 +21,8 @@ TOLERANCE_S = 1e-6  # Tolerance for floating-point rounding when comparing times
 CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # Processes that can restart.
 Record = TypeVar("Record")
 Entry = TypeVar("Entry")
+Key = TypeVar("Key")
+Group = TypeVar("Group", list[Any], dict[Any, Any])
 IMMUTABLE_TYPES = frozenset({int, float, bool, str, tuple, type(None)})
 
 
@@ -101,6 +103,27 @@ def _mutable_fields(kind: type) -> tuple[str, ...]:
         config = kind.__struct_config__
         return kind.__struct_fields__ if config.eq and not config.frozen else ()
     return tuple(attribute.name for attribute in fields(kind)) if is_dataclass(kind) and kind.__hash__ is None else ()
+
+
+class SharedGroups(dict[Key, Group]):
+    """A dictionary of lists or dictionaries that its copies share. Change a group only through ``edit``."""
+
+    def __init__(self, create_group: Callable[..., Group]):
+        self._create_group: Callable[..., Group] = create_group
+        self._unshared: set[Key] = set()
+
+    def edit(self, key: Key) -> Group:
+        """Return the group of *key* for modification. It is created or copied if necessary."""
+        if key not in self._unshared or key not in self:
+            self[key] = self._create_group(self.get(key, ()))
+            self._unshared.add(key)
+        return self[key]
+
+    def copy(self) -> "SharedGroups[Key, Group]":
+        clone: SharedGroups[Key, Group] = SharedGroups(self._create_group)
+        clone.update(self)
+        self._unshared.clear()
+        return clone
 
 
 @dataclass(slots=True)

@@ -279,6 +279,7 @@ class Graph:
         """Return a graph that also has *vertices*, and shares everything else with this one."""
         larger = copy.copy(self)
         larger.vertices = self.vertices | dict.fromkeys(vertices)
+        vars(larger).pop("_vertices_by_kind", None)
         return larger
 
     def direct_dependencies(self, vertex: Vertex) -> list[Dependency]:
@@ -385,7 +386,39 @@ class Graph:
 
     def vertices_by_kind(self, kind: str) -> list[Vertex]:
         """Return all vertices of the given *kind*."""
-        return [vertex for vertex in self.vertices if vertex.kind == kind]
+        return list(self._vertices_by_kind.get(kind, ()))
+
+    @cached_property
+    def _vertices_by_kind(self) -> dict[str, list[Vertex]]:
+        by_kind = defaultdict[str, list[Vertex]](list)
+        for vertex in self.vertices:
+            by_kind[vertex.kind].append(vertex)
+        return by_kind
+
+    @cached_property
+    def services_by_key(self) -> dict[str, Vertex]:
+        """The vertices of the Services, by ``namespace/name``."""
+        return {service.key: service for service in self.vertices_by_kind(SERVICE)}
+
+    @cached_property
+    def workloads_by_owner(self) -> dict[int, Vertex]:
+        """The workload of each top-level owner row."""
+        return {row: vertex for vertex, rows in self.workloads.items() for row in rows}
+
+    @cached_property
+    def dependencies_affecting_pods(self) -> list[Dependency]:
+        """The dependencies that keep pods from starting or make their probes fail."""
+        return [dependency for dependency in self.dependencies if dependency.affects_pods]
+
+    @cached_property
+    def dependencies_on_named_pods(self) -> list[Dependency]:
+        """The dependencies on certain pods of a Service."""
+        return [dependency for dependency in self.dependencies if dependency.pods]
+
+    @cached_property
+    def webhook_dependencies(self) -> list[Dependency]:
+        """The dependencies of admission webhooks."""
+        return [dependency for dependency in self.dependencies if dependency.source.kind == WEBHOOK]
 
     def workloads_named(self, key: str) -> list[Vertex]:
         """Return the workloads of any kind whose ``namespace/name`` is *key*."""

@@ -53,7 +53,7 @@ from gxsim.simulation.dependencies.reachability import (
     receives_traffic,
 )
 from gxsim.simulation.dependencies.voter_links import MemberDnsDenials, find_isolated_members, update_dns_denials
-from gxsim.simulation.dependencies.workloads import BATCH_KINDS, pod_workload_vertex, workloads_by_owner
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS, pod_workload_vertex
 from gxsim.simulation.raft.members import count_members_up, live_voter_nodes, member_pods
 from gxsim.simulation.raft.write_stalls import is_too_slow
 from gxsim.util.kernels.quorum import majority
@@ -94,12 +94,11 @@ class ProbeController:
     def _watch(self, state: ClusterState, graph: Graph) -> None:
         """Index the dependencies that affect pods, and everything that decides whether their targets fail."""
         self.graph, self._pod_dependencies = graph, defaultdict[Vertex, list[Dependency]](list)
-        for dependency in graph.dependencies:
-            if dependency.affects_pods:
-                self._pod_dependencies[dependency.source].append(dependency)
+        for dependency in graph.dependencies_affecting_pods:
+            self._pod_dependencies[dependency.source].append(dependency)
         self._lagging = [d for edges in self._pod_dependencies.values() for d in edges if d.older_than_s is not None]
         self._seen = (-1, -1, b"", -1)
-        self._webhooks = [d for d in graph.dependencies if d.source.kind == WEBHOOK]
+        self._webhooks = graph.webhook_dependencies
         self._watched = dict.fromkeys(
             d.target for edges in (*self._pod_dependencies.values(), self._webhooks) for d in edges
         )
@@ -126,7 +125,7 @@ class ProbeController:
             group_vertex(store.name): store for store in (find_quorum_stores(state) if self._watched else ())
         }
         self._has_selector = {key for key, service in self._services.items() if service.selector is not None}
-        self._by_owner, self._workload_pods = workloads_by_owner(graph.workloads), defaultdict[Vertex, list[int]](list)
+        self._by_owner, self._workload_pods = graph.workloads_by_owner, defaultdict[Vertex, list[int]](list)
         self._pods: dict[Vertex, Pods] = {}
         self._terms = 0
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()

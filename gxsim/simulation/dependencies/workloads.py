@@ -37,7 +37,7 @@ def index_workloads(state: ClusterState) -> WorkloadIndex:
             vertex = Vertex(target.kind, target.namespace, target.name)
             owners[vertex] += (row,)
             templates[vertex].insert(0 if owner.replicas else len(templates[vertex]), owner.template)
-    pod_workloads = _map_pods_to_workloads(state, owners)
+    pod_workloads = _map_pods_to_workloads(state, workloads_by_owner(owners))
     for vertex, index in dict.fromkeys(zip(pod_workloads, state.pod_template.tolist(), strict=True)):
         owners.setdefault(vertex, ())
         if state.templates[index] not in templates[vertex]:
@@ -69,15 +69,13 @@ def _candidates(service: Service, by_label: dict[tuple[str, str, str], dict[Vert
 
 def pod_workload_vertices(state: ClusterState, graph: Graph) -> list[Vertex]:
     """Return the workload of every pod, indexed by pod row."""
-    return _map_pods_to_workloads(state, graph.workloads)
+    return _map_pods_to_workloads(state, graph.workloads_by_owner)
 
 
-def _map_pods_to_workloads(state: ClusterState, owners: Mapping[Vertex, tuple[int, ...]]) -> list[Vertex]:
-    """Return the workload of every pod, indexed by pod row. *owners* holds each workload's top-level owner rows."""
-    workloads = workloads_by_owner(owners)
-    return [
-        workloads.get(root) or _bare_pod_vertex(state, pod) for pod, root in enumerate(pod_top_owners(state).tolist())
-    ]
+def _map_pods_to_workloads(state: ClusterState, workloads: Mapping[int, Vertex]) -> list[Vertex]:
+    """Return the workload of every pod, indexed by pod row. *workloads* holds that of each top-level owner row."""
+    vertices = map(workloads.get, pod_top_owners(state).tolist())
+    return [vertex or _bare_pod_vertex(state, pod) for pod, vertex in enumerate(vertices)]
 
 
 def workloads_by_owner(owners: Mapping[Vertex, tuple[int, ...]]) -> dict[int, Vertex]:

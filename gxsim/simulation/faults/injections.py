@@ -122,7 +122,7 @@ def build_injections(
     """Validate *faults* and return their injections, one per common cause. Raise ScenarioError for an invalid fault."""
     result, errors = [], ErrorCollector()
     names: dict[str, int] = {}
-    replicas = {row: owner.replicas for row, owner in enumerate(state.owners) if owner.parent == NO_OWNER}
+    scaled_replicas: dict[int, int] = {}
     for i, fault in enumerate(faults):
         path = f"faults[{i}]"
         name = fault_name(fault, i)
@@ -131,20 +131,22 @@ def build_injections(
         names.setdefault(name, i)
         with errors:
             for injection in _validate_and_split(state, replace(fault, name=name), domains, path):
-                _check_replicas(injection, replicas, path)
+                _check_replicas(state, injection, scaled_replicas, path)
                 result += _normalize_occurrences(injection)
     errors.raise_if_any()
     return result
 
 
-def _check_replicas(injection: Injection, replicas: dict[int, int], path: str) -> None:
+def _check_replicas(state: ClusterState, injection: Injection, replicas: dict[int, int], path: str) -> None:
     """Raise ScenarioError if the scale operations in *injection* bring the cluster over the pod limit.
 
-    *replicas* holds the highest replica count of each owner row so far, and is updated in place.
+    *replicas* holds the highest replica count of each owner row so far. The first scale operation fills it.
     """
     for i, step in enumerate(injection.steps):
-        _check_replicas(step, replicas, f"{path}.steps[{i}]")
+        _check_replicas(state, step, replicas, f"{path}.steps[{i}]")
     if injection.kind is not None and injection.kind.action == "scale":
+        if not replicas:
+            replicas |= {row: owner.replicas for row, owner in enumerate(state.owners) if owner.parent == NO_OWNER}
         scaled = {row: max(replicas[row], injection.parameters.replicas) for row in injection.rows}
         pods = sum((replicas | scaled).values())
         if pods > MAX_PODS:

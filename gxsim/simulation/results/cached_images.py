@@ -21,7 +21,7 @@ def find_cached_image_recoveries(timeline: Timeline, fates: Iterable[Mapping[str
         if fate["serving_s"] is not None and fate["successor_node"] not in ("", fate["node"])
     }
     names, clauses = {name for _, name in moved}, dict[str, str]()
-    for pod in (pod for pod, name in enumerate(state.pod_names) if name in names):
+    for pod in state.find_pods_named(names):
         fate = moved.get((pod_workload_key(state, pod), state.pod_names[pod]))
         if fate and fate["workload"] not in clauses and (needed := list(_unpullable_images(state, pod))):
             is_up = timeline.at("node_down", fate["serving_s"]) == 0

@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_FAILED, PHASE_RUNNING, PHASE_SUCCEEDED
+from gxsim.kube.state.ownership import owners_of_kind
 from gxsim.kube.state.timeline import Timeline
 from gxsim.util.kernels.intervals import at, combine, steps
 from gxsim.util.units import human_duration
@@ -28,9 +29,7 @@ class JobPods:
     def __init__(self, timeline: Timeline):
         state = timeline.state
         self.timeline, self.state = timeline, state
-        self.pods_by_job: dict[int, list[int]] = {
-            row: [] for row, owner in enumerate(state.owners) if owner.kind == "Job"
-        }
+        self.pods_by_job: dict[int, list[int]] = {row: [] for row in owners_of_kind(state, "Job")}
         for pod in np.flatnonzero(np.isin(state.pod_owner, list(self.pods_by_job))).tolist():
             self.pods_by_job[int(state.pod_owner[pod])].append(pod)
         self.bound_s = self._first_s("pod_node", PENDING, equal=False)

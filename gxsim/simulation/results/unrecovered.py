@@ -18,6 +18,7 @@ from gxsim.kube.state import (
     pod_workload_kind,
 )
 from gxsim.kube.state.operators import find_recreated_pod
+from gxsim.kube.state.ownership import children_of, desired_replicas, owners_of_kind
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resized
@@ -115,17 +116,21 @@ def _find_down_replicas(timeline: Timeline, reasons: PodReasons) -> Iterator[Dow
         if pod_workload_kind(state, pod) not in BATCH_KINDS:
             yield _down_pod(timeline, pod, reasons)
     is_active = state.pod_active & (root != NO_OWNER)
-    active_counts = np.bincount(root[is_active], minlength=len(state.owners)).tolist()
-    ordinals, is_numbered = defaultdict[int, set[int]](set), is_active & (state.pod_ordinal >= 0)
+    active_counts = np.bincount(root[is_active], minlength=len(state.owners))
+    stateful_sets, ordinals = owners_of_kind(state, "StatefulSet"), defaultdict[int, set[int]](set)
+    is_numbered = is_active & (state.pod_ordinal >= 0) & np.isin(root, stateful_sets)
     for index, ordinal in zip(root[is_numbered].tolist(), state.pod_ordinal[is_numbered].tolist(), strict=True):
         ordinals[index].add(ordinal)
-    for index, (owner, active) in enumerate(zip(state.owners, active_counts, strict=True)):
+    top_level = np.array(children_of(state, NO_OWNER), np.intp)
+    short = top_level[desired_replicas(state)[top_level] > active_counts[top_level]]
+    for index in sorted({*stateful_sets, *short.tolist()}):
+        owner = state.owners[index]
         if owner.parent != NO_OWNER or owner.deleted:
             continue
         if owner.kind == "StatefulSet":
             yield from _missing_ordinals(timeline, index, ordinals[index], reasons)
-        elif owner.replicas > active and owner.kind not in (*BATCH_KINDS, "DaemonSet"):
-            yield _uncreated_replicas(state, index, owner.replicas - active, reasons)
+        elif owner.kind not in (*BATCH_KINDS, "DaemonSet"):
+            yield _uncreated_replicas(state, index, owner.replicas - active_counts.item(index), reasons)
     at_start = timeline.at("pod_serving", 0.0) > 0
     for pod in np.flatnonzero(at_start & (root == NO_OWNER) & ~is_one_off & ~state.pod_active).tolist():
         if state.pod_phase[pod] != PHASE_SUCCEEDED and find_recreated_pod(state, pod) is None:

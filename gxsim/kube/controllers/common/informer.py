@@ -2,7 +2,6 @@
 
 import heapq
 import math
-from collections import defaultdict
 from collections.abc import Callable, Iterable
 from typing import ClassVar
 
@@ -12,7 +11,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
 from gxsim.kube.state.idle_retries import SkippedRetries
-from gxsim.kube.state.records import TOLERANCE_S, LogCursor, WorkQueueState
+from gxsim.kube.state.records import TOLERANCE_S, LogCursor, SharedGroups, WorkQueueState
 from gxsim.model.k8s.control_plane import ControlPlane
 
 __all__ = ["TOLERANCE_S", "Informer", "LogCursor", "WorkQueue", "next_tick_s"]
@@ -49,19 +48,17 @@ class Informer:
     is_history: ClassVar[bool] = True
 
     def __init__(self) -> None:
-        self.by_owner: dict[int, dict[int, None]] = defaultdict(dict)
-        self.on_node: dict[int, dict[int, tuple[str, str]]] = defaultdict(dict)  # node -> pod -> (namespace, name)
+        self.by_owner: SharedGroups[int, dict[int, None]] = SharedGroups(dict)
+        # node -> pod -> (namespace, name)
+        self.on_node: SharedGroups[int, dict[int, tuple[str, str]]] = SharedGroups(dict)
         self.by_ordinal: dict[tuple[int, int], tuple[int, ...]] = {}  # (owner, ordinal) -> pods
         self._replicas: dict[int, ActiveReplicas] = {}  # by owner
         self._live: dict[int, set[int]] = {}  # by node
         self._pods = LogCursor()
-        self._children: dict[int, list[int]] = defaultdict(list)  # parent row -> child owner rows
-        self._seen_owners = 0
 
     def copy(self) -> "Informer":
         clone = Informer()
-        clone.by_owner.update((owner, pods.copy()) for owner, pods in self.by_owner.items())
-        clone.on_node.update((node, pods.copy()) for node, pods in self.on_node.items())
+        clone.by_owner, clone.on_node = self.by_owner.copy(), self.on_node.copy()
         clone.by_ordinal, clone._pods.seen = self.by_ordinal.copy(), self._pods.seen
         return clone
 
@@ -80,26 +77,20 @@ class Informer:
                 else:
                     self._live[node].discard(pod)
             if not state.pod_exists[pod]:
-                self.by_owner[owner].pop(pod, None)
+                self.by_owner.edit(owner).pop(pod, None)
                 if not self.by_owner[owner]:
                     del self.by_owner[owner]
-                self.on_node[node].pop(pod, None)
+                self.on_node.edit(node).pop(pod, None)
                 continue
-            self.by_owner[owner][pod] = None
-            if node != PENDING and pod not in self.on_node[node]:
+            if pod not in self.by_owner.get(owner, ()):
+                self.by_owner.edit(owner)[pod] = None
+            if node != PENDING and pod not in self.on_node.get(node, ()):
                 namespace = state.templates[state.pod_template[pod]].namespace
-                self.on_node[node][pod] = (namespace, state.pod_names[pod])
+                self.on_node.edit(node)[pod] = (namespace, state.pod_names[pod])
 
     def pods_of(self, owner: int) -> list[int]:
         """Return the rows of the existing pods of *owner*."""
         return list(self.by_owner.get(owner, ()))
-
-    def children_of(self, state: ClusterState, parent: int) -> list[int]:
-        """Return the rows of the owners that *parent* created, oldest first."""
-        for row in range(self._seen_owners, len(state.owners)):
-            self._children[state.owners[row].parent].append(row)
-        self._seen_owners = len(state.owners)
-        return self._children.get(parent, [])
 
     def replicas_of(self, state: ClusterState, owner: int) -> ActiveReplicas:
         """Return the active and Ready pods of *owner*."""
@@ -115,17 +106,17 @@ class Informer:
 
     def pods_on(self, node: int) -> list[int]:
         """Return the rows of the pods on *node*, sorted by namespace and name as the API lists them."""
-        return self._sort_by_name(node, self.on_node[node])
+        return self._sort_by_name(node, self.on_node.get(node, ()))
 
     def live_on(self, state: ClusterState, node: int) -> list[int]:
         """Return the rows of the unfinished pods on *node*, sorted by namespace and name."""
         pods = self._live[node] = {
-            pod for pod in self._live.get(node, self.on_node[node]) if _is_unfinished(state, pod)
+            pod for pod in self._live.get(node, self.on_node.get(node, ())) if _is_unfinished(state, pod)
         }
         return self._sort_by_name(node, pods)
 
     def _sort_by_name(self, node: int, pods: Iterable[int]) -> list[int]:
-        names = self.on_node[node]
+        names = self.on_node.get(node, {})
         return sorted(pods, key=lambda pod: (names[pod], pod))
 
 

@@ -10,12 +10,13 @@ by retries.
 
 import math
 from bisect import bisect_left
-from collections.abc import Callable
-from dataclasses import replace
+from collections.abc import Callable, Mapping, Set
+from dataclasses import dataclass, replace
 from functools import cache
-from typing import NamedTuple
+from typing import ClassVar, NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor, next_tick_s
@@ -27,9 +28,11 @@ from gxsim.kube.controllers.hpa.steady_state import find_steady_state
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.state import NO_OWNER, ClusterState, Event, pod_top_owner
 from gxsim.kube.state.autoscaling import MAX_REPLICAS, HPAStatus, ScalingDecision, SyncHistories, SyncHistory
+from gxsim.kube.state.records import CONTROLLERS
 from gxsim.model.k8s.cluster import Cluster, Service
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
+from gxsim.model.spec.model import Model
 
 RESCALED = "SuccessfulRescale"  # Event reasons and messages follow reconcileAutoscaler in horizontal.go.
 ALL_BELOW = "All metrics below target"
@@ -76,6 +79,25 @@ class TrackedHPA(NamedTuple):
     history: SyncHistory
 
 
+@dataclass(frozen=True, slots=True)
+class RestingHPAs:
+    """What the controller knew when it last found that no HPA needs a sync. *revised* is its position in that log."""
+
+    model: Model
+    cluster: Cluster
+    revised: int
+    targets: Mapping[int, tuple[object, bool]]
+    target_keys: Set[tuple[str, str, str]]
+    replicas: Mapping[int, int]
+
+
+class KnownHPAs(Struct):
+    """State record from which a run on a copy of the state resumes without examining every HPA again."""
+
+    process: ClassVar[str] = CONTROLLERS
+    resting: RestingHPAs | None = None
+
+
 class HorizontalAutoscaler:
     """Syncs the HPAs whose metrics can be derived from *load*.
 
@@ -91,15 +113,17 @@ class HorizontalAutoscaler:
         self._pods, self._owners = LogCursor(), LogCursor()
         self._node_health: list[bytes] = []  # The columns that decide the heartbeats, as last seen.
         self._heartbeats = np.zeros(0, bool)
-        self._targets: dict[int, tuple[object, bool]] = {}  # owner -> (template, is deleted) as last seen
-        self._target_keys: set[tuple[str, str, str]] = set()
-        self._resting: dict[int, int] = {}  # owner -> replicas, for the HPAs that need no sync
+        self._targets: Mapping[int, tuple[object, bool]] = {}  # owner -> (template, is deleted) as last seen
+        self._target_keys: Set[tuple[str, str, str]] = set()
+        self._resting: Mapping[int, int] = {}  # owner -> replicas, for the HPAs that need no sync
         self._affected_cache: dict[tuple[int, int], list[TrackedHPA]] = {}  # Keyed by a pod's (template, owner).
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Sync the HPAs that are due, and return True if any of them changed its target's replica count."""
         if not state.cluster.autoscalers:
             return False
+        if self._cluster is None:
+            self._resume(state)
         histories, has_revisions = state.records.get_or_create(SyncHistories), self._owners.seen != len(state.revised)
         if has_revisions or state.cluster is not self._cluster:
             self._refresh_tracked(state, now)
@@ -138,6 +162,13 @@ class HorizontalAutoscaler:
 
     # ---- changes that wake an HPA -------------------------------------------------------------------------------
 
+    def _resume(self, state: ClusterState) -> None:
+        """Continue from the controller that ran on this state or its original, if all HPAs were at rest."""
+        resting = state.records.get_or_create(KnownHPAs).resting
+        if resting and resting.cluster is state.cluster and resting.model is self.load.model:
+            self._cluster, self._owners.seen = resting.cluster, resting.revised
+            self._targets, self._target_keys, self._resting = resting.targets, resting.target_keys, resting.replicas
+
     def _refresh_tracked(self, state: ClusterState, now: float) -> None:
         """Rebuild the list of tracked HPAs if the HPAs, the Services or a target's template changed."""
         owners = state.owners
@@ -149,8 +180,9 @@ class HorizontalAutoscaler:
         is_scaled = any(self._resting.get(row, owner.replicas) != owner.replicas for row, owner in revised)
         if state.cluster is self._cluster and targets.items() <= self._targets.items() and not is_scaled:
             return
-        self._cluster, self._targets = state.cluster, self._targets | targets
-        self._tracked, self._resting, self._affected_cache = [], {}, {}
+        self._cluster, self._targets = state.cluster, {**self._targets, **targets}
+        resting: dict[int, int] = {}
+        self._tracked, self._resting, self._affected_cache = [], resting, {}
         self._metrics_server = find_metrics_server(state)
         state.records.get_or_create(SyncHistories).due_s = -math.inf
         histories, record = state.records.get_or_create(SyncHistories).by_key, state.records.get_or_create(HPAStatus)
@@ -158,7 +190,7 @@ class HorizontalAutoscaler:
             if owner != NO_OWNER:
                 record.first_replicas.setdefault(owner, state.owners[owner].replicas)
                 if hpa.key not in histories and self._is_at_rest(state, hpa, owner):
-                    self._resting[owner] = state.owners[owner].replicas
+                    resting[owner] = state.owners[owner].replicas
                     continue
             load = self.load.workload_load(state, hpa, owner)
             if not load.known:
@@ -170,6 +202,8 @@ class HorizontalAutoscaler:
             history = histories.setdefault(hpa.key, first)
             history.wake_s = now
             self._tracked.append(TrackedHPA(hpa, load, ScalingBehavior(hpa, self.control_plane), history))
+        known = RestingHPAs(self.load.model, state.cluster, self._owners.seen, self._targets, names, resting)
+        state.records.get_or_create(KnownHPAs).resting = None if self._tracked else known
 
     def _is_at_rest(self, state: ClusterState, hpa: HorizontalPodAutoscaler, row: int) -> bool:
         """Return True if the workload in *row* has its initial replicas, and they suffice for its constant demand.

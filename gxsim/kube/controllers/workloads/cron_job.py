@@ -15,6 +15,7 @@ from gxsim.kube.controllers.admission.count_quotas import admit_owner
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, WorkQueue
 from gxsim.kube.controllers.workloads.cron_schedule import Schedule
 from gxsim.kube.state import NO_OWNER, ClusterState, Event, Owner
+from gxsim.kube.state.ownership import owners_of_kind
 from gxsim.kube.state.workloads import CountedJob, Jobs
 from gxsim.model.k8s.cluster import CronSchedule
 from gxsim.model.k8s.control_plane import ControlPlane
@@ -45,15 +46,16 @@ class CronJob:
         self._schedules: dict[tuple[str, str | None], Schedule] = {}  # Keyed by (expression, time zone).
         self._jobs: dict[int, list[int]] = {}  # CronJob -> its Jobs, oldest first
         self._latest_job: dict[int, int] = {}  # by CronJob, even if the Job was deleted
-        self._seen_owners = 0
+        self._seen_jobs = 0
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        for row, owner in enumerate(state.owners[self._seen_owners :], self._seen_owners):
-            if owner.kind == "Job":
-                self._latest_job[owner.parent] = row
-                if not owner.deleted:
-                    self._jobs.setdefault(owner.parent, []).append(row)
-        self._seen_owners = len(state.owners)
+        jobs = owners_of_kind(state, "Job")
+        for row in jobs[self._seen_jobs :]:
+            owner = state.owners[row]
+            self._latest_job[owner.parent] = row
+            if not owner.deleted:
+                self._jobs.setdefault(owner.parent, []).append(row)
+        self._seen_jobs = len(jobs)
         return self.queue.work(state, now, self._sync)
 
     def due(self, state: ClusterState, now: float) -> float:

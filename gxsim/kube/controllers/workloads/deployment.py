@@ -12,6 +12,7 @@ from gxsim.kube.controllers.common.names import revision_name, template_hash
 from gxsim.kube.controllers.workloads.replica_set import available_s, build_replica_set, is_available
 from gxsim.kube.state import PHASE_RUNNING, ClusterState, Event, Owner
 from gxsim.kube.state.control_plane import ControlPlaneStatus
+from gxsim.kube.state.ownership import children_of
 from gxsim.kube.state.workloads import RolloutProgress, Rollouts
 from gxsim.model.k8s.control_plane import ControlPlane
 
@@ -53,7 +54,7 @@ class Deployment:
     def _sync(self, state: ClusterState, deployment: int, now: float) -> bool:
         """Scale, roll out or clean up the Deployment's ReplicaSets by one step. Return True if any changed."""
         controller = state.owners[deployment]
-        children = self.informer.children_of(state, deployment)
+        children = children_of(state, deployment)
         replica_sets = [rs for rs in children if state.owners[rs].kind == "ReplicaSet" and not state.owners[rs].deleted]
         if controller.deleted:
             for row in replica_sets:
@@ -105,7 +106,7 @@ class Deployment:
         """Delete the oldest empty ReplicaSets beyond ``revisionHistoryLimit`` (cleanupDeployment)."""
         limit = controller.workload.revision_history_limit
         limit = self.control_plane.revision_history_limit if limit is None else limit
-        empty = [rs for rs in old if state.owners[rs].replicas == 0 and not self.informer.by_owner[rs]]
+        empty = [rs for rs in old if state.owners[rs].replicas == 0 and not self.informer.by_owner.get(rs)]
         empty.sort(key=lambda row: last_revision(state, row))
         excess = empty[: max(0, len(empty) - limit)]
         for row in excess:

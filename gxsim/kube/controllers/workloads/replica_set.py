@@ -11,6 +11,7 @@ from gxsim.kube.controllers.common.deletion import delete_pod, sort_for_deletion
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, WorkQueue
 from gxsim.kube.controllers.common.names import HASH_LABEL, pod_name_suffix, revision_name, template_hash
 from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, ClusterState, Owner
+from gxsim.kube.state.ownership import children_of
 from gxsim.kube.state.workloads import ReplicaSetStatuses
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.pod import PodTemplate
@@ -94,7 +95,7 @@ class ReplicaSet:
         parent = state.owners[owner].parent
         if parent == NO_OWNER and state.owners[owner].workload.owner is None:
             return
-        for row in [owner] if parent == NO_OWNER else self.informer.children_of(state, parent):
+        for row in [owner] if parent == NO_OWNER else children_of(state, parent):
             yield from self.informer.replicas_of(state, row).active
 
 
