@@ -8,6 +8,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
+from typing import NamedTuple
 
 from benchmarks.production import write_cluster
 from gxsim.analysis.core.case import resolve_case, with_settled_hpas
@@ -19,10 +20,18 @@ from gxsim.util.gc_tuning import collector_paused
 FAILURES = 10
 
 
-def measure_failure_s(nodes: int) -> float:
-    """Return the mean CPU time of a node failure as ``survive`` evaluates it, without what all failures share."""
+class Times(NamedTuple):
+    """The mean CPU time of a node failure, and that of the set-up which all failures share."""
+
+    failure_s: float
+    set_up_s: float
+
+
+def measure_times(nodes: int) -> Times:
+    """Time node failures as ``survive`` evaluates them. The set-up reaches from loading to the end of the first one."""
     with tempfile.TemporaryDirectory() as folder, collector_paused():
         write_cluster(Path(folder), nodes)
+        loading_s = time.process_time()
         case = with_settled_hpas(resolve_case(Path(folder) / "snapshot.json"))
         sweep = FailureSweep(SimulationStart(case), measure=measure_failure)
         first, *others = sweep.node_sets(1)[: 1 + FAILURES]
@@ -30,15 +39,15 @@ def measure_failure_s(nodes: int) -> float:
         gc.freeze()
         began_s = time.process_time()
         sweep.evaluate_all(others)
-        return (time.process_time() - began_s) / len(others)
+        return Times((time.process_time() - began_s) / len(others), began_s - loading_s)
 
 
 def main() -> None:
-    times_s = {int(nodes): measure_failure_s(int(nodes)) for nodes in sys.argv[1:] or ("20", "200")}
-    for nodes, time_s in times_s.items():
-        sys.stdout.write(
-            f"{nodes} nodes: {time_s:.3f} CPU s, {time_s / times_s[min(times_s)]:.1f} times the smallest\n"
-        )
+    by_size = {int(nodes): measure_times(int(nodes)) for nodes in sys.argv[1:] or ("20", "200")}
+    for nodes, times in by_size.items():
+        growth = times.failure_s / by_size[min(by_size)].failure_s
+        failure = f"{times.failure_s:.3f} CPU s, {growth:.1f} times the smallest"
+        sys.stdout.write(f"{nodes} nodes: {failure}; set-up {times.set_up_s:.1f} CPU s\n")
 
 
 if __name__ == "__main__":

@@ -203,7 +203,7 @@ def state_for_autoscalers(rescheduling: Rescheduling, profile: SchedulerProfile)
     state = rescheduling.state
     sizes = Counter(zone_of(node) for node in state.nodes)
     failed = Counter(zone_of(state.nodes[node]) for node in rescheduling.nodes)
-    state = state.copy(same_owners=True)
+    state = state.copy()
     lost_zones = (zone for zone in failed if zone and 1 < failed[zone] == sizes[zone])
     state.records.get_or_create(PoolActivity).lost_zones.update(lost_zones)
     for _, replacement in rescheduling.moved:  # the autoscaler itself may have moved

@@ -15,6 +15,7 @@ from gxsim.analysis.core.tables import RunTables
 from gxsim.analysis.core.work_budget import CONSOLIDATION_PERIOD_S, CONSOLIDATION_WORK
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.disruption.pdb import CurrentPDBs
+from gxsim.kube.demand.supply import keep_initial_cpu_columns
 from gxsim.kube.demand.workloads import get_demand
 from gxsim.kube.kubelet.disks import DiskContents
 from gxsim.kube.kubelet.image_disk import build_image_index
@@ -25,7 +26,9 @@ from gxsim.kube.scheduler.trial_state import build_scheduler_indexes
 from gxsim.kube.state import ClusterState, pod_top_owners
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.kube.state.node_pools import RemovalSetup
+from gxsim.kube.state.ownership import desired_replicas, get_owner_index
 from gxsim.kube.state.selection import service_member_periods
+from gxsim.kube.state.service_table import get_service_table
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.loader.cost_warnings import warn_of_crash_loops, warn_of_run
@@ -37,6 +40,7 @@ from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import ConsensusGroup, Model
 from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.dependencies.build import get_graph
+from gxsim.simulation.dependencies.endpoints import keep_initial_series
 from gxsim.simulation.engine.routine_jobs import RoutineJobs, has_only_node_faults
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.raft.control_plane_roles import ControlPlaneRoles, control_plane_roles
@@ -99,6 +103,7 @@ class SimulationStart:
     ):
         case.check_names()
         self.case = case
+        self.checked_horizon_s = -math.inf  # the longest run whose size has been checked
         self.seed = case.scenario.seed if seed is None else seed
         self._ties = tie_breaker(case, Streams(self.seed))
         if state is None:
@@ -150,9 +155,14 @@ class SimulationStart:
         _build_indexes(self.state)
         get_demand(self.state, self.case.model.usage)
         state = self.state.copy()
-        create_simulation(self, state, Streams(self.seed), ()).settle()
+        simulation = create_simulation(self, state, Streams(self.seed), ())
+        simulation.settle()
         is_at_rest = (len(state.touched), len(state.revised)) == (len(self.state.touched), len(self.state.revised))
-        return state if is_at_rest else self.state
+        if not is_at_rest:
+            return self.state
+        keep_initial_series(simulation.timeline)
+        keep_initial_cpu_columns(state, self.case.model)
+        return state
 
     @cached_property
     def contents(self) -> DiskContents | None:
@@ -197,7 +207,10 @@ def _build_indexes(state: ClusterState) -> None:
     """Build the indexes that every run reads. A copy of *state* then only adds the pods that it creates."""
     build_scheduler_indexes(state)
     service_member_periods(state)
+    get_service_table(state)
     pod_top_owners(state)
+    get_owner_index(state)
+    desired_replicas(state)
     build_image_index(state)
     find_network_daemon_sets(state)
 
@@ -252,9 +265,11 @@ def simulate_failures(
     """
     cluster = case.case.cluster if isinstance(case, SimulationStart) else case.cluster
     horizon_s = max((min(spec.horizon_s, spec.routine_jobs_until_s) for spec in specs), default=0.0)
-    check_jobs(cluster, horizon_s)
-    warn_of_run(cluster, horizon_s)
+    if not isinstance(case, SimulationStart) or horizon_s > case.checked_horizon_s:
+        check_jobs(cluster, horizon_s)
+        warn_of_run(cluster, horizon_s)
     start = case if isinstance(case, SimulationStart) else SimulationStart(case)
+    start.checked_horizon_s = max(start.checked_horizon_s, horizon_s)
     get_graph(start.state, start.case.model)  # cached for all runs
     for spec in specs:
         warn_of_crash_loops(spec.faults, spec.horizon_s)

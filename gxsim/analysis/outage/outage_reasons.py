@@ -27,6 +27,7 @@ from gxsim.kube.state.operators import managed_groups
 from gxsim.kube.state.ownership import describe_unsimulated_owner
 from gxsim.kube.state.roles import follows_role
 from gxsim.kube.state.selection import all_member_pods, long_running_services, service_membership
+from gxsim.kube.state.service_table import get_service_table
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.model.k8s.pod import DEFAULT_TOLERATION_S
@@ -119,7 +120,7 @@ def find_endpoint_losses(failure: SimulatedFailure) -> dict[Vertex, EndpointLoss
     of_workloads = {series.name: series for series in ready_series(failure.timeline, workloads)} if workloads else {}
     series_by_kind = {OutageKind.SERVICE: intrinsic.series, OutageKind.WORKLOAD: of_workloads}
     services = {outage.name for outage in outages if outage.kind is OutageKind.SERVICE}
-    members = long_running_services(state) if services else {}
+    members = long_running_services(state, get_service_table(state).find(services))
     remarks = failover_remarks(state, services, failure.surviving_pods())
     reasons, losses = OutageReasons(failure, LostData(failure)), {}
     for outage in outages:

@@ -13,6 +13,7 @@ from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.kube.state.operators import group_pods, managed_groups, managed_pods
 from gxsim.kube.state.roles import follows_role, group_terms, leader_services, role_change_times_s
 from gxsim.kube.state.selection import service_pod_mask
+from gxsim.kube.state.service_table import get_service_table
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.scenario.targets import top_controller
 from gxsim.model.k8s.cluster import Service
@@ -58,11 +59,10 @@ def explain_switchovers(start: ClusterState, end: ClusterState, services: Collec
 def failover_remarks(state: ClusterState, services: Collection[str], remaining: NDArray[np.bool_]) -> dict[str, str]:
     """Map each of *services* that could fail over to a pod in the mask *remaining* to a remark that says so."""
     remarks = {}
-    for service in state.cluster.services:
-        name = service.key
-        if name in services and _failover_candidates(state, service, remaining).any():
+    for service in get_service_table(state).find(services):
+        if _failover_candidates(state, service, remaining).any():
             condition = "its role label moves to" if service.selector else "its endpoints point to"
-            remarks[name] = f"recovers sooner if {condition} another pod of the workload"
+            remarks[service.key] = f"recovers sooner if {condition} another pod of the workload"
     return remarks
 
 

@@ -10,6 +10,7 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.kubelet.start_evidence import ASSUMED_START_S, StartEvidence, find_start_evidence
 from gxsim.kube.state import NO_OWNER, pod_top_owners
+from gxsim.kube.state.service_table import get_service_table
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.dependencies import ANSWER
 from gxsim.simulation.dependencies.graph import DNS, SERVICE, Graph, Vertex, service_vertex
@@ -26,9 +27,9 @@ def find_unprobed_starts(health: Health, from_s: float) -> list[Impact]:
     unprobed = {pod for pods in pods_by_workload.values() for pod in pods}
     selecting = {service for workload in pods_by_workload for service in graph.services_selecting(workload)}
     direct: dict[Vertex, Impact] = {}
-    for series in health.services:
-        service = service_vertex(series.name)
-        if service not in selecting or not series.answering_at_start:
+    for definition in get_service_table(health.timeline.state).find(service.key for service in selecting):
+        service, series = service_vertex(definition.key), health.intrinsic.series.get(definition.key)
+        if series is None or not series.answering_at_start:
             continue
         if pods := [pod for pod in health.intrinsic.pods(service) if pod in unprobed]:
             share = min(1.0, _count_most_starting(started_s[pods].tolist()) / series.answering_at_start)

@@ -60,7 +60,8 @@ def _outage_metrics(health: Health, outages: Sequence[Outage]) -> dict[str, Any]
 def _endpoint_metrics(failure: SimulatedFailure, caused: Sequence[Outage]) -> dict[str, Any]:
     """Compute the cells of the table ``survival`` on role failover, webhooks and detection time."""
     state, health, namespace = failure.start.state, failure.health, failure.namespace
-    changed = (series for series in health.services if len(series.times_s) > 1 or series.undetected[0])
+    unsteady = (series for series in health.services if not series.is_steady)
+    changed = (series for series in unsteady if len(series.times_s) > 1 or series.undetected[0])
     rows = list(
         service_table([series_since(series, failure.lost_s) for series in changed], health.timeline.horizon_s).rows()
     )

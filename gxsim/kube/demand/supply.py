@@ -5,7 +5,7 @@ A pod can use its limit. Below that, it gets its share of the node, weighted by 
 
 import copy
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 
 import numpy as np
@@ -50,6 +50,15 @@ class CpuSupply:
         return np.divide(self.demand_milli, self.available_milli, out=np.zeros(len(self.pods)), where=self.pods > 0)
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class InitialCpuColumns:
+    """State record of ``rows`` and ``limit`` of the CpuModel for *demand*. A copy of the state only adds its pods."""
+
+    demand: Demand | None = None
+    rows: NDArray[np.int64] = field(default_factory=lambda: np.zeros(0, np.int64))
+    limit: NDArray[np.float64] = field(default_factory=lambda: np.zeros(0))
+
+
 class CpuModel:
     """The CPU usage, limits and weights of the pods in *state*, and the capacity of its nodes, in millicores.
 
@@ -58,10 +67,13 @@ class CpuModel:
 
     def __init__(self, state: ClusterState, demand: Demand, hosts: Sequence[HostUsage] = ()):
         self.state, self.demand = state, demand
-        tops, inverse = np.unique(pod_top_owners(state), return_inverse=True)
+        initial = state.records.read(InitialCpuColumns)
+        self._initial = initial if initial.demand is demand else InitialCpuColumns()
+        tops, inverse = np.unique(pod_top_owners(state)[len(self._initial.rows) :], return_inverse=True)
         keys = (state.owners[top].full_key if top != NO_OWNER else None for top in tops.tolist())
         rows = [demand.rows_by_full_key.get(key, NO_ROW) for key in keys]
-        self.rows: NDArray[np.int64] = np.array(rows, np.int64)[inverse]  # (pods,) rows of ``demand``
+        # (pods,) rows of ``demand``
+        self.rows: NDArray[np.int64] = np.append(self._initial.rows, np.array(rows, np.int64)[inverse])
         self.weight = state.template_requests[:, CPU].clip(min=MIN_WEIGHT)[state.pod_template].astype(float)
         self.host = host_usage(state, hosts)[:, 0]
         self.capacity = np.array([_capacity_milli(node) for node in state.nodes], float)
@@ -70,9 +82,10 @@ class CpuModel:
     @cached_property
     def limit(self) -> NDArray[np.float64]:
         """The most CPU that each pod can use before a container is throttled, or inf."""
-        indices, samples, inverse = np.unique(self.state.pod_template, return_index=True, return_inverse=True)
+        first = len(self._initial.limit)
+        indices, samples, inverse = np.unique(self.state.pod_template[first:], return_index=True, return_inverse=True)
         known, templates, limits = self.demand.known_limits, self.state.templates, []
-        for key in zip(indices.tolist(), self.rows[samples].tolist(), strict=True):
+        for key in zip(indices.tolist(), self.rows[first + samples].tolist(), strict=True):
             index, row = key
             template, limit = known.get(key, (None, 0.0))
             if template is not templates[index]:
@@ -80,14 +93,16 @@ class CpuModel:
                 limit = usable_cpu_milli(templates[index], shares)
                 known[key] = templates[index], limit
             limits.append(limit)
-        return np.array(limits, float)[inverse]
+        return np.append(self._initial.limit, np.array(limits, float)[inverse])
 
     @cached_property
     def _own_milli(self) -> NDArray[np.float64]:
         """The usage of each pod that does not share work, before load factors. It is NaN for all other pods."""
         usage, own = PodUsage(self.demand.configured), np.full(len(self.rows), np.nan)
-        for pod in np.flatnonzero(~self._is_shared).tolist():
-            own[pod] = usage.cpu_milli(self.state, pod)
+        measured = self.state.cluster.measured
+        if self.demand.configured or measured.pods or measured.workloads or measured.table:
+            for pod in np.flatnonzero(~self._is_shared).tolist():
+                own[pod] = usage.cpu_milli(self.state, pod)
         is_active = self.state.pod_active
         for row, entry in enumerate(self.demand.entries):
             if entry.pod_milli:
@@ -215,6 +230,13 @@ class CpuModel:
 def build_cpu_model(state: ClusterState, model: Model) -> CpuModel:
     """Build the CPU model of *state* with the usage in *model*, or else the measured one."""
     return CpuModel(state, get_demand(state, model.usage), model.host_usage)
+
+
+def keep_initial_cpu_columns(state: ClusterState, model: Model) -> None:
+    """Store the parts of the CPU model of *state* that stay valid for its copies."""
+    if get_demand(state, model.usage):
+        cpu = build_cpu_model(state, model)
+        state.records.put({(InitialCpuColumns, ""): InitialCpuColumns(cpu.demand, cpu.rows, cpu.limit)})
 
 
 def _capacity_milli(node: Node) -> float:

@@ -7,13 +7,13 @@ from gxsim.kube.state.selection import get_service_lookup
 
 
 def trial_state(state: ClusterState, *, with_history: bool = True) -> ClusterState:
-    """Return a copy of *state* for scheduling trials. Its owners are shared and must not be modified.
+    """Return a copy of *state* for scheduling trials.
 
     The scheduler's indexes are first built in *state* itself, so that all such copies share them. For
     *with_history*, see ``ClusterState.copy``.
     """
     build_scheduler_indexes(state)
-    return state.copy(same_owners=True, with_history=with_history)
+    return state.copy(with_history=with_history)
 
 
 def build_scheduler_indexes(state: ClusterState) -> None:

@@ -631,7 +631,7 @@ class ClusterState(PodColumns):
         append_event(self.events, self._tries, event)
         self.last_event = event
 
-    def copy(self, *, same_owners: bool = False, with_history: bool = True) -> "ClusterState":
+    def copy(self, *, with_history: bool = True) -> "ClusterState":
         """Return an independent copy with the same rows. Immutable objects are shared, and so are the Owners.
 
         A copy that is not *with_history* lacks the Events and the records of controllers that grow during a run. It

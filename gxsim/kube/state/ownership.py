@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 import numpy as np
 from numpy.typing import NDArray
@@ -37,18 +37,22 @@ class OwnerIndex:
 
     by_parent: SharedGroups[int, list[int]] = field(default_factory=lambda: SharedGroups(list))
     by_kind: SharedGroups[str, list[int]] = field(default_factory=lambda: SharedGroups(list))
+    top_level_by_key: SharedGroups[str, list[int]] = field(default_factory=lambda: SharedGroups(list))
     seen: int = 0
 
     def copy(self) -> "OwnerIndex":
-        return replace(self, by_parent=self.by_parent.copy(), by_kind=self.by_kind.copy())
+        return OwnerIndex(self.by_parent.copy(), self.by_kind.copy(), self.top_level_by_key.copy(), self.seen)
 
 
 def get_owner_index(state: ClusterState) -> OwnerIndex:
     """Return the index, updated for new owners."""
     index = state.records.get_or_create(OwnerIndex)
     for row in range(index.seen, len(state.owners)):
-        index.by_parent.edit(state.owners[row].parent).append(row)
-        index.by_kind.edit(state.owners[row].kind).append(row)
+        owner = state.owners[row]
+        index.by_parent.edit(owner.parent).append(row)
+        index.by_kind.edit(owner.kind).append(row)
+        if owner.parent == NO_OWNER:
+            index.top_level_by_key.edit(owner.key).append(row)
     index.seen = len(state.owners)
     return index
 
@@ -117,11 +121,13 @@ def active_pods_of(state: ClusterState, owner: int) -> NDArray[np.intp]:
     return pods[pod_top_owners(state, pods) == owner]
 
 
-def pods_by_top_owner(state: ClusterState) -> defaultdict[int, list[int]]:
-    """Group all pod rows by the row of their top-level owner, with bare pods under NO_OWNER."""
+def pods_by_top_owner(state: ClusterState, owners: Sequence[int] | None = None) -> defaultdict[int, list[int]]:
+    """Group the pod rows of the top-level *owners*, by default all, by owner row. Bare pods are under NO_OWNER."""
+    tops = pod_top_owners(state)
+    rows = np.arange(len(tops)) if owners is None else np.flatnonzero(np.isin(tops, owners))
     pods = defaultdict[int, list[int]](list)
-    for pod, root in enumerate(pod_top_owners(state).tolist()):
-        pods[root].append(pod)
+    for pod, top in zip(rows.tolist(), tops[rows].tolist(), strict=True):
+        pods[top].append(pod)
     return pods
 
 

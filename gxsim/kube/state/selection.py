@@ -13,9 +13,10 @@ from gxsim.kube.state.applied_objects import AppliedObjects, service_versions
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import NO_OWNER, ORIGIN_SCHEDULER, Owner
 from gxsim.kube.state.label_index import ServiceLookup
-from gxsim.kube.state.operators import group_pods, internal_pods, template_of
-from gxsim.kube.state.ownership import pod_top_owners, pods_by_top_owner
+from gxsim.kube.state.operators import group_pods, internal_pods, managed_pods, template_of
+from gxsim.kube.state.ownership import children_of, get_owner_index, owners_of_kind, pod_top_owners, pods_by_top_owner
 from gxsim.kube.state.roles import has_moved_roles, members_by_role, role_change_times_s
+from gxsim.kube.state.service_table import get_service_table
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.k8s.cluster import Cluster, Service
 
@@ -297,13 +298,18 @@ def idle_services(state: ClusterState) -> set[str]:
     }
 
 
-def long_running_services(state: ClusterState) -> dict[str, MemberPeriods]:
-    """Return each Service's pod rows over the run by ``namespace/name``.
+def has_fixed_members(state: ClusterState) -> bool:
+    """Return True if no change, role or operator affects which pods are behind the Services that are not irregular."""
+    return not (state.records.read(AppliedObjects).services or has_moved_roles(state) or managed_pods(state).groups)
+
+
+def long_running_services(state: ClusterState, services: Sequence[Service] | None = None) -> dict[str, MemberPeriods]:
+    """Return the pod rows over the run of each of *services*, by default all, by ``namespace/name``.
 
     Services of one-off work are left out, as are those for which a quorum or volume stands. Any other Service of an
     operator's internal pods works while its component does, so it gets all pods of that component.
     """
-    members = service_member_periods(state)
+    members = service_member_periods(state, services)
     if (internal := internal_pods(state)).any():
         for name, periods in list(members.items()):
             pods = all_member_pods(periods)
@@ -314,7 +320,7 @@ def long_running_services(state: ClusterState) -> dict[str, MemberPeriods]:
                 del members[name]
             else:
                 members[name] = [(0.0, sorted({pod for group in groups for pod in group_pods(state, group)}))]
-    owned = [service.key for service in state.cluster.services if service.owner is not None]
+    owned = [service.key for service in get_service_table(state).irregular if service.owner and service.key in members]
     one_off = one_off_pods(state) if owned else np.zeros(0, bool)
     for name in owned:
         if (pods := all_member_pods(members.get(name, []))) and one_off[pods].all():
@@ -322,12 +328,18 @@ def long_running_services(state: ClusterState) -> dict[str, MemberPeriods]:
     return members
 
 
-def long_running_workloads(state: ClusterState, *, but: Collection[str] = ("Job", "CronJob")) -> dict[str, list[int]]:
-    """Return the pod rows of each workload and long-running bare pod by key, excluding the kinds in *but*."""
-    pods_by_owner, one_off, members = pods_by_top_owner(state), one_off_pods(state), dict[str, list[int]]()
-    for index, owner in enumerate(state.owners):
-        if owner.parent == NO_OWNER and owner.kind not in but:
-            members.setdefault(owner.key, []).extend(pods_by_owner[index])
+def long_running_workloads(
+    state: ClusterState, *, but: Collection[str] = ("Job", "CronJob"), among: Sequence[int] | None = None
+) -> dict[str, list[int]]:
+    """Return the pod rows of each workload and long-running bare pod by key, excluding the kinds in *but*.
+
+    *among* limits the workloads to these top-level owner rows.
+    """
+    pods_by_owner = pods_by_top_owner(state, None if among is None else [*among, NO_OWNER])
+    one_off, members = one_off_pods(state), dict[str, list[int]]()
+    for row in children_of(state, NO_OWNER) if among is None else among:
+        if state.owners[row].kind not in but:
+            members.setdefault(state.owners[row].key, []).extend(pods_by_owner[row])
     for pod in pods_by_owner[NO_OWNER]:
         if not (state.pod_static[pod] or one_off[pod]):
             members.setdefault(state.pod_key(pod), []).append(pod)
@@ -339,10 +351,32 @@ def workloads_without_service(state: ClusterState) -> dict[str, list[int]]:
 
     DaemonSets and an operator's internal pods are left out.
     """
-    served = {pod for periods in long_running_services(state).values() for _, pods in periods for pod in pods}
-    served.update(np.flatnonzero(internal_pods(state)).tolist())
-    workloads = long_running_workloads(state, but=ONLY_WITH_SERVICE)
-    return {name: pods for name, pods in workloads.items() if served.isdisjoint(pods)}
+    is_served, tops = _find_served_pods(state) | internal_pods(state), pod_top_owners(state)
+    is_candidate = np.zeros(len(state.owners) + 1, bool)  # The last entry is for NO_OWNER.
+    is_candidate[list(children_of(state, NO_OWNER))] = True
+    is_candidate[tops[is_served]] = False
+    for kind in ONLY_WITH_SERVICE:
+        is_candidate[list(owners_of_kind(state, kind))] = False
+    keys = [state.owners[row].key for row in np.flatnonzero(is_candidate).tolist()]
+    keys += map(state.pod_key, np.flatnonzero(tops == NO_OWNER).tolist())
+    by_key = get_owner_index(state).top_level_by_key  # Workloads of different kinds count as one if they share a key.
+    rows = sorted({row for key in keys for row in by_key.get(key, ())})
+    workloads = long_running_workloads(state, but=ONLY_WITH_SERVICE, among=rows)
+    return {name: pods for name, pods in workloads.items() if not any(map(is_served.item, pods))}
+
+
+def _find_served_pods(state: ClusterState) -> NDArray[np.bool_]:
+    """Return a (pods,) mask of the pods that are ever behind one of the ``long_running_services``."""
+    is_served, services = np.zeros(len(state.pod_names), bool), None
+    if has_fixed_members(state):
+        index, services = service_index(state), get_service_table(state).irregular
+        counts = np.fromiter(map(len, index.services_by_template), np.int64)
+        for service in services:
+            counts[list(index.templates_by_service.get(service.key, ()))] -= 1
+        is_served = counts[state.pod_template] > 0
+    for periods in long_running_services(state, services).values():
+        is_served[all_member_pods(periods)] = True
+    return is_served
 
 
 def services_of_pods(state: ClusterState, pods: NDArray[np.bool_]) -> set[str]:

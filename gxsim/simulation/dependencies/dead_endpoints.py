@@ -34,7 +34,7 @@ class DeadEndpoints:
         """The periods in which each Service has both dead and working endpoints. Without the latter it is down."""
         by_service = {}
         for series in self._health.services:
-            if len(series.times_s) > 1 and len(windows := self._find_windows(series)):
+            if not series.is_steady and len(series.times_s) > 1 and len(windows := self._find_windows(series)):
                 by_service[service_vertex(series.name)] = windows
         return by_service
 

@@ -1,7 +1,7 @@
 """Endpoint counts of Services during a run: how many are listed as ready, and how many really serve."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from itertools import accumulate
 
@@ -11,7 +11,15 @@ from numpy.typing import NDArray
 from gxsim.kube.state import ENDPOINT_READY, NO_ENDPOINT, pod_top_owners
 from gxsim.kube.state.applied_objects import AppliedObjects, service_versions
 from gxsim.kube.state.autoscaling import ScalingDecision, replica_changes
-from gxsim.kube.state.selection import MemberPeriods, all_member_pods, long_running_services, service_member_periods
+from gxsim.kube.state.selection import (
+    MemberPeriods,
+    all_member_pods,
+    has_fixed_members,
+    long_running_services,
+    service_index,
+    service_member_periods,
+)
+from gxsim.kube.state.service_table import get_service_table
 from gxsim.kube.state.timeline import Changes, Timeline
 from gxsim.kube.state.workloads import Resize
 from gxsim.model.k8s.cluster import Service
@@ -20,6 +28,7 @@ from gxsim.util.kernels.intervals import at, combine, count, durations, steps
 STATES = ("whole", "degraded", "none")
 WHOLE, DEGRADED, NONE = range(3)  # indices into STATES
 MAX_SHARED_SERIES = 16_384  # more than the Services of the largest supported cluster
+COUNTED_COLUMNS = ("pod_endpoint", "pod_serving")
 Points = tuple[NDArray, NDArray, NDArray]  # times, rows and values of change-points
 
 
@@ -41,6 +50,8 @@ class ServiceSeries:
         The net number of replicas that HPAs and scale operations have added so far; None if they changed nothing.
     scaled_to_zero_s
         The time without endpoints during which all of its workloads are scaled to 0.
+    is_steady
+        True if it has endpoints, all of which serve, and nothing changes.
     """
 
     name: str
@@ -51,6 +62,11 @@ class ServiceSeries:
     added: bool = False
     autoscaled: NDArray | None = None
     scaled_to_zero_s: float = 0.0
+    is_steady: bool = field(init=False, repr=False, compare=False)
+
+    def __post_init__(self) -> None:
+        is_steady = len(self.times_s) == 1 and self.believed.item(0) == self.answering.item(0) > 0
+        object.__setattr__(self, "is_steady", is_steady)
 
     @property
     def expected(self) -> NDArray:
@@ -71,11 +87,60 @@ class ServiceSeries:
         return self.believed - self.answering
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class InitialSeries:
+    """State record of the series of each of *services* while the pod *columns* keep their initial values.
+
+    A Service without a series has None. All runs from a copy of the state share the record.
+    """
+
+    services: tuple[Service, ...] = ()
+    by_key: Mapping[str, ServiceSeries | None] = field(default_factory=dict)
+    columns: Mapping[str, NDArray] = field(default_factory=dict)
+
+
+def keep_initial_series(timeline: Timeline) -> None:
+    """Store the series of *timeline*, which has only recorded time 0, for runs from copies of its state."""
+    state = timeline.state
+    if not has_fixed_members(state) or replica_changes(state):
+        return
+    by_key: dict[str, ServiceSeries | None] = dict.fromkeys(get_service_table(state).by_key)
+    by_key |= {series.name: series for series in count_services(timeline, state.cluster.services)}
+    columns = {name: getattr(state, name).copy() for name in COUNTED_COLUMNS}
+    state.records.put({(InitialSeries, ""): InitialSeries(state.cluster.services, by_key, columns)})
+
+
 def service_series(timeline: Timeline) -> list[ServiceSeries]:
     """Return the endpoint counts of every Service that has a pod during the run, in input order."""
+    state, initial = timeline.state, timeline.state.records.read(InitialSeries)
+    if not initial.by_key or initial.services is not state.cluster.services or not has_fixed_members(state):
+        return count_services(timeline, state.cluster.services)
+    table, services_by_template = get_service_table(state), service_index(state).services_by_template
+    keys = {service.key for service in table.irregular}
+    for template in set(state.pod_template[_find_changed_pods(timeline, initial)].tolist()):
+        keys.update(services_by_template[template])
+    by_key = {**initial.by_key, **dict.fromkeys(keys)}
+    by_key |= {series.name: series for series in count_services(timeline, table.find(keys))}
+    return list(filter(None, by_key.values()))
+
+
+def _find_changed_pods(timeline: Timeline, initial: InitialSeries) -> NDArray[np.bool_]:
+    """Return a mask of the pods that are new, differ from their *initial* values, or whose workload was scaled."""
     state = timeline.state
-    services = {service.key: service for service in state.cluster.services}
-    members = long_running_services(state)
+    is_changed = np.isin(pod_top_owners(state), [change.owner for change in replica_changes(state)])
+    for name, column in initial.columns.items():
+        changes = timeline.changes(name)
+        is_changed[len(column) :] = True
+        is_changed[: len(column)] |= changes.at(0.0, len(is_changed))[: len(column)] != column
+        is_changed[changes.rows[changes.times_s > 0]] = True
+    return is_changed
+
+
+def count_services(timeline: Timeline, counted: Sequence[Service]) -> list[ServiceSeries]:
+    """Return the endpoint counts of those of the Services *counted* that have a pod during the run, in their order."""
+    state = timeline.state
+    services = {service.key: service for service in counted}
+    members = long_running_services(state, counted)
     selectorless = {
         name: all_member_pods(periods) for name, periods in members.items() if services[name].selector is None
     }
@@ -102,7 +167,7 @@ def service_series(timeline: Timeline) -> list[ServiceSeries]:
             series.append(_add_external_endpoints(service, len(services[service.name].outside_endpoints)))
     order = {name: position for position, name in enumerate(services)}
     changed = {change.after.key for change in state.records.get_or_create(AppliedObjects).services}
-    added = {name for name in changed if service_versions(state, services[name])[0][1] is None}
+    added = {name for name in changed & services.keys() if service_versions(state, services[name])[0][1] is None}
     series = [replace(service, added=True) if service.name in added else service for service in series]
     return sorted(series, key=lambda service: order[service.name])
 
@@ -176,9 +241,11 @@ def _build_series(
     if serving is None:
         column = timeline.changes("pod_serving")
         serving = column.times_s, column.rows, column.values
-    times, rows, values = combine([believed, serving], [0, 0])
-    ready = values[:, 0] > 0
     pods = len(timeline.state.pod_names)
+    is_member = np.zeros(pods, bool)
+    is_member[[pod for periods in members.values() for pod in all_member_pods(periods)]] = True
+    times, rows, values = combine([_keep_pods(believed, is_member), _keep_pods(serving, is_member)], [0, 0])
+    ready = values[:, 0] > 0
     counted = [PodCounter(steps(times, rows, holds), pods) for holds in (ready, ready & (values[:, 1] > 0))]
     series = [
         _count_endpoints(name, periods, *counted) for name, periods in members.items() if all_member_pods(periods)
@@ -188,6 +255,13 @@ def _build_series(
     root = pod_top_owners(timeline.state)
     owners = {service.name: set(root[all_member_pods(members[service.name])].tolist()) for service in series}
     return [_with_scalings(service, owners[service.name], scalings, timeline.horizon_s) for service in series]
+
+
+def _keep_pods(points: Points, pods: NDArray[np.bool_]) -> Points:
+    """Return the *points* of the pods in the mask *pods*."""
+    times_s, rows, values = points
+    is_kept = pods[rows]
+    return times_s[is_kept], rows[is_kept], values[is_kept]
 
 
 def _with_scalings(
@@ -226,7 +300,7 @@ class PodCounter:
 
     def __init__(self, points: Points, pods: int):
         self._times_s, rows, self._step = points
-        self._first = np.searchsorted(rows, np.arange(pods + 1)).tolist()
+        self._first = np.append(0, np.bincount(rows, minlength=pods).cumsum())
         self.at_start = frozenset(rows[self._times_s == 0].tolist())
         self.changing = frozenset(rows[self._times_s != 0].tolist())
 

@@ -65,7 +65,11 @@ class Health:
         # users can still reach a node that is cut off from the control plane
         entries = {entry: self.intrinsic(entry) for entry in self.graph.vertices_by_kind(ENTRY)}
         states = PropagatedStates(
-            self.graph, self.intrinsic, cuts=self._unreachable, caps=path_state_caps(self.intrinsic) | entries
+            self.graph,
+            self.intrinsic,
+            cuts=self._unreachable,
+            caps=path_state_caps(self.intrinsic) | entries,
+            steady=self.intrinsic.steady_services,
         )
         return add_dns_connection_failures(states, self.intrinsic, self.model)
 
@@ -187,9 +191,7 @@ class Health:
     def _unreachable(self) -> dict[Dependency, StateSeries]:
         """The times at which each dependency is out of reach: partitioned, denied, or its named pods are down."""
         cuts = {dependency: worst(*(block.steps for block in blocks)) for dependency, blocks in self._blocks.items()}
-        for dependency in self.graph.dependencies:
-            if not dependency.pods:
-                continue
+        for dependency in self.graph.dependencies_on_named_pods:
             pods_down = self.intrinsic.named_pods_state(dependency.target, dependency.pods)
             if pods_down is not WORKING:  # one of the named pods is enough
                 times_s, states = pods_down

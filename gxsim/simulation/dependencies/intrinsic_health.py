@@ -13,6 +13,7 @@ from gxsim.kube.state import PENDING, pod_top_owners
 from gxsim.kube.state.degradation import DISK_SLOW, LINK_ACTIONS, Degradation
 from gxsim.kube.state.lost_disks import LostDisks, LostVolume
 from gxsim.kube.state.selection import idle_services, idle_workloads, may_have_unseen_pods, service_membership
+from gxsim.kube.state.service_table import get_service_table
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import disk_nodes, volume_nodes
 from gxsim.model.k8s.cluster import Service, Volume
@@ -58,7 +59,7 @@ from gxsim.simulation.dependencies.propagation import (
 from gxsim.simulation.dependencies.quorum_stores import count_required, find_quorum_stores, member_count, voting_groups
 from gxsim.simulation.dependencies.store_members import QuorumStore
 from gxsim.simulation.dependencies.voter_links import VoterLinks, count_connected_members, members_under_policies
-from gxsim.simulation.dependencies.workloads import BATCH_KINDS, pod_workload_vertices
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS, POD, pod_workload_vertices
 from gxsim.simulation.raft.members import Members, member_nodes, member_pods
 from gxsim.simulation.raft.write_stalls import LEADERLESS
 from gxsim.util.kernels.intervals import combine, count, steps
@@ -111,7 +112,15 @@ class IntrinsicHealth:
     @cached_property
     def services(self) -> dict[str, Service]:
         """The Services by ``namespace/name``."""
-        return {service.key: service for service in self.state.cluster.services}
+        return get_service_table(self.state).by_key
+
+    @cached_property
+    def steady_services(self) -> set[Vertex]:
+        """Services that certainly work throughout the run. A failure leaves most of them untouched."""
+        if self.empty_pods:
+            return set()
+        vertices = self.graph.services_by_key
+        return {vertices[name] for name, series in self.series.items() if series.is_steady and name in vertices}
 
     # ---- pods ---------------------------------------------------------------------------------------------------
 
@@ -143,19 +152,32 @@ class IntrinsicHealth:
         return times_s, pods, is_empty
 
     @cached_property
-    def _pods(self) -> dict[Vertex, list[int]]:
+    def _pods_by_owner(self) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
+        """The pod rows sorted by top-level owner, and the position at which the pods of each owner begin."""
+        tops = pod_top_owners(self.state)
+        return np.argsort(tops, kind="stable"), np.bincount(tops + 1, minlength=len(self.state.owners) + 1).cumsum()
+
+    @cached_property
+    def _pods_without_workload(self) -> dict[Vertex, list[int]]:
+        """The rows of the pods that are a vertex of their own, such as bare pods."""
         pods = defaultdict[Vertex, list[int]](list)
-        for pod, workload in enumerate(self.pod_workloads):
-            pods[workload].append(pod)
+        for pod in np.flatnonzero(~np.isin(pod_top_owners(self.state), list(self.graph.workloads_by_owner))).tolist():
+            pods[self.pod_workloads[pod]].append(pod)
         return pods
 
     def pods(self, vertex: Vertex) -> list[int]:
         """Return the rows of all pods that a workload, Service or consensus group has had during the run."""
-        if vertex.kind not in (SERVICE, GROUP):
-            return self._pods.get(vertex, [])
         if vertex not in self._member_pods:
-            self._member_pods[vertex] = self._find_member_pods(vertex)
+            find = self._find_member_pods if vertex.kind in (SERVICE, GROUP) else self._find_workload_pods
+            self._member_pods[vertex] = find(vertex)
         return self._member_pods[vertex]
+
+    def _find_workload_pods(self, workload: Vertex) -> list[int]:
+        pods = list(self._pods_without_workload.get(workload, ())) if workload.kind == POD else []
+        order, firsts = self._pods_by_owner
+        for owner in self.graph.workloads.get(workload, ()):
+            pods += order[firsts[owner] : firsts[owner + 1]].tolist()
+        return sorted(pods)
 
     def _find_member_pods(self, vertex: Vertex) -> list[int]:
         """Return the rows of all pods that a Service or consensus group has had; empty for other vertices."""
@@ -173,9 +195,9 @@ class IntrinsicHealth:
         return np.array([point for pod in pods for point in range(firsts[pod], firsts[pod + 1])], np.intp)
 
     @cached_property
-    def _first_points(self) -> list[int]:
+    def _first_points(self) -> NDArray[np.intp]:
         """The index of each pod's first entry in ``serving_changes``, followed by the total number of entries."""
-        return np.searchsorted(self.serving_changes[1], np.arange(len(self.state.pod_names) + 1)).tolist()
+        return np.append(0, np.bincount(self.serving_changes[1], minlength=len(self.state.pod_names)).cumsum())
 
     def serving_changes_for(self, pods: Sequence[int]) -> tuple[NDArray, NDArray, NDArray]:
         """Return the part of ``serving_changes`` that belongs to *pods*."""

@@ -14,6 +14,7 @@ from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.controllers.workloads.daemon_set import daemon_tolerations
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import PENDING, ClusterState
+from gxsim.kube.state.service_table import get_service_table
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.load_balancer import DEFAULT_ANNOUNCEMENT, EXCLUDE_FROM_LOAD_BALANCERS, Announcement
 from gxsim.model.k8s.node import Node
@@ -62,12 +63,11 @@ def find_balanced_nodes(state: ClusterState, services: Iterable[Service | None])
 
 def find_restricted_load_balancers(state: ClusterState) -> Iterator[LoadBalancer]:
     """Yield the LoadBalancer Services that can be down while they have an endpoint."""
-    for service in state.cluster.services:
-        if service.type == "LoadBalancer":
-            announcement = state.cluster.announcements.get(service.key, DEFAULT_ANNOUNCEMENT)
-            balancer = LoadBalancer(service, announcement, find_eligible_nodes(state, service))
-            if balancer.may_use_empty_node or not balancer.eligible.all():
-                yield balancer
+    for service in get_service_table(state).load_balancers:
+        announcement = state.cluster.announcements.get(service.key, DEFAULT_ANNOUNCEMENT)
+        balancer = LoadBalancer(service, announcement, find_eligible_nodes(state, service))
+        if balancer.may_use_empty_node or not balancer.eligible.all():
+            yield balancer
 
 
 def external_state(balancer: LoadBalancer, intrinsic: IntrinsicHealth) -> StateSeries:

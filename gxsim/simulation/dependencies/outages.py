@@ -126,7 +126,7 @@ def find_outages(
     """
     get_baseline = cache(baseline) if callable(baseline) else lambda: baseline
     outages = []
-    for vertex in outage_candidates(health) if vertices is None else vertices:
+    for vertex in _find_suspects(health) if vertices is None else vertices:
         if vertex != CONTROL_PLANE and health.is_unaffected(vertex):
             continue
         compare = partial(_compare_with_baseline, health, get_baseline, vertex, from_s)
@@ -164,19 +164,33 @@ def _with_crash_backoff(outage: Outage, backoffs: CrashBackoffs) -> Outage:
 
 def outage_candidates(health: Health) -> list[Vertex]:
     """List the objects that can have an outage. A Service stands for the workloads that it selects."""
+    return list(dict.fromkeys((*called_or_dependent(health), *_list_uncalled_candidates(health))))
+
+
+def _find_suspects(health: Health) -> list[Vertex]:
+    """List the ``outage_candidates`` in any order, leaving out the many that are obviously unaffected."""
+    vertices = set[Vertex]().union(*map(health.graph.vertices_by_kind, CALLED_KINDS))
+    vertices -= health.intrinsic.steady_services
+    vertices.update(health.states.inheriting, health.graph.unreplicated, health.external_states)
+    called = called_or_dependent(health, sorted(vertex for vertex in vertices if vertex in health.graph.vertices))
+    return list(dict.fromkeys((*called, *_list_uncalled_candidates(health))))
+
+
+def _list_uncalled_candidates(health: Health) -> list[Vertex]:
+    """List the workloads without a Service, the consensus groups and the control plane."""
     unselected = workloads_without_service(health.timeline.state)
     workloads = (health.intrinsic.pod_workloads[pod] for pods in unselected.values() for pod in pods)
     groups = (group_vertex(name) for name, _ in evaluated_groups(health))
-    return list(dict.fromkeys((*called_or_dependent(health), *workloads, *groups, CONTROL_PLANE)))
+    return [*workloads, *groups, CONTROL_PLANE]
 
 
-def called_or_dependent(health: Health) -> Iterator[Vertex]:
-    """Yield the objects of the dependency graph whose outages are reported.
+def called_or_dependent(health: Health, among: Iterable[Vertex] | None = None) -> Iterator[Vertex]:
+    """Yield the objects of the dependency graph, or those *among* them, whose outages are reported.
 
     These are the objects that clients call, such as Services, and the workloads without a Service that lose a
     dependency.
     """
-    for vertex in filterfalse(health.graph.internal.__contains__, health.graph.vertices):
+    for vertex in filterfalse(health.graph.internal.__contains__, health.graph.vertices if among is None else among):
         is_unselected = vertex in health.graph.workloads and not health.graph.services_selecting(vertex)
         if vertex.kind in CALLED_KINDS or (
             is_unselected and health.states.from_dependencies(vertex).worst_state >= MAY_FAIL

@@ -5,7 +5,7 @@ a whole run. DEGRADED does not propagate; MAY_FAIL and FAILS do.
 """
 
 from collections import Counter, deque
-from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence, Set
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -123,7 +123,8 @@ class PropagatedStates:
 
     Only *dependencies* are followed (default: all). *cuts* say when the source of a dependency cannot reach its target,
     and are DEGRADED while only some calls are affected. *caps* limit how bad a vertex can get through its dependencies.
-    A cycle does not fail by itself. Solvers that combine the same series can share a *cache*.
+    A cycle does not fail by itself. Solvers that combine the same series can share a *cache*. The intrinsic state
+    of the *steady* vertices is known to be WORKING.
     """
 
     def __init__(
@@ -135,7 +136,9 @@ class PropagatedStates:
         caps: Mapping[Vertex, StateSeries] | None = None,
         *,
         cache: dict[Hashable, StateSeries] | None = None,
+        steady: Set[Vertex] = frozenset(),
     ):
+        self._steady = steady
         self.graph, self.intrinsic, self.cuts, self.caps = graph, intrinsic, cuts or {}, caps or {}
         if dependencies is None and graph not in _WIRINGS:
             _WIRINGS[graph] = _Wiring(graph.dependencies)
@@ -254,10 +257,10 @@ class PropagatedStates:
     def _find_reached(self) -> set[Vertex]:
         """Return the vertices with a dependency that is cut, or whose target fails by itself."""
         reached = {dependency.source for dependency, cut in self.cuts.items() if cut is not WORKING}
-        for target, callers in self._wiring.callers.items():
+        for target in self._wiring.callers.keys() - self._steady:
             steps = self.intrinsic(target)
             if steps is not WORKING and steps.worst_state >= MAY_FAIL:
-                reached.update(callers)
+                reached.update(self._wiring.callers[target])
         return reached
 
     def _solve(self) -> None:

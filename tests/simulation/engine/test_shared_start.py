@@ -1,0 +1,125 @@
+"""A run that reads the indexes of its start gives the same results as one that reads the whole cluster."""
+
+import random
+from dataclasses import astuple
+
+import numpy as np
+import pytest
+
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.kube.controllers.common.informer import Informer
+from gxsim.kube.controllers.hpa.controller import KnownHPAs
+from gxsim.kube.demand.supply import InitialCpuColumns, build_cpu_model
+from gxsim.kube.state import NO_OWNER
+from gxsim.kube.state.ownership import children_of, desired_replicas, owners_of_kind
+from gxsim.kube.state.selection import (
+    ONLY_WITH_SERVICE,
+    long_running_services,
+    long_running_workloads,
+    workloads_without_service,
+)
+from gxsim.model.spec.fault import Fault, FaultSelector
+from gxsim.simulation.dependencies.endpoints import InitialSeries
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth
+from gxsim.simulation.dependencies.outages import find_outages, outage_candidates
+from tests.support import builders as b
+from tests.support.cases.engine import history
+from tests.support.random_snapshots import RandomSnapshot
+from tests.support.sampling import examples
+
+SEEDS = range(examples(24))
+
+
+def build_start(seed, folder):
+    """Add the objects whose Services and workloads need special care to a random snapshot."""
+    snapshot = RandomSnapshot(seed)
+    owned = b.service("shop/owned", selector={"app": "owned"})
+    owned["metadata"]["ownerReferences"] = [
+        {"apiVersion": "v1", "kind": "Pod", "name": "x", "uid": "x", "controller": True}
+    ]
+    twin = b.stateful_set("shop/alder", 1)
+    twin["spec"]["selector"]["matchLabels"] = twin["spec"]["template"]["metadata"]["labels"] = {"app": "twin"}
+    others = [
+        owned,
+        b.deployment("shop/owned"),
+        b.deployment("shop/worker"),
+        twin,
+        b.service("shop/empty"),
+        b.pod("shop/bare"),
+    ]
+    files = [b.write_list(folder / "snapshot.json", snapshot.objects), b.write_list(folder / "others.json", others)]
+    return SimulationStart(resolve_case(files))
+
+
+def draw_faults(seed, start):
+    draw = random.Random(seed)
+    node = draw.choice(start.state.nodes).name
+    faults = [node_stop_fault([node], draw.choice([0.0, 60.0]), draw.choice([None, 400.0]))]
+    if draw.random() < 0.6:
+        scaled = FaultSelector(workloads=("Deployment/alder",))
+        replicas = {"replicas": draw.randint(0, 5)}
+        faults.append(Fault(kind="Operation", action="scale", selector=scaled, parameters=replicas, at_s=100.0))
+    return tuple(faults)
+
+
+def run(start, faults):
+    return next(simulate_failures(start, (), [RunSpec(faults=faults, horizon_s=700.0)])).timeline
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_run_with_the_records_of_its_start_equals_one_without(seed, tmp_path, monkeypatch):
+    start = build_start(seed, tmp_path)
+    faults, model = draw_faults(seed, start), start.case.model
+    quick = Health(run(start, faults), model)
+    quick_outages = find_outages(quick, include_at_risk=True, include_preexisting=True)
+
+    assert len(start.settled.records.take([InitialSeries, InitialCpuColumns, KnownHPAs])) >= 2
+    monkeypatch.setattr(IntrinsicHealth, "steady_services", frozenset())
+    plain = Health(run(start, faults), model)
+
+    assert quick.timeline.events == plain.timeline.events
+    assert history(quick.timeline, -1.0) == history(plain.timeline, -1.0)
+    np.testing.assert_equal([*map(astuple, quick.services)], [*map(astuple, plain.services)])
+    candidates = outage_candidates(plain)
+    assert quick_outages == find_outages(plain, vertices=candidates, include_at_risk=True, include_preexisting=True)
+    cpu, plain_cpu = (build_cpu_model(health.timeline.state, model) for health in (quick, plain))
+    np.testing.assert_equal((cpu.rows, cpu.limit), (plain_cpu.rows, plain_cpu.limit))
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_indexes_after_a_run_equal_a_scan_of_all_rows(seed, tmp_path):
+    start = build_start(seed, tmp_path)
+    health = Health(run(start, draw_faults(seed, start)), start.case.model)
+    state = health.timeline.state
+    owners = list(enumerate(state.owners))
+
+    for parent in range(NO_OWNER, len(owners)):
+        assert list(children_of(state, parent)) == [row for row, owner in owners if owner.parent == parent]
+    assert list(owners_of_kind(state, "Job")) == [row for row, owner in owners if owner.kind == "Job"]
+    assert desired_replicas(state).tolist() == [0 if owner.deleted else owner.replicas for owner in state.owners]
+    for workload in health.graph.workloads:
+        pods = [pod for pod, vertex in enumerate(health.intrinsic.pod_workloads) if vertex == workload]
+        assert health.intrinsic.pods(workload) == pods
+    served = {pod for periods in long_running_services(state).values() for _, pods in periods for pod in pods}
+    workloads = long_running_workloads(state, but=ONLY_WITH_SERVICE)
+    unselected = [(name, pods) for name, pods in workloads.items() if served.isdisjoint(pods)]
+    assert list(workloads_without_service(state).items()) == unselected
+
+
+def test_a_run_changes_neither_the_owners_nor_the_pod_index_of_its_start(tmp_path):
+    start = build_start(1, tmp_path)
+    informer = start.settled.records.read(Informer)
+
+    def describe_start():
+        return [vars(owner).copy() for owner in start.settled.owners], repr((informer.by_owner, informer.on_node))
+
+    before = describe_start()
+    scaled = FaultSelector(workloads=("Deployment/alder",))
+    scale = Fault(kind="Operation", action="scale", selector=scaled, parameters={"replicas": 7}, at_s=10.0)
+    end = run(start, (scale, node_stop_fault(["node0"], 20.0, None))).state
+    assert desired_replicas(end).tolist() != desired_replicas(start.settled).tolist()
+    assert describe_start() == before
