@@ -82,7 +82,9 @@ class RunErrors:
         self._run, self._classifier, self._tolerance, self._model = run, classifier, tolerance, run.case.model
         self._errors = ConnectionErrors(run.health, run.from_s, _find_pauses(detected), classifier.routed_services)
         self._detections = list_detections(run.timeline)
-        self._detection_s = slowest_detection_s(self._model.control_plane)
+        # Detection takes longer than the heartbeats imply if the controller manager has to fail over first.
+        observed_s = (detection.noticed_s - detection.failed_s for detection in self._detections)
+        self._detection_s = max([slowest_detection_s(self._model.control_plane), *observed_s])
         self._outages = {outage.vertex: outage for outage in run.outages}
 
     def collect_series(self, namespace: str = "") -> dict[ObjectRef, ErrorSeries]:

@@ -177,7 +177,7 @@ class FailureSweep:
         """Use *tolerance* from now on, and forget the outcomes that it may change."""
         if tolerance == self.tolerance:
             return
-        detection_s = self.screen.error_exposure.detection_s
+        detection_s = 2 * self.screen.error_exposure.detection_s  # it starts again if the controller manager fails over
         changes_all = tolerance.share != self.tolerance.share or not tolerance.is_within(detection_s)
         for failure, damage in list(self.simulated.items()):
             shortfalls_s = (tolerance.limit_s - impact.observed_s for impact in damage.impacts)

@@ -68,7 +68,8 @@ class DeadEndpoints:
             return NEVER
         vertex, service = service_vertex(series.name), self._services[series.name]
         is_node_local = service.internal_traffic_policy == "Local" and service.type == "ClusterIP"
-        if is_node_local or vertex in self._graph.internal or self.picks_member(vertex):
+        is_scraped = bool(service.ports) and all("metrics" in port.name for port in service.ports)  # pod by pod
+        if is_node_local or is_scraped or vertex in self._graph.internal or self.picks_member(vertex):
             return NEVER
         edges_s = np.append(series.times_s, self._horizon_s).clip(min=self._from_s)
         windows = edges_s[np.column_stack(runs(is_mixed))]

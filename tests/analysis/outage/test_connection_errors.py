@@ -132,6 +132,23 @@ def test_alternatives_and_optional_dependencies_hide_errors():
     assert "web" not in peaks(lose([*tiers, needs(("web", "one"), kind="degrades")]))
 
 
+@pytest.mark.slow_variations
+@pytest.mark.parametrize("spec", [{"internalTrafficPolicy": "Local"}, {"ports": [{"name": "metrics", "port": 80}]}])
+def test_a_service_that_spreads_no_connections_has_no_errors(spec):
+    assert not lose([*NODES, *tier("agent", "ab", **spec)]).errors
+
+
+@pytest.mark.slow
+def test_a_failover_of_the_controllers_prolongs_the_errors():
+    nodes = [b.node(name, ready=True, control_plane=True) for name in "abc"]
+    objects = [*nodes, *tier("web", "abc")]
+    survival = survive(objects, "1m")
+    impacts = [impact for damage in survival.damages for impact in error_impacts(damage).values()]
+    assert statuses(survival)["web"] == "violated"
+    assert {impact.payload.cause for impact in impacts} == {ErrorCause.DEAD_ENDPOINTS}
+    assert not any(map(error_impacts, survive(objects).damages))
+
+
 def test_a_cycle_counts_each_service_once():
     objects = [*NODES, *tier("one", "ab"), *tier("two", "ab"), needs(("one", "two"), ("two", "one"))]
     assert peaks(lose(objects)) == {"one": 0.75, "two": 0.75}
