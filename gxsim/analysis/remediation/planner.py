@@ -160,6 +160,7 @@ class Planner:
         self.shortens, self.simulates_decisions, self.most = shortens, simulates_decisions, most
         self.describer, self.unscalable = FixDescriber(base), unscalable
         self._trial: Callable[[Fixes], Trial] = lru_cache(maxsize=3)(self._roll_out)
+        self._displaced: dict[Fixes, list[str]] = {}  # outlasts the trials, since bisections repeat their first steps
         self._settled: list[_Task] = []  # the tasks that every further trial includes
 
     def plan(self) -> Plan:
@@ -419,7 +420,11 @@ class Planner:
     def _check_preemption(self, trial: Trial, tasks: Sequence[_Task]) -> _Setback | None:
         """Check that the rollout leaves the pods of other workloads alone."""
         fixed, needy = self._fixed_workloads(tasks), list(filter(_takes_capacity, tasks))
-        victims = [key for key in trial.list_displaced(self.base) if key not in fixed] if needy else []
+        if not needy:
+            return None
+        if trial.fixes not in self._displaced:
+            self._displaced[trial.fixes] = trial.list_displaced(self.base)
+        victims = [key for key in self._displaced[trial.fixes] if key not in fixed]
         if not victims:
             return None
         harm = Objection(ObjectionCode.PREEMPTS, victims[0])
