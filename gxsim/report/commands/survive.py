@@ -388,8 +388,6 @@ def _caveats(result: Survival) -> Iterator[str]:
         yield "Other pods may be preempted in another scheduling order; gxsim lose compares orders."
     if result.anyway:
         yield f"Down at times even without a failure: {listed(result.anyway, 2)}."
-    if result.score.closed or result.score.is_too_large:
-        yield score_notes(result.score)[0]
     if result.region_label or ZONES in result.asked or REGIONS in result.asked:
         yield from (as_sentence(warning) for warning in result.warnings if warning != IGNORES_REPAIR)
     if result.domains:

@@ -176,6 +176,19 @@ def test_past_its_limits_survive_says_so_and_plays_when_asked(tmp_path: Path, mo
     assert len(gxsim.survive(path, advise=True).gains.table) == 1
 
 
+@pytest.mark.slow
+def test_the_screen_simulates_no_score_unless_it_shows_it(tmp_path, monkeypatch):
+    path = str(written(tmp_path, pinned_app("core"), nodes="ab"))
+    scored = []
+    monkeypatch.setattr(
+        "gxsim.analysis.survive.score_fixes.compute_score", lambda start, *_, **__: scored.append(start) or Score()
+    )
+    assert "core" in survive("-f", path, "--no-advise").stdout
+    assert not scored
+    survive("-f", path, "--no-advise", "-v")
+    assert len(scored) == 1
+
+
 def test_the_other_tables_play_no_standard_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr("gxsim.analysis.survive.score_fixes.compute_score")
     assert len(gxsim.survive(written(tmp_path, SHOP, nodes="ab"), sizes=1).tables["survival"]) == 2
