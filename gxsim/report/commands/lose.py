@@ -1,5 +1,6 @@
 """The report of ``gxsim lose``."""
 
+import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice, pairwise
@@ -210,7 +211,10 @@ def _outage_clause(result: LossAnswer) -> str:
     else:
         parts.append(counted(len(workloads), "workload"))
     if not parts:
-        return "makes requests fail" if down else ""
+        errors = [impact for impact in result.impacts if impact.effect is Effect.CONNECTIONS_FAIL and impact.is_certain]
+        longest_s = max((impact.downtime_s or 0.0 for impact in (*down, *errors)), default=0.0)
+        lasts = f" for up to {approximate_duration(longest_s)}" if errors and longest_s < math.inf else ""
+        return f"makes requests fail{lasts}" if down else ""
     return f"takes down {listed(parts, len(parts))}{_describe_recovery(result, down, main)}"
 
 

@@ -1,7 +1,6 @@
 """Chart the working endpoints and the failed connections of each affected Service over the course of a failure."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
@@ -11,6 +10,7 @@ from gxsim.analysis.outage.impact import HOST, Impact
 from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.spec.suite import DEFAULT_ERROR_SHARE
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows, end_axis_at
 from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.charts.time_axis import CLOSE_S, all_marks, first_failure_s
@@ -23,7 +23,7 @@ from gxsim.util.units import human_duration
 WHOLE, FEWER = Key("up", "whole"), Key("degraded (height: share of endpoints)", "warn")
 DOWN, NONE = Key("down", "bad", dotted=True), Key("no endpoint, not counted as an outage", "down")
 ERRORS = Key("new connections fail (height: share)", "waiting", dotted=True)
-STEPS_PER_SLOPE = 16
+ERROR_STEP = 0.05
 NOUNS = {ENTRY: "users", PATH: "request path", CHANNEL: "channel", GROUP: "quorum", HOST: "host"}
 MARK_DASHES = (":", "--", "-.", "-")
 
@@ -138,17 +138,17 @@ def _add_errors(rows: Sequence[BarRow], course: Course) -> list[BarRow]:
         row = by_label.get(label) or BarRow(label, [Bar(0, course.to_s - course.from_s, WHOLE)], "")
         down = [bar for bar in row.bars if bar.key is DOWN]
         bars = [bar for bar in _build_error_bars(errors, course) if bar.height < 1 or not down]
-        text = row.text if down else ", ".join(filter(None, [row.text, f"{errors.peak:.0%} errors"]))
+        remark = f"{errors.peak:.0%} errors"
+        if down:
+            remark = f"errors for {human_duration(errors.duration_s(DEFAULT_ERROR_SHARE))}" if bars else ""
+        text = ", ".join(filter(None, [row.text, remark]))
         by_label[label] = BarRow(label, [*row.bars, *bars], text)
     return [by_label[label] for label in dict.fromkeys([*leading, *by_label])]
 
 
 def _build_error_bars(errors: ErrorSeries, course: Course) -> Iterator[Bar]:
-    for from_s, to_s, first, last in errors.segments:
-        edges_s = np.linspace(from_s, to_s, 2 if first == last else STEPS_PER_SLOPE + 1).tolist()
-        for start_s, end_s in pairwise(edges_s):
-            share = first if first == last else errors.mean(start_s, end_s)
-            yield Bar(max(start_s - course.from_s, 0.0), end_s - course.from_s, ERRORS, share)
+    for from_s, to_s, share in errors.steps(ERROR_STEP):
+        yield Bar(max(from_s - course.from_s, 0.0), to_s - course.from_s, ERRORS, share)
 
 
 def _build_outage_row(name: str, outage: Outage, course: Course) -> BarRow:

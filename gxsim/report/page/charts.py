@@ -48,7 +48,7 @@ LEDGER_QUANTITIES = {
 SERVICE_STATES = {"none": "bad", "degraded": "warn", "whole": "whole"}
 BAND, LABEL = 0.5, 0.55  # height of the band and of the label, as shares of a row
 WHOLE_BAND, ACTUAL, REPORTED = (0.0, BAND), (0.22, BAND), (0.0, 0.18)  # lower and upper edge of a bar in its row
-NO_ERRORS = "all succeed"
+NO_ERRORS, ERROR_STEP = "all succeed", 0.025
 Steps = list[tuple[float, str]]
 
 
@@ -107,20 +107,20 @@ def _endpoints(intervals: Sequence[dict[str, Any]]) -> Steps:
 
 def error_picture(result: Result, span: Span, shown: Sequence[ObjectRef]) -> Picture:
     """Draw a row per user population, host or Service with the share of its new connections that fail."""
-    bars, outlines, labels, tooltips = _Bars(span), [], [], []
+    bars, labels, tooltips = _Bars(span), [], []
     for base, ref in zip(bases(shown), shown, strict=True):
         series = result.errors[ref]
         bars.add(base, span.from_s, span.to_s, "whole")
-        times_s, shares = series.points(span.from_s, span.drawn_to_s)
-        top = [(time_s, base + BAND * share) for time_s, share in zip(times_s, shares, strict=True)]
-        outlines.append([*top, (times_s[-1], base)])
-        labels.append(f"{f'users in {ref}' if ref.kind == ENTRY else ref}: peak {series.peak:.0%}")
+        for from_s, to_s, share in series.steps(ERROR_STEP):
+            bars.add(base, from_s, to_s, "bad", part=(0.0, BAND * share))
+        name = f"users in {ref}" if ref.kind == ENTRY else str(ref)
+        labels.append(f"{name}: peak {series.peak:.0%}")
         steps = {0.0: NO_ERRORS}
         for from_s, to_s, first, last in series.segments:
             steps[from_s] = f"{first:.0%} fail" if first == last else f"{first:.0%} to {last:.0%} fail"
             steps[to_s] = NO_ERRORS
         tooltips.append(list(steps.items()))
-    return over_time(result, span, labels, [*bars.areas(), Area(outlines, "bad")], tooltips=tooltips)
+    return over_time(result, span, labels, bars.areas(), tooltips=tooltips)
 
 
 def replica_picture(result: Result, span: Span, shown: Sequence[Replica]) -> Picture:

@@ -1,5 +1,7 @@
 """The share of new connections that fail, as a function of time."""
 
+import math
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -99,22 +101,13 @@ class ErrorSeries:
                 failed_s += (end_s - start_s) * float(np.interp((start_s + end_s) / 2, segment[:2], segment[2:]))
         return failed_s / (to_s - from_s)
 
-    def points(self, from_s: float, to_s: float) -> tuple[list[float], list[float]]:
-        """Return the times and shares of the corners of a line that draws the series between two times."""
-        times_s, shares = [from_s], [0.0]
-        for segment in self.segments:
-            start_s, end_s = max(from_s, segment.from_s), min(to_s, segment.to_s)
-            if start_s >= end_s:
-                continue
-            if start_s > times_s[-1]:
-                times_s += [times_s[-1], start_s]
-                shares += [0.0, 0.0]
-            times_s += [start_s, end_s]
-            shares += np.interp([start_s, end_s], segment[:2], segment[2:]).tolist()
-        if times_s[-1] < to_s:
-            times_s += [times_s[-1], to_s]
-            shares += [0.0, 0.0]
-        return times_s, shares
+    def steps(self, max_change: float) -> Iterator[tuple[float, float, float]]:
+        """Yield (start, end, share) for drawing. A slope is cut into steps that differ by at most *max_change*."""
+        for from_s, to_s, first, last in self.segments:
+            count = max(1, math.ceil(abs(last - first) / max_change))
+            edges_s = np.linspace(from_s, to_s, count + 1).tolist()
+            for step in range(count):
+                yield edges_s[step], edges_s[step + 1], first + (last - first) * (step + 0.5) / count
 
 
 def total_s(windows: Windows) -> float:

@@ -48,7 +48,7 @@ def test_series_measures_the_time_above_a_share():
     assert series.windows(0.1).tolist() == [[10, 94], [200, 210]]
     assert series.duration_s(1) == 30
     assert series.mean(40, 160) == pytest.approx(0.25)
-    assert series.points(0, 70) == ([0, 0, 10, 10, 40, 40, 70], [0, 0, 0, 1, 1, 1, 0.5])
+    assert list(series.steps(0.5)) == [(10, 40, 1), (40, 70, 0.75), (70, 100, 0.25), (200, 210, 0.1)]
 
 
 def test_errors_compound_and_change_no_verdict_without_a_target():
