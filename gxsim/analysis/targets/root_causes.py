@@ -331,8 +331,9 @@ def _rank_cause(cause: RootCause) -> tuple[float, ...]:
     return (
         max(cause.status, Status.ACCEPTED) if cause.status < Status.UNDECIDED else Status.VIOLATED,
         not cause.is_pause,
-        cause.loses_data,
+        cause.loses_data and cause.lead.verdict is Verdict.DATA_LOSS,
         any(impact.verdict is Verdict.BLOCKED for impact in certain),
+        cause.loses_data,  # such as the emptyDir of a store that no target covers
         bool(certain),
         is_outage,
         any(impact.is_entry_point or impact.object.kind in (PATH, ENTRY) for impact in certain),

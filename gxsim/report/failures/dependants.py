@@ -26,7 +26,7 @@ VERBS = {
 
 def describe_dependants(judge: Judge, dependants: Iterable[Judgement], cause_s: float | None) -> RowNote | None:
     """Say what a cause that lasts *cause_s* takes down. Users and hosts come first. Return None if that is nothing."""
-    by_consequence = _name_dependants(judge, sorted(dependants, key=Consequence.of, reverse=True), cause_s)
+    by_consequence = name_dependants(judge, sorted(dependants, key=Consequence.of, reverse=True), cause_s)
     if not by_consequence:
         return None
     first = next(iter(by_consequence))
@@ -47,7 +47,7 @@ def _fit_clauses(by_consequence: dict[Consequence, list[str]], width: int) -> st
         limits[shortenable[-1]] -= 1
 
 
-def _name_dependants(
+def name_dependants(
     judge: Judge, dependants: Sequence[Judgement], cause_s: float | None
 ) -> dict[Consequence, list[str]]:
     """Name each of *dependants*, which are sorted worst first, under its worst consequence."""
@@ -57,7 +57,7 @@ def _name_dependants(
         if judgement.impact.object.kind == PATH:
             paths[Consequence.of(judgement)].add(judgement.impact.name)
         else:
-            worst.setdefault(_name_object(judge, judgement.impact), judgement)
+            worst.setdefault(_name_affected(judge, judgement.impact), judgement)
 
     names = defaultdict[Consequence, list[str]](list)
     for consequence, path_names in paths.items():
@@ -74,13 +74,15 @@ def _rank_visibility(impact: Impact) -> tuple[bool, bool, int]:
     return impact.object.kind != ENTRY, not is_route(impact), -impact.impact_class
 
 
-def _name_object(judge: Judge, impact: Impact) -> str:
-    """Name the object of *impact*. A workload stands for its Services."""
-    if is_route(impact):
-        return entry_point_name(impact)
-    if impact.object.kind in TITLES:
-        return TITLES[impact.object.kind].format(impact.object.name)
-    return judge.applications.label_workload(impact.object)
+def _name_affected(judge: Judge, impact: Impact) -> str:
+    return entry_point_name(impact) if is_route(impact) else name_object(judge, impact.object)
+
+
+def name_object(judge: Judge, ref: ObjectRef) -> str:
+    """Name *ref* for a sentence. A workload stands for its Services."""
+    if ref.kind in TITLES:
+        return TITLES[ref.kind].format(ref.name)
+    return judge.applications.label_workload(ref)
 
 
 class Folding:

@@ -109,7 +109,7 @@ def _shorten_names(names: str) -> str:
     return shorten_labels([names], NAME_LETTERS)[0]
 
 
-def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas, *, with_outages: bool = True) -> None:
+def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
     """Draw when each node is drained, in the order of the plan, and below that what goes down."""
     nodes = [*plan.nodes.rows()]
     last_s = max((node[name] or 0.0 for node in nodes for name in ("starts_s", "ends_s")), default=0.0)
@@ -118,9 +118,7 @@ def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas, *, with_outages: 
     ]
     if plan.assumed or plan.is_drawn:
         canvas.notes.append("Showing one run. Pod start and stop times vary; the nodes table has the ranges.")
-    outages = (
-        [] if canvas.is_single_panel or not with_outages else [impact for impact in plan.impacts if impact.is_felt]
-    )
+    outages = [] if canvas.is_single_panel else [impact for impact in plan.impacts if impact.is_felt]
     shown = outages[: canvas.max_rows // 3]
     each = math.ceil(len(rows) / (canvas.max_rows - len(shown))) or 1
     groups = [_merge_rows(rows[first : first + each]) for first in range(0, len(rows), each)]

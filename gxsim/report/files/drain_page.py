@@ -1,10 +1,11 @@
-"""The page of ``drain --out``: what blocks the drain or goes down, the fixes, and the timeline."""
+"""The page of ``drain --out``: what blocks the drain or goes down, what to do first, and the timeline."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import partial
 
 from gxsim.analysis.core.result import tables_by_name
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.upgrade_plan import UpgradePlan
 from gxsim.analysis.outage.impact import CLUSTER, Impact
 from gxsim.analysis.remediation.advice_tables import ADVICE
@@ -12,20 +13,26 @@ from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement
-from gxsim.analysis.targets.suite import Suite
+from gxsim.analysis.targets.root_causes import Harm, RootCause
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.charts.figure_svg import render_svg
 from gxsim.report.commands.drain import obstacle_fixes, quorum_fixes
 from gxsim.report.common.advice import advice_fixes
-from gxsim.report.common.answer import Fix, verdict_tone
+from gxsim.report.common.answer import Answer, Fix, verdict_tone
 from gxsim.report.failures.applications import name_component, status_cell, unharmed_cell
-from gxsim.report.failures.drain_outages import Plan, describe_impacts, outage_end
+from gxsim.report.failures.drain_outages import Plan, describe_impacts, outage_end, service_outages
 from gxsim.report.failures.overloads import overload_fixes
-from gxsim.report.files.answer_bars import draw_drains
+from gxsim.report.page.cause_picture import NEEDED, NOW, Line, Source, draw_causes, list_open_causes
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report, report_files
+from gxsim.report.page.drain_timeline import build_timeline
 from gxsim.report.render import render
-from gxsim.report.terminal import MAX_FIXES
+from gxsim.report.sections.node_pools import pool_fixes
+from gxsim.report.text.formatting import counted, listed
 from gxsim.report.text.grid import Cell
+from gxsim.simulation.dependencies.graph import Vertex
+from gxsim.simulation.reasons import Cause
+
+MAX_FIRST_STEPS = 4
 
 
 def drain_files(plan: Plan, command: Sequence[str] = (), changed_by: Sequence[str] = ()) -> dict[str, str]:
@@ -33,18 +40,20 @@ def drain_files(plan: Plan, command: Sequence[str] = (), changed_by: Sequence[st
 
     The fixes repeat *command*. The input was *changed_by* these options.
     """
-    answer, assessment = render(plan, command=command), plan.assessment or plan.assess(Suite())
+    answer, assessment = render(plan, command=command), plan.judged
+    assert assessment is not None
     event = "upgrade" if isinstance(plan, UpgradePlan) else "drain"
     page = render_report(
         "drain.html.j2",
         answer,
         assessment,
         [*application_rows(plan, assessment)],
+        draw_causes(assessment, partial(_describe_cause, plan), partial(_locate_cause, plan)),
         event=event,
         changed_by=changed_by,
         outcome_titles=[f"During the {event}"],
-        first_steps=[fix.text for fix in answer.fixes if not fix.is_contingency][:MAX_FIXES],
-        timeline=render_svg(partial(draw_drains, plan, with_outages=False), f"The {event}, node by node"),
+        first_steps=_list_first_steps(plan, assessment, answer),
+        timeline=build_timeline(plan),
     )
     return report_files(page, answer, plan.tables)
 
@@ -52,9 +61,7 @@ def drain_files(plan: Plan, command: Sequence[str] = (), changed_by: Sequence[st
 def application_rows(plan: Plan, assessment: Assessment) -> Iterator[ApplicationRow]:
     """Yield a row for each application, worst first. Blocking the drain and losing pods count as well as downtime."""
     harms = defaultdict[Application, list[Judgement]](list)
-    for item in sorted(
-        assessment.judgements, key=lambda item: (item.verdict, max(item.impact.downtimes_s, default=0)), reverse=True
-    ):
+    for item in sorted(assessment.judgements, key=_rank_judgement, reverse=True):
         if item.impact.object != CLUSTER and (item.fails or item.impact.is_harm):
             harms[item.application].append(item)
     texts = describe_impacts(plan, [item.impact for judgements in harms.values() for item in judgements])
@@ -78,6 +85,62 @@ def application_rows(plan: Plan, assessment: Assessment) -> Iterator[Application
         if application not in harms:
             target = status_cell(assessment, application)
             yield ApplicationRow(application=application, outcomes=unharmed, target=target, is_minor=True)
+
+
+def _rank_judgement(item: Judgement) -> tuple[bool, bool, Verdict, float]:
+    verdict = item.verdict
+    return verdict is Verdict.DATA_LOSS, verdict is Verdict.BLOCKED, verdict, max(item.impact.downtimes_s, default=0)
+
+
+def _describe_cause(plan: Plan, cause: RootCause) -> Line:
+    impact = cause.lead.impact
+    if not cause.own:
+        return Line("down" if impact.is_certain else "may go down", NEEDED)
+    effect, reason = describe_impacts(plan, [impact])[impact]
+    if impact.obstacle and impact.obstacle.cause == Cause.PDB and (pdbs := _name_pdbs(plan, cause)):
+        reason = reason.replace("PDB", f"PDB {pdbs}", 1)
+    return Line(effect, reason)
+
+
+def _name_pdbs(plan: Plan, cause: RootCause) -> str:
+    assert plan.observed.classifier is not None
+    classifier = plan.observed.classifier
+    owners = classifier.graph.workloads.get(Vertex(cause.object.kind, cause.object.namespace, cause.object.name))
+    if not owners:
+        return ""
+    template = classifier.state.owners[owners[0]].template
+    return listed([pdb.name for pdb in pdbs_for_labels(classifier.state, template.namespace, template.labels)], 2)
+
+
+def _locate_cause(plan: Plan, cause: RootCause) -> Source:
+    """Find the nodes whose turn sets off *cause*, as far as the tables of *plan* tell."""
+    if cause.harm is Harm.DOWN_NOW:
+        return NOW
+    impacts = [item.impact for item in cause.own]
+    names = {impact.name for impact in impacts}
+    nodes = [impact.obstacle.node for impact in impacts if impact.obstacle]
+    for table, column in ((service_outages(plan), "service"), (plan.quorums, "group")):
+        for name, down_with in zip(table.columns[column], table.columns["all_nodes"], strict=True):
+            nodes += down_with if name in names and cause.harm is Harm.OUTAGE else ()
+    planned, is_upgrade = plan.nodes.columns["node"], isinstance(plan, UpgradePlan)
+    nodes = [node for node in planned if node in nodes or len(planned) == 1]
+    if not nodes:
+        return Source(counted(len(planned), "node"), "are upgraded" if is_upgrade else "are drained")
+    return Source(nodes[0], "is upgraded" if is_upgrade else "is drained", tuple(nodes[1:]))
+
+
+def _list_first_steps(plan: Plan, assessment: Assessment, answer: Answer) -> list[str]:
+    """List the first fix of each cause, in the order of the picture.
+
+    If something stays down, follow the order of the *answer*, which prevents that before it unblocks the drain.
+    """
+    fixes = list(answer.fixes)
+    if Verdict.OK < plan.verdict < Verdict.PERMANENT_OUTAGE:
+        by_cause = list(pool_fixes(plan.pool_refusals))
+        for cause in list_open_causes(assessment)[: 3 * MAX_FIRST_STEPS]:
+            by_cause += _find_fixes(plan, [item.impact for item in cause.own])[:1]
+        fixes = by_cause or fixes
+    return list(dict.fromkeys(fix.text for fix in fixes if not fix.is_contingency))[:MAX_FIRST_STEPS]
 
 
 def _find_fixes(plan: Plan, impacts: Sequence[Impact]) -> list[Fix]:

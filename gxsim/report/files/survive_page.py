@@ -44,6 +44,7 @@ from gxsim.report.failures.plan import (
 )
 from gxsim.report.failures.source import describe_place, describe_previews, source_caveats
 from gxsim.report.failures.written_plan import with_written_plan
+from gxsim.report.page.cause_picture import draw_causes
 from gxsim.report.page.cluster_map import map_context
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report, report_files
 from gxsim.report.page.tiles import Tile
@@ -77,6 +78,7 @@ def survive_files(
         answer,
         survival.assessment,
         [*application_rows(survival, written)],
+        draw_causes(survival.assessment),
         outcome_titles=[TITLES[kind] for kind in survival.assessment.kinds],
         first_steps=[*_first_steps(survival, answer, written, steps)],
         repaired_after="" if survival.duration_s is None else duration(survival.duration_s),

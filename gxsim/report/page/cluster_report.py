@@ -1,4 +1,4 @@
-"""The parts that the pages of ``survive`` and ``drain`` share: heading, applications, accepted risks and capacity."""
+"""The parts that the pages of ``survive`` and ``drain`` share: heading, causes, applications, risks and capacity."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.kube.decode.pods import epoch_s
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
@@ -19,6 +20,7 @@ from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.input_summary import answer_document
 from gxsim.report.failures.applications import exceptions_grid
+from gxsim.report.page.cause_picture import CausePicture, list_open_causes
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
 from gxsim.report.page.templating import page_context, render_page
 from gxsim.report.text.formatting import counted, duration, listed
@@ -42,7 +44,8 @@ class Finding(NamedTuple):
 class ApplicationRow:
     """A row that opens to its ``findings`` and ``fixes``. One that ``is_minor`` is shown only on request.
 
-    ``outcomes`` has a cell for each kind of failure, and ``planned`` the same once the plan is applied.
+    ``outcomes`` has a cell for each kind of failure, and ``planned`` the same once the plan is applied. A row that
+    ``is_dependant`` is folded under the preceding one that is not, which counts its ``dependants``.
     """
 
     application: Application
@@ -55,6 +58,8 @@ class ApplicationRow:
     owners: Sequence[str] = ()
     loses_data: bool = False
     is_minor: bool = False
+    is_dependant: bool = False
+    dependants: int = 0
 
 
 class Fullness(NamedTuple):
@@ -68,7 +73,12 @@ class Fullness(NamedTuple):
 
 
 def render_report(
-    template: str, answer: Answer, assessment: Assessment, rows: Sequence[ApplicationRow], **context: Any
+    template: str,
+    answer: Answer,
+    assessment: Assessment,
+    rows: Sequence[ApplicationRow],
+    picture: CausePicture | None = None,
+    **context: Any,
 ) -> str:
     """Return the page of a *template* that extends ``cluster_report.html.j2``."""
     classifier = assessment.judge.classifier
@@ -82,7 +92,8 @@ def render_report(
         template,
         name=_name_cluster(classifier.case),
         subtitle=[*_describe_input(assessment), counted(len(nodes), "node" if has_real_nodes else "assumed node")],
-        applications=sorted(rows, key=lambda row: row.is_minor),
+        picture=picture,
+        applications=fold_dependants(rows, list_open_causes(assessment)),
         namespaces=sorted({row.application.namespace for row in rows} - {""}),
         max_findings=share_rows(sum(bool(row.findings) for row in rows)),
         has_real_nodes=has_real_nodes,
@@ -93,6 +104,27 @@ def render_report(
         **page_context(answer),
         **context,
     )
+
+
+def fold_dependants(rows: Sequence[ApplicationRow], causes: Sequence[RootCause]) -> list[ApplicationRow]:
+    """Order *rows* like their *causes*. A dependant follows its worst cause, unless it goes down by itself too."""
+    clients = {dependant.application for cause in causes for dependant in cause.dependants}
+    remaining = {row.application: row for row in rows}
+    leading: dict[Application, list[ApplicationRow]] = {}
+    for cause in causes:
+        if cause.harm is Harm.OVERLOAD and cause.application in clients:
+            continue
+        if cause.application in remaining and remaining[cause.application].findings:
+            leading[cause.application] = [remaining.pop(cause.application)]
+    for cause in causes:
+        for dependant in cause.dependants if cause.application in leading else ():
+            if not dependant.is_settled and dependant.application in remaining:
+                row = remaining.pop(dependant.application)
+                leading[cause.application].append(replace(row, is_dependant=True, is_minor=False))
+    ordered = []
+    for first, *dependants in leading.values():
+        ordered += [replace(first, dependants=len(dependants), is_minor=False), *dependants]
+    return [*ordered, *sorted(remaining.values(), key=lambda row: row.is_minor)]
 
 
 def report_files(page: str, answer: Answer, tables: Mapping[str, Table]) -> dict[str, str]:

@@ -15,6 +15,7 @@ from gxsim.analysis.edits.at_source import write_at_source
 from gxsim.analysis.outage.impact import IMPACTS
 from gxsim.analysis.remediation.advice_tables import advised_patches, advised_plan
 from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.reader import PATCHES
@@ -76,7 +77,7 @@ def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnsw
     from gxsim.report.render import render as render_answer  # start-up time: other commands only need the helpers below
 
     if loss is not None:
-        impacts = {IMPACTS.name: loss.tables[IMPACTS.name]}
+        impacts = {name: loss.tables[name] for name in (IMPACTS.name, ROOT_CAUSES.name)}
         result = replace(result, tables=ChainMap(impacts, result.tables))  # type: ignore[arg-type]  # only read
     content = render_answer(result, with_fixes=False).json_document()
     if loss is not None:  # the same answer as in the terminal and on the page

@@ -13,6 +13,7 @@ from gxsim.report.common.advice import in_documents
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.recorded import recorded_lines
+from gxsim.report.page.cause_picture import draw_causes
 from gxsim.report.page.dashboards import dashboard_section
 from gxsim.report.page.details import page_details
 from gxsim.report.page.placement_map import placement
@@ -65,13 +66,18 @@ class Section(NamedTuple):
 def render(result: Result, loss: LossAnswer | None = None) -> str:
     """Return the page. A large result is cut to ``MAX_BYTES``, and the page says where.
 
-    If *result* is the run of a *loss*, the page has the verdict, table and fixes that ``gxsim lose`` prints.
+    If *result* is the run of a *loss*, the page opens with the verdict, root causes and fixes of ``gxsim lose``.
     """
     summary, scenario = RunSummary(result, result.namespace), result.case.scenario
     command = in_documents(result.command, result.case)
     answer = summary_answer(summary, command=command)
     answer = replace(answer, table=summary.grid(names_width=MAX_NAMES_LENGTH), facts=recorded_lines(scenario))
-    context = page_context(explain_gaps(answer) if loss is None else _as_loss(answer, loss, command))
+    answer = explain_gaps(answer) if loss is None else _as_loss(answer, loss, command)
+    picture = draw_causes(loss.judged) if loss is not None and loss.judged else None
+    context = page_context(answer) | {"picture": picture}
+    if picture:  # it replaces the table, and the fixes move up below it
+        context["details"] = [*filter(None, [answer.table]), *context["details"]]
+        context |= {"first_fixes": answer.fixes, "answer": replace(context["answer"], table=None, fixes=())}
     is_until_repair = loss is not None and loss.duration_s is None
     details = [grid for grid in context.pop("details") if grid.name != "recorded"]
     details += map(drop_constant_columns, page_details(result))

@@ -8,9 +8,11 @@ document.querySelector("nav").append(...all("main > section").map(section =>
 document.getElementById("applications").addEventListener("click", ({target}) => {
   const toggle = target.closest("tr")?.querySelector("[aria-expanded]");
   toggle?.setAttribute("aria-expanded", toggle.closest("tbody").classList.toggle("open"));
+  applyFilter();
 });
 
-// Return a function that shows the entries of the table that match. Those after the first few are folded.
+// Return a function that shows the entries of the table that match. Those after the first few are folded,
+// and so are the dependants of a row that is closed.
 function makeListing(table) {
   const entries = [...table.tBodies], texts = entries.map(entry => entry.textContent.toLowerCase());
   const isFilterable = entries.some(entry => "namespace" in entry.dataset);
@@ -21,14 +23,20 @@ function makeListing(table) {
 
   function update() {
     const words = search.value.toLowerCase().split(/\s+/), isFiltered = isFilterable && Boolean(namespace.value || search.value);
-    let matches = 0, folded = 0;
+    let matches = 0, folded = 0, leading = 0, cause = null;
     entries.forEach((entry, i) => {
       // Entries without a namespace, such as DNS and new nodes, concern every team.
       const isInNamespace = !namespace.value || ["", namespace.value].includes(entry.dataset.namespace);
       entry.hidden = isFiltered && !(isInNamespace && words.every(word => texts[i].includes(word)));
       if (entry.hidden) return;
+      matches++;
+      if ("dependant" in entry.dataset && !isFiltered) {
+        entry.classList.toggle("folded", cause.matches(".folded, :not(.open)"));
+        return;
+      }
+      cause = entry;
       const isMinor = "minor" in entry.dataset && !isFiltered && !("minor" in entries[0].dataset);
-      const isExtra = ++matches > FIRST_ENTRIES || isMinor;
+      const isExtra = ++leading > FIRST_ENTRIES || isMinor;
       entry.classList.toggle("folded", isExtra && !showsAll);
       folded += isExtra;
     });

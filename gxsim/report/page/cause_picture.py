@@ -1,0 +1,221 @@
+"""The picture that opens the pages of ``survive``, ``lose`` and ``drain``: from a node through each cause to the users.
+
+It is laid out by ``templates/causes.html.j2`` as HTML, so that names wrap on a phone and can be searched and copied.
+"""
+
+import math
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.impact import CLUSTER, is_route
+from gxsim.analysis.targets.applications import ApplicationKind
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.judge import Judgement, Status
+from gxsim.analysis.targets.root_causes import Consequence, Harm, RootCause
+from gxsim.model.spec.suite import UNAVAILABLE, Disruption
+from gxsim.report.failures.applications import describe_cause, describe_harm
+from gxsim.report.failures.dependants import VERBS, name_dependants, name_object
+from gxsim.report.text.formatting import counted, duration
+from gxsim.simulation.dependencies.graph import ENTRY
+from gxsim.simulation.reasons import brief_text
+
+FIRST_BOXES = 6  # so that what to do first is still on the first screen
+MAX_BOXES = 100  # bounds the size of the page
+MAX_NODE_NAME_LENGTH = 24
+NEEDED = "its clients need it"  # the reason of a cause that shows only in its dependants
+
+
+class Source(NamedTuple):
+    """The start of a branch, such as the node *name* and the *event* "fails". *others* would do the same harm."""
+
+    name: str
+    event: str
+    others: tuple[str, ...] = ()
+
+
+class Line(NamedTuple):
+    """One harm in a box: its *effect*, the *target* that it misses, and the *reason*."""
+
+    effect: str
+    reason: str
+    target: str = ""
+    remark: str = ""
+
+
+class Clause(NamedTuple):
+    """The *names* of the dependants that share a *verb*, such as "takes down"."""
+
+    verb: str
+    names: Sequence[str]
+    is_certain: bool
+
+
+@dataclass(slots=True, kw_only=True)
+class Box:
+    """A root cause, or several that read the same, with the ``clients`` and ``users`` that it affects."""
+
+    source: Source
+    names: list[str]
+    lines: list[Line]
+    is_severe: bool
+    clients: list[Clause] = field(default_factory=list)
+    users: list[Clause] = field(default_factory=list)
+
+
+class Branch(NamedTuple):
+    """The *boxes* that one *source* sets off."""
+
+    source: Source
+    boxes: list[Box]
+
+
+class CausePicture(NamedTuple):
+    """The *first* branches, and the *further* ones that are folded. *left_out* counts the causes beyond both."""
+
+    first: list[Branch]
+    further: list[Branch]
+    further_causes: int
+    left_out: int
+
+
+NOW = Source("Now", "without any failure")
+Describe = Callable[[RootCause], Line]
+Locate = Callable[[RootCause], Source]
+
+
+def list_open_causes(assessment: Assessment) -> list[RootCause]:
+    """List the causes that need a fix or a decision, worst first, each in the kind of failure where it is worst."""
+    causes: dict[Hashable, RootCause] = {}
+    for cause in assessment.root_causes:
+        is_down_now = cause.harm is Harm.DOWN_NOW and not assessment.is_asked
+        is_ok = all(item.verdict is Verdict.OK for item in cause.judgements) and not is_down_now
+        is_harmless = is_ok or cause.worst.is_settled or cause.is_pause
+        if assessment.counts(cause.worst) and not is_harmless and cause.object != CLUSTER:
+            causes.setdefault(cause.key, cause)
+    return list(causes.values())
+
+
+def draw_causes(
+    assessment: Assessment, describe: Describe | None = None, locate: Locate | None = None
+) -> CausePicture | None:
+    """Arrange the open causes by what sets them off. Return None if there are none.
+
+    *describe* and *locate* replace the wording and the source of a cause, which otherwise are those of a node failure.
+    """
+    by_object: dict[Hashable, list[tuple[RootCause, Source]]] = {}
+    for cause in list_open_causes(assessment):
+        source = locate(cause) if locate else _locate_failure(assessment, cause)
+        by_object.setdefault((cause.object, source.name, source.event), []).append((cause, source))
+    boxes = _merge_alike(_build_box(assessment, group, describe or _describe_failure) for group in by_object.values())
+    if not boxes:
+        return None
+    count = len(boxes) if len(boxes) <= FIRST_BOXES + 1 else FIRST_BOXES
+    further, left_out = boxes[count:MAX_BOXES], boxes[MAX_BOXES:]
+    return CausePicture(
+        _group_by_source(boxes[:count]), _group_by_source(further), _count_causes(further), _count_causes(left_out)
+    )
+
+
+def _locate_failure(assessment: Assessment, cause: RootCause) -> Source:
+    if cause.failure is Disruption.DRAIN and cause.harm is not Harm.DOWN_NOW:
+        return Source("An upgrade", "drains each node")
+    if cause.harm is Harm.DOWN_NOW or not cause.failed:
+        return NOW
+    if has_assumed_nodes(assessment.judge.classifier.state.cluster) and not assessment.is_asked:
+        return Source(f"One {cause.failure}", "fails")
+    first, *others = (f"zone {name}" if cause.failure is Disruption.ZONE else name for name in cause.failed)
+    return Source(first, "fails" if cause.failure else "down", tuple(others))
+
+
+def _describe_failure(cause: RootCause) -> Line:
+    lead = cause.lead
+    effect = describe_harm(lead)
+    if lead.downtime_s and lead.impact.is_overload and lead.downtime_s < math.inf:
+        effect = f"overloaded {effect}"
+    elif lead.downtime_s and lead.impact.is_down and cause.harm is Harm.OUTAGE:
+        effect = effect if effect.startswith("stays") else f"down {effect}"
+    if cause.object.kind == ENTRY:
+        return Line(effect, brief_text(lead.impact.reason))
+    place = "on this node" if cause.failure is Disruption.NODE else ""
+    return Line(effect, describe_cause(lead, place) if cause.own else NEEDED)
+
+
+def _build_box(assessment: Assessment, group: Sequence[tuple[RootCause, Source]], describe: Describe) -> Box:
+    """Build the box of one object from its causes in *group*, such as lost data and an outage."""
+    causes, lines = [cause for cause, _ in group], []
+    for cause, source in group:
+        lines.append(describe(cause)._replace(target=_describe_target(cause), remark=_name_others(cause, source)))
+    main = causes[0]
+    name = name_object(assessment.judge, main.object)
+    affected = [item for cause in causes for item in cause.dependants if not item.is_settled]
+    if main.object.kind == ENTRY:
+        name = f"entry point for {main.object.name}"
+        affected += main.own
+    return Box(
+        source=group[0][1]._replace(others=()),
+        names=[name],
+        lines=lines,
+        is_severe=any(map(_is_severe, causes)),
+        clients=_list_clauses(assessment, (item for item in affected if not _reaches_users(item))),
+        users=_list_clauses(assessment, filter(_reaches_users, affected)),
+    )
+
+
+def _is_severe(cause: RootCause) -> bool:
+    """Return True if only a person can end the harm: data is lost, a drain is blocked, or an outage is permanent."""
+    return cause.lead.verdict in (Verdict.BLOCKED, Verdict.PERMANENT_OUTAGE, Verdict.DATA_LOSS)
+
+
+def _describe_target(cause: RootCause) -> str:
+    worst = cause.worst
+    if worst.status is Status.UNDECIDED:
+        return "undecided"
+    if worst.status is not Status.VIOLATED or worst.target is None:
+        return ""
+    if worst.target.measure != UNAVAILABLE:
+        return f"target {duration(worst.target.limit_s)} of writes"
+    if cause.lead.status is Status.ACCEPTED:
+        return "accepted, but not what it takes down"
+    return "" if worst.loses_data else f"target {duration(worst.target.limit_s)}"
+
+
+def _name_others(cause: RootCause, source: Source) -> str:
+    if len(source.others) == 1 and len(source.others[0]) <= MAX_NODE_NAME_LENGTH:
+        return f"also with {source.others[0]}"
+    noun = "other zone" if cause.failure is Disruption.ZONE else "other node"
+    return f"also with {counted(len(source.others), noun)}" if source.others else ""
+
+
+def _reaches_users(judgement: Judgement) -> bool:
+    return is_route(judgement.impact) or judgement.application.kind is ApplicationKind.USERS
+
+
+def _list_clauses(assessment: Assessment, dependants: Iterable[Judgement]) -> list[Clause]:
+    names = name_dependants(assessment.judge, sorted(dependants, key=Consequence.of, reverse=True), None)
+    return [Clause(VERBS[effect], names[effect], effect is Consequence.DOWN) for effect in names]
+
+
+def _merge_alike(boxes: Iterable[Box]) -> list[Box]:
+    """Merge the boxes that affect nothing else and read the same."""
+    merged: dict[Hashable, Box] = {}
+    for position, box in enumerate(boxes):
+        likeness = position if box.clients or box.users else (box.source, *box.lines)
+        if likeness in merged:
+            merged[likeness].names += box.names
+        else:
+            merged[likeness] = box
+    return list(merged.values())
+
+
+def _group_by_source(boxes: Iterable[Box]) -> list[Branch]:
+    branches: dict[Source, Branch] = {}
+    for box in boxes:
+        branches.setdefault(box.source, Branch(box.source, [])).boxes.append(box)
+    return list(branches.values())
+
+
+def _count_causes(boxes: Iterable[Box]) -> int:
+    return sum(len(box.names) * len(box.lines) for box in boxes)
