@@ -7,8 +7,10 @@ from typing import NamedTuple
 
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.outages import API
+from gxsim.analysis.remediation.describe import TOLERATION_CAVEAT
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED
 from gxsim.analysis.remediation.plan import Advice, Plan, Step
+from gxsim.analysis.remediation.second_replica import CONFIRM_HINT
 from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.survive.written_plan import WrittenPlan
 from gxsim.analysis.targets.applications import Application
@@ -37,10 +39,12 @@ from gxsim.report.failures.luck import describe_downtime
 from gxsim.report.failures.plan import (
     compare_standings,
     describe_nodes,
+    describe_requests,
     describe_step,
     is_zonal,
     list_models,
     plan_caveats,
+    replica_decision,
 )
 from gxsim.report.failures.source import describe_place, describe_previews, source_caveats
 from gxsim.report.failures.written_plan import with_written_plan
@@ -63,8 +67,9 @@ class PlanRow(NamedTuple):
 
     @property
     def conditions(self) -> list[str]:
-        """The preconditions and side effects of the step."""
-        return [*dict.fromkeys(as_sentence(caveat) for advice in self.step.outages for caveat in advice.caveats)]
+        """The preconditions and side effects of the step, except those that the page states once for the plan."""
+        caveats = dict.fromkeys(caveat for advice in self.step.outages for caveat in advice.caveats)
+        return [as_sentence(caveat) for caveat in caveats if caveat not in (TOLERATION_CAVEAT, CONFIRM_HINT)]
 
 
 def survive_files(
@@ -206,6 +211,8 @@ def _plan_context(written: WrittenPlan) -> dict[str, object]:
     return {
         "node_step": _describe_node_step(plan) if plan.new_nodes else "",
         "effect": next(compare_standings(plan), "") if plan.fixes else "",
+        "requests": describe_requests(plan) if plan.steps else "",
+        "replica_decision": replica_decision(plan).text if plan.optional_replicas else "",
         "standings": [*_standing_tiles(plan)] if plan.fixes else [],
         "source_files": [*source_files(change)],
         "conditions": [*plan_caveats(plan), *source_caveats(change), *describe_previews(change)],

@@ -72,6 +72,12 @@ def test_an_accepted_cause_is_not_drawn():
 
 
 @pytest.mark.slow
+def test_a_harmless_failure_has_no_picture():
+    loss = gxsim.lose(shop(), "b", advise=False)
+    assert (loss.verdict, draw_causes(loss.judged)) == ("ok", None)
+
+
+@pytest.mark.slow
 def test_causes_that_read_the_same_share_a_box():
     picture = draw_causes(survive([*NODES, *pinned("x"), *pinned("y"), *pinned("z", "b")]).assessment)
     boxes = {source.name: [sorted(box.names) for box in boxes] for source, boxes in picture.first}

@@ -7,6 +7,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.remediation.describe import TOLERATION_CAVEAT
 from gxsim.analysis.survive.written_plan import write_plan
 from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.assessment import JudgedFailure
@@ -20,12 +21,14 @@ from gxsim.report.files.survive_page import application_rows, survive_files
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report
 from gxsim.report.render import render
 from gxsim.report.text.grid import Cell
-from tests.support.builders import HOSTNAME, pdb, write_yaml
+from tests.support.builders import HOSTNAME, document, pdb, write_yaml
 from tests.support.chromium import in_chromium
 from tests.support.small_runs import app, node
 
 HOSTILE = '"><img src=x onerror=alert(1)></script>'
 NODES = [node(name) for name in "abc"]
+CLIENTS_RETRY = document("Suite", errorShare="100%")
+CART_MAY_RUN_TWICE = document("Model", software=[{"name": "cart", "images": ["cart"], "secondReplica": "redundant"}])
 EXPLORE = """
 const seen = {errors: []}, find = selector => document.querySelector(selector);
 addEventListener("error", event => seen.errors.push(event.message));
@@ -56,13 +59,13 @@ def cluster(tmp_path_factory):
     selector = {"matchLabels": {"app": "web"}}
     rule = {"topologyKey": HOSTNAME, "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": selector}
     web[0]["spec"]["template"]["spec"]["topologySpreadConstraints"] = [rule]
-    objects = [*NODES, *app("cart", 1), *web, pdb("default/cart", minAvailable=1)]
+    objects = [*NODES, *app("cart", 1), *web, pdb("default/cart", minAvailable=1), CART_MAY_RUN_TWICE]
     return write_yaml(tmp_path_factory.mktemp("report") / "cluster.yaml", objects)
 
 
 @pytest.fixture(scope="module")
 def survival(cluster):
-    return gxsim.survive(cluster, sizes=1, score=False, max_downtime="10s")
+    return gxsim.survive(cluster, sizes=1, score=False, max_downtime="10s", suite=CLIENTS_RETRY)
 
 
 @pytest.fixture(scope="module")
@@ -81,13 +84,21 @@ def test_rows_agree_with_the_counts_before_and_after_the_plan(survival, written)
 
 @pytest.mark.slow
 def test_a_lucky_application_has_its_fix_and_hides_no_undecided_target():
-    survival = gxsim.survive([*NODES, *app("web", 3)], sizes=1, score=False, max_downtime="10s")
+    survival = gxsim.survive([*NODES, *app("web", 3), CLIENTS_RETRY], sizes=1, score=False, max_downtime="10s")
     [web] = application_rows(survival, write_plan(survival))
     assert (web.target.text, web.is_minor) == ("met by luck", False)
     assert "topologySpreadConstraints" in web.fixes[0].text
     failures = (*survival.assessment.failures, JudgedFailure("d", Disruption.NODE, (), is_incomplete=True))
     [web] = application_rows(replace(survival, assessment=replace(survival.assessment, failures=failures)), None)
     assert web.target.text == "undecided"
+
+
+@pytest.mark.slow
+def test_a_second_replica_without_evidence_is_one_decision_on_the_page():
+    objects = [*NODES, *app("cart", 1), *app("mail", 1)]
+    survival = gxsim.survive(objects, sizes=1, score=False, max_downtime="2m")
+    page = survive_files(survival, write_plan(survival))["report.html"]
+    assert (page.count("Decide on a second replica"), page.count(TOLERATION_CAVEAT[1:])) == (1, 1)
 
 
 def test_no_application_is_green_if_a_failure_was_not_evaluated(survival):
