@@ -208,6 +208,10 @@ def _list_steps(written: WrittenPlan) -> list[PlanRow]:
 
 def _plan_context(written: WrittenPlan) -> dict[str, object]:
     plan, change = written.plan, written.change
+    conditions = [*plan_caveats(plan), *source_caveats(change), *describe_previews(change)]
+    outages = [advice for row in _list_steps(written) for advice in row.step.outages]
+    if any(TOLERATION_CAVEAT in advice.caveats for advice in outages):  # also of a step that is applied by hand
+        conditions.insert(0, as_sentence(TOLERATION_CAVEAT))
     return {
         "node_step": _describe_node_step(plan) if plan.new_nodes else "",
         "effect": next(compare_standings(plan), "") if plan.fixes else "",
@@ -215,7 +219,7 @@ def _plan_context(written: WrittenPlan) -> dict[str, object]:
         "replica_decision": replica_decision(plan).text if plan.optional_replicas else "",
         "standings": [*_standing_tiles(plan)] if plan.fixes else [],
         "source_files": [*source_files(change)],
-        "conditions": [*plan_caveats(plan), *source_caveats(change), *describe_previews(change)],
+        "conditions": [*dict.fromkeys(conditions)],
     }
 
 
