@@ -258,7 +258,7 @@ class _SourceWriter:
         """Return the workloads whose edit is in a file through which another environment changes."""
         changed, leaking = find_changed_environments(editor), dict[ObjectRef, Omission]()
         for edit in edits:
-            targets = {place.target for place in edit.places}
+            targets = {target for place in edit.places for target in (place.target, place.template)}
             if names := [environment.name for environment, files in changed.items() if targets & files]:
                 leaking[edit.workload] = Omission(Obstacle.SHARED_FILE, listed(names, 3))
         return leaking

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 from gxsim.errors import ScenarioError
@@ -19,6 +20,8 @@ from gxsim.loader.render.rendering import RenderedObject, Rendering
 from gxsim.loader.render.subcharts import (
     SUBCHARTS,
     VALUES,
+    chart_files,
+    copy_chart,
     find_archives,
     find_remote_charts,
     local_dependencies,
@@ -113,6 +116,19 @@ class ValueSearch:
         chart = self.rendering
         inline_values = [*chart.inline_values, values]
         return replace(chart, inline_values=inline_values, notes=[], missing_values=[*chart.missing_values]).render()
+
+    def render_edited(self, values: Values, texts: Mapping[Path, str]) -> list[RenderedObject]:
+        """Like ``render``, with the new *texts* of those files that belong to the chart."""
+        folder = self.rendering.folder.resolve()
+        own_texts = {file: text for file, text in texts.items() if file.is_relative_to(folder)}
+        if not own_texts:
+            return self.render(values)
+        with TemporaryDirectory(prefix="gxsim-") as temporary:
+            copy = Path(temporary) / folder.name
+            copy_chart(self.rendering.folder, copy)
+            for file, text in own_texts.items():
+                (copy / file.relative_to(folder)).write_bytes(text.encode())
+            return ValueSearch(replace(self.rendering, folder=copy, files=chart_files(copy))).render(values)
 
     def find_field(self, obj: Values, path: FieldPath, wanted: Any, alike: Sequence[Values] = ()) -> FieldChange:
         """Return the value that gives the field *path* of *obj* the content *wanted*. Raises CannotWrite.

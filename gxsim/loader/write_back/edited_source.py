@@ -55,7 +55,8 @@ def render_edits(editor: SourceEditor) -> RenderedEdits:
     before, after = _render_edited_files(_source_of(editor.case), editor.texts) if editor.texts else ({}, {})
     for chart, values in editor.chart_values.items():
         search = editor.searches[chart]
-        first, second, edited = (_by_identity(search.render(given)) for given in ({}, {}, values))
+        first, second = _by_identity(search.render({})), _by_identity(search.render({}))
+        edited = _by_identity(search.render_edited(values, editor.texts))
         before |= first
         after |= {key: mask_differences(first.get(key), second.get(key), value) for key, value in edited.items()}
     changed = [identity for identity in before | after if before.get(identity) != after.get(identity)]

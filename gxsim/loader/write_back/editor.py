@@ -31,6 +31,7 @@ from gxsim.loader.write_back.changes import (
     apply_changes,
     find_changes,
 )
+from gxsim.loader.write_back.chart_templates import TOLERATIONS_VALUE, find_template, with_tolerations_value
 from gxsim.loader.write_back.chart_values import ValueSearch, settable_field
 from gxsim.loader.write_back.environments import OtherEnvironments, real_path
 from gxsim.loader.write_back.kustomize_patches import (
@@ -68,10 +69,11 @@ class BareChart(NamedTuple):
 
 
 class Place(NamedTuple):
-    """The file or bare chart that takes a change, and the Helm ``values`` that it sets."""
+    """The file or bare chart that takes a change, the Helm ``values`` that it sets, and an edited ``template``."""
 
     target: Path | BareChart
     values: tuple[str, ...] = ()
+    template: Path | None = None
 
 
 class SourceEditor:
@@ -292,16 +294,34 @@ class SourceEditor:
     # ---- Helm -------------------------------------------------------------------------------------------------------
 
     def _change_chart_output(self, producer: Producer, change: ObjectChange) -> Place:
-        """Set the values behind *change*. A HelmRelease patches in the tolerations that its chart has no value for."""
+        """Set the values behind *change*. Tolerations without a value go to a post-renderer or to the template."""
         chart, release = producer
         try:
             values = [*self._find_values(chart, change)]
         except CannotWrite:
             has_tolerations = any(settable_field(field.path) == TOLERATIONS for field in change.fields)
-            if not (has_tolerations and release and release_kind(release) is ReleaseKind.HELM_RELEASE):
-                raise
-            return self._post_render(release, change, chart)
+            if has_tolerations and release and release_kind(release) is ReleaseKind.HELM_RELEASE:
+                return self._post_render(release, change, chart)
+            if place := self._add_tolerations_value(producer, change):
+                return place
+            raise
         return self._set_values(producer, values)
+
+    def _add_tolerations_value(self, producer: Producer, change: ObjectChange) -> Place | None:
+        """Make the user's own template take tolerations from a value, and set that. Return None if it cannot."""
+        template = find_template(producer.rendering, change.document)
+        has_other_fields = any(settable_field(field.path) != TOLERATIONS for field in change.fields)
+        if has_other_fields or not (template and self._is_editable(template)):
+            return None
+        with self._editing(template) as file:
+            text = with_tolerations_value(self._text(file))
+        if text is None:
+            return None
+        present = list_at(change.document.value, *TOLERATIONS)
+        added = [toleration for toleration in list_at(change.wanted, *TOLERATIONS) if toleration not in present]
+        place = self._set_values(producer, [FieldChange(TOLERATIONS_VALUE, added)])
+        self.texts[file] = text
+        return place._replace(template=file)
 
     def _post_render(self, release: Document, change: ObjectChange, chart: Rendering) -> Place:
         """Add a JSON patch to the last post-renderer of the HelmRelease *release*."""

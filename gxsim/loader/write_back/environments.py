@@ -26,7 +26,7 @@ from gxsim.loader.render.folders import declares_paths, walk_folders
 from gxsim.loader.render.kustomization import HEADER, kustomization_in
 from gxsim.loader.render.options import RenderOptions, use_render_options
 from gxsim.loader.render.provenance import find_chart, producer_of
-from gxsim.loader.render.subcharts import VALUES, read_mapping
+from gxsim.loader.render.subcharts import read_mapping
 from gxsim.loader.scenario.inputs import InputDocuments
 
 MAX_RENDERED_CLUSTERS = 8  # of further ones, the paths are followed without rendering
@@ -106,7 +106,7 @@ class Environment:
                 used.update(rendering.tree.files)
             else:  # a chart's folder may hold the values of every environment
                 used.update(rendering.all_value_files)
-                unused.update(rendering.files)
+                unused.update(file for file in rendering.files if "templates" not in file.parts)
         if self.kind is not EnvironmentKind.DESTINATION:  # the files of all destinations are read
             used.update(set(files) - unused)
         return _Reading(Source(self.paths, files, options, {}, bool(inputs.releases)), frozenset(map(real_path, used)))
@@ -209,8 +209,8 @@ class OtherEnvironments:
         for folder in sorted({real_path(chart.folder) for chart in charts}):
             for file in sorted(folder.glob("values[-._]*.y*ml")) if self.is_in_input(folder) else ():
                 if file not in self._inputs:
-                    is_default = (folder / VALUES).__eq__
-                    yield Environment(file.name, EnvironmentKind.VALUES, [folder], is_default, RenderOptions((file,)))
+                    could_read = partial(_is_within, folder)
+                    yield Environment(file.name, EnvironmentKind.VALUES, [folder], could_read, RenderOptions((file,)))
 
     def _list_in_repository(self, root: Path) -> list[Environment]:
         """List the clusters, and then the releases and overlays that neither the input nor a cluster includes."""
@@ -267,6 +267,10 @@ class OtherEnvironments:
         return sorted(
             folder for folder in bootstrapped if not any(path.is_relative_to(folder) for path in self._inputs)
         )
+
+
+def _is_within(folder: Path, file: Path) -> bool:
+    return file.is_relative_to(folder)
 
 
 def _words(path: Path) -> set[str]:

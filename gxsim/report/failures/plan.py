@@ -49,13 +49,14 @@ def with_plan_summary(answer: Answer, plan: Plan, options: Sequence[str] = (), f
         shapes = (f"like={name},count={count}".removesuffix(",count=1") for name, count in counts.items())
         added = [word for shape in shapes for word in ("--add-node", shape)]
         next_command = ["survive", *options, *(["--apply", str(folder / PATCHES)] if plan.patches else []), *added]
+    facts = list(plan_facts(plan))
     return replace(
         answer,
         table=change_grid(plan),
-        facts=list(plan_facts(plan)),
+        facts=facts,
         fixes=decisions,
         next_command=next_command,
-        caveats=[*plan_caveats(plan), *answer.caveats],
+        caveats=[*(caveat for caveat in plan_caveats(plan) if caveat not in facts), *answer.caveats],
         details=lambda: [_step_grid(plan), _decision_grid(plan), *filter(None, [answer.table]), *details()],
     )
 
@@ -90,6 +91,8 @@ def plan_facts(plan: Plan) -> Iterator[str]:
     yield from compare_standings(plan)
     if plan.steps:
         yield describe_requests(plan)
+    if any(fix.kind == FixKind.FAST_EVICTION for fix in plan.fixes):
+        yield as_sentence(TOLERATION_CAVEAT)
     if plan.new_nodes:
         yield describe_nodes(plan)
     yield _describe_rest(plan)

@@ -175,6 +175,29 @@ class TestHelm:
             b.write_yaml(f"argocd/{name}.yaml", [application(name, path="chart", helm=helm)])
         assert write("argocd/prod.yaml", SCALE)[1] == {edited}
 
+    @pytest.mark.parametrize("values", [[], ["chart/values-prod.yaml"]])
+    def test_a_template_gets_a_value_for_tolerations_that_other_releases_leave_unset(self, values):
+        b.write_yaml("chart/templates/web.yaml", [b.deployment("shop/web", 1)])
+        b.write_text("chart/Chart.yaml", "apiVersion: v2\nname: shop\nversion: 1.0.0\n")
+        b.write_files(dict.fromkeys(["chart/values-prod.yaml", "chart/values-staging.yaml"], "size: 1\n"))
+        change, files = write("chart", TOLERATE, values=values, release="shop")
+        assert (files, change.edits[0].omissions) == ({"chart/templates/web.yaml", *values}, ())
+        assert "values-staging.yaml" in change.other_environments
+        (staging,) = gxsim.load(["nodes.yaml", "chart"], values="chart/values-staging.yaml").cluster.workloads
+        assert "tolerations" not in (staging.template.written or {})
+
+    def test_tolerations_bypass_a_value_that_other_workloads_share(self):
+        block = (
+            "{{- with .Values.tolerations }}\n      tolerations:\n        {{- toYaml . | nindent 8 }}\n      {{- end }}"
+        )
+        for name in ("web", "db"):
+            text = yaml.safe_dump(b.deployment(f"shop/{name}", 1))
+            b.write_text(f"chart/templates/{name}.yaml", text.replace("containers:", f"{block}\n      containers:"))
+        b.write_text("chart/Chart.yaml", "apiVersion: v2\nname: shop\nversion: 1.0.0\n")
+        b.write_text("chart/values.yaml", "tolerations: []\n")
+        change, files = write("chart", TOLERATE, release="shop")
+        assert (files, [identity[3] for identity in change.rendered.after]) == ({"chart/templates/web.yaml"}, ["web"])
+
     def test_the_defaults_of_a_chart_with_other_values_files_stay(self):
         write_release()
         b.write_text("chart/values-staging.yaml", "api: {replicaCount: 1}\n")
