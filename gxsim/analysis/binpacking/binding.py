@@ -27,7 +27,7 @@ def bind_pods(
     emptiest.
     """
     state = trial_state(problem.state)
-    framework, groups = Framework(state, problem.profile), problem.groups
+    framework, groups = Framework(state, problem.profile.without_scoring()), problem.groups
     allocatable = np.maximum(state.allocatable, 1).astype(float)
     total = allocatable[state.node_exists].sum(axis=0)
     sizes = [float((group.requests[: len(total)] / total).max()) for group in groups]

@@ -92,9 +92,10 @@ def build_packing_problem(state: ClusterState, profile: SchedulerProfile) -> Pac
     """Build the packing problem for the Pending pods of *state*. The scheduler's filters decide the allowed nodes."""
     pods = state.pending_pods()
     filters = [name for name in enabled_filters(profile) if name != PodTopologySpread.name]
-    without_spread = Framework(state, replace(profile, filters=tuple(filters)))
+    unscored = profile.without_scoring()
+    without_spread = Framework(state, replace(unscored, filters=tuple(filters)))
     without_affinity = Framework(
-        state, replace(profile, filters=tuple(name for name in filters if name != InterPodAffinity.name))
+        state, replace(unscored, filters=tuple(name for name in filters if name != InterPodAffinity.name))
     )
     limits = {csi.name: csi.limits for csi in state.cluster.csi_nodes}
     drivers = sorted({driver for node_limits in limits.values() for driver in node_limits})

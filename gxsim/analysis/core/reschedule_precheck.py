@@ -26,7 +26,7 @@ class ReschedulePrecheck:
         filters = tuple(
             name for name in enabled_filters(profile) if name != PodTopologySpread.name
         )  # see ``_is_local``
-        self._framework = Framework(state, replace(profile, filters=filters, scores={}))
+        self._framework = Framework(state, replace(profile.without_scoring(), filters=filters))
 
     def all_pods_fit(self, failed_nodes: Nodes) -> bool:
         """Return True if every displaced pod is guaranteed to fit. False is inconclusive."""
@@ -75,6 +75,6 @@ def reschedules_with_slack(state: ClusterState, profile: SchedulerProfile, faile
         return False
     after, remaining = rescheduling.state, np.ones(len(state.nodes), bool)
     remaining[list(failed_nodes)] = False
-    framework = Framework(after, replace(profile, scores={}))
+    framework = Framework(after, profile.without_scoring())
     pod_by_template = {int(after.pod_template[pod]): pod for _, pod in rescheduling.moved}
     return all((framework.feasible(pod) & remaining).any() for pod in pod_by_template.values())

@@ -353,7 +353,7 @@ def _index_documents(documents: Documents, kind: str = "") -> dict[ObjectTarget,
     for index, document in enumerate(documents):
         if kind and document.kind != kind:
             continue
-        value = document.value if isinstance(document.value, dict) else {}
+        value = document.outline if isinstance(document.outline, dict) else {}
         metadata = value.get("metadata")
         metadata = metadata if isinstance(metadata, dict) else {}
         document_kind, default_namespace = str(value.get("kind", "")), "" if value.get("kind") == "Node" else "default"
@@ -367,5 +367,6 @@ def _index_documents(documents: Documents, kind: str = "") -> dict[ObjectTarget,
 
 
 def _spec(document: Document) -> dict[str, Any]:
-    spec = document.value.get("spec") if isinstance(document.value, dict) else None
+    outline = document.outline  # the value of a live pod would have to be unpacked
+    spec = outline.get("spec") if isinstance(outline, dict) else None
     return spec if isinstance(spec, dict) else {}

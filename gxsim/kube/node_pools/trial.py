@@ -101,8 +101,7 @@ class Trial:
         leaving: Collection[int] = (),
     ):
         activity = state.records.read(PoolActivity)
-        hard_spread = tuple(rule for rule in profile.default_spread if rule.when_unsatisfiable == "DoNotSchedule")
-        self.profile = replace(profile, scores={}, default_spread=hard_spread, preemption=False)
+        self.profile = replace(profile.without_scoring(), preemption=False)
         self.state = trial_state(state, with_history=False)
         self.lost_zones = {*filter(activity.is_zone_down, activity.lost_zones), *activity.cut_off_zones}
         self.usage = {pool.name: PoolUsage(state, pool, leaving) for pool in pools}

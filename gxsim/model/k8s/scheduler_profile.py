@@ -69,6 +69,11 @@ class SchedulerProfile:
         """True if a user's function may reject any node, so that shortcuts for the built-in filters do not hold."""
         return self.policy is not None and self.policy.filter is not None
 
+    def without_scoring(self) -> "SchedulerProfile":
+        """Return a profile under which the same nodes are feasible, and which spends no time on ranking them."""
+        hard_spread = tuple(rule for rule in self.default_spread if rule.when_unsatisfiable == "DoNotSchedule")
+        return replace(self, scores={}, default_spread=hard_spread)
+
     def with_version_settings(self, control_plane: ControlPlane) -> "SchedulerProfile":
         """Return this profile with the version-dependent settings of *control_plane*."""
         return replace(
