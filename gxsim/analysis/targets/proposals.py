@@ -10,7 +10,7 @@ from gxsim.analysis.outage.impact import HOST, is_route
 from gxsim.analysis.targets.exceptions import takes_down
 from gxsim.analysis.targets.judge import ANY_FAILURE_RULE, Judge, Judgement, list_rules
 from gxsim.analysis.targets.root_causes import Harm, JudgedFailure, RootCause, find_root_causes
-from gxsim.model.spec.suite import Accepted, Disruption
+from gxsim.model.spec.suite import DATA_LOSS, Accepted, Disruption
 from gxsim.simulation.dependencies.graph import PATH, SERVICE
 
 MARGIN, MIN_MARGIN_S = 0.2, 60.0  # assumed: covers random start times and restart back-offs
@@ -44,7 +44,7 @@ def propose_exceptions(
     for cause in find_root_causes(judge, failures, is_open):
         exception = Accepted(
             object=glob.escape(_name_cause(judge, cause)),
-            rule="overload" if cause.harm is Harm.OVERLOAD else list_rules(cause.lead)[0],
+            rule=_choose_rule(cause),
             reason=explain(cause),
             last_day=last_day,
             failure=str(cause.failure or ""),
@@ -62,6 +62,13 @@ def propose_exceptions(
         )
         exceptions.append(exception)
     return _merge(exceptions)
+
+
+def _choose_rule(cause: RootCause) -> str:
+    """Return the usual rule for *cause*. An overload has its own, so that accepting it accepts no outage of a node."""
+    if cause.harm is Harm.OVERLOAD and cause.failure is Disruption.NODE:
+        return "overload"
+    return list_rules(cause.lead)[0]
 
 
 def _name_cause(judge: Judge, cause: RootCause) -> str:
@@ -118,18 +125,20 @@ def _add_margin_s(downtime_s: float | None) -> float | None:
 
 
 def _merge(exceptions: Iterable[Accepted]) -> tuple[Accepted, ...]:
-    """Keep one exception for each object, rule and failure.
+    """Keep one exception for each object, rule and failure. Lost data has one for all its failures.
 
     Beside a longer limit, harm without a duration needs a limit of 0, which it gets under the general rule.
     """
     groups: dict[tuple[str, str, str], list[Accepted]] = {}
     for exception in exceptions:
-        groups.setdefault((exception.object, exception.rule, exception.failure), []).append(exception)
+        failure = "" if exception.rule == DATA_LOSS else exception.failure
+        groups.setdefault((exception.object, exception.rule, failure), []).append(exception)
     merged = []
     for _, group in sorted(groups.items()):
         widest = max(group, key=lambda item: math.inf if item.max_downtime_s is None else item.max_downtime_s)
         dependants = dict.fromkeys(name for exception in group for name in exception.takes_down)
-        merged.append(replace(widest, takes_down=tuple(dependants)))
+        failure = widest.failure if all(exception.failure == widest.failure for exception in group) else ""
+        merged.append(replace(widest, failure=failure, takes_down=tuple(dependants)))
         untimed = [exception for exception in group if exception.max_downtime_s == 0]
         if untimed and widest.max_downtime_s:
             merged.append(replace(untimed[0], rule=ANY_FAILURE_RULE, takes_down=()))

@@ -336,7 +336,7 @@ def _rank_cause(cause: RootCause) -> tuple[float, ...]:
         cause.loses_data,  # such as the emptyDir of a store that no target covers
         bool(certain),
         is_outage,
-        any(impact.is_entry_point or impact.object.kind in (PATH, ENTRY) for impact in certain),
+        any(item.impact.is_entry_point or item.impact.object.kind in (PATH, ENTRY) for item in cause.judgements),
         cause.lead.downtime_s == math.inf,
         any(impact.object.kind == PATH for impact in certain),
         max((impact.impact_class for impact in certain), default=ImpactClass.BACKGROUND),

@@ -11,7 +11,7 @@ from gxsim.analysis.drain.drain_plan import DrainPlan
 from gxsim.report.render import render
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
-from tests.support.answers import grid_rows
+from tests.support.answers import grid_rows, row_notes
 from tests.support.builders import yaml_stream
 from tests.support.cases.dependencies import application, own
 from tests.support.cases.shop import NODES, OPERATED, PRIMARIES, budget, deployment, made, node, operated_database
@@ -166,11 +166,10 @@ def test_a_pod_that_makes_room_for_an_evicted_one_is_named(tmp_path: Path) -> No
     assert ("shop/pay" in obstacle["why"], "node-1" in obstacle["why"]) == (True, True)
 
 
-def test_a_request_path_that_fails_is_the_first_row(tmp_path: Path) -> None:
+def test_a_request_path_that_fails_is_named_below_its_cause(tmp_path: Path) -> None:
     cluster = saved(tmp_path, "cluster.json", *map(builders.node, "ab"), *application("web", "a"))
     path = {"name": "buy", "share": 1, "steps": ["shop/web"], "source": "chosen"}
     plan = drain(resolve_case([cluster, own(tmp_path, "Model", "paths.json", paths=[path])]), ["a"])
-    assert [cell.text for cell in render(plan, with_fixes=False).table.rows[0][:2]] == [
-        "path buy",
-        "down until uncordon",
-    ]
+    table = render(plan, with_fixes=False).table
+    assert [cell.text for cell in table.rows[0][:2]] == ["web", "down until uncordon"]
+    assert row_notes(table) == ["takes down all requests"]

@@ -176,6 +176,13 @@ def test_takes_down_never_accepts_lost_data():
     assert [cause.status for cause in causes if cause.loses_data] == [Status.VIOLATED]
 
 
+def test_data_that_a_node_or_a_zone_destroys_needs_one_exception():
+    objects = [*NODES, *component("shop/ledger", "ledger", 1, image="postgres:17")]
+    result = survive(objects, expect=["unavailable(*) < 1h", "unavailable(*, zone) < 1h"])
+    assert [(item.object, item.rule) for item in propose(result)] == [("shop/ledger", "data-loss")]
+    assert with_exceptions(result, propose(result)).verdict is Verdict.OK
+
+
 def test_a_host_with_its_own_target_is_listed():
     result = survive(shop(), expect=["unavailable(shop/*) < 2m", "unavailable(shop.example.com) < 1m"])
     assert propose(result)[0].takes_down == ("shop/front", "shop/web", "shop.example.com")
