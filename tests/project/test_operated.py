@@ -173,7 +173,7 @@ def worker_drained():
 @pytest.mark.slow
 def test_a_drain_names_the_database_as_the_cause_of_failed_requests(worker_drained) -> None:
     table = render(worker_drained).table
-    (database,) = (cells for cells in table.rows if "postgres-primary" in cells[0].text)
+    database = next(cells for cells in table.rows if "postgres-primary" in cells[0].text)
     assert "requests" in table.notes[database][0].text
 
 

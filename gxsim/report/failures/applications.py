@@ -321,7 +321,7 @@ def targets_sentence(assessment: Assessment) -> str:
     if met == covered:
         return f"All recovery targets are met for {scope}."
     if not met:
-        return f"Recovery targets cover {scope}, and none is missed without an exception."
+        return f"Targets cover {scope}, and each miss has an exception."
     return f"{met} of {total} {plural(met, 'meets its', 'meet their')} recovery target."
 
 

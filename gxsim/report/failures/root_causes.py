@@ -21,7 +21,7 @@ from gxsim.report.failures.applications import (
     target_cell,
 )
 from gxsim.report.failures.dependants import describe_dependants
-from gxsim.report.text.formatting import listed
+from gxsim.report.text.formatting import counted, listed
 from gxsim.report.text.grid import Cell, Grid, RowNote, Tone, row
 from gxsim.report.text.short_names import shorten
 
@@ -109,8 +109,10 @@ def summarise_accepted_risks(assessment: Assessment) -> str:
     most = 2 if data and others else MAX_ACCEPTED_NAMES
     parts = [f"data loss in {listed(data, most)}"] if data else []
     if others:
-        parts.append(f"{'other risks' if data else 'risks'} in {listed(others, most)}")
-    return f"Accepted: {'; '.join(parts)} (-v)." if parts else ""
+        parts.append(listed(others, most))
+    clients = len(assessment.applications_with(Status.ACCEPTED)) - len(losing_data)
+    remark = f", with {counted(clients, 'dependant')}" if clients > 0 else ""
+    return f"Accepted risks: {'; '.join(parts)}{remark} (-v)." if losing_data else ""
 
 
 def _list_doubts(assessment: Assessment, *, has_owners: bool) -> Iterator[tuple[Hashable, _Row]]:
