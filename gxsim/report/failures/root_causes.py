@@ -28,7 +28,7 @@ from gxsim.report.text.short_names import shorten
 MAX_UNMERGED_ROWS = 8  # with more open causes, those that read alike share a row
 MAX_MERGED_NAMES = 16
 # Causes that miss a target, or else last until repair, are shown even if the screen is full.
-MAX_PINNED_MISSES, MAX_PINNED_OUTAGES = 16, 10
+MAX_PINNED_MISSES, MAX_PINNED_OUTAGES = 16, 9
 MAX_PLACE_WIDTH = 24  # a longer name of a node would crowd out the cause
 MAX_COMPONENT_WIDTH = 36
 MAX_ACCEPTED_NAMES = 4
@@ -143,7 +143,8 @@ def _build_row(assessment: Assessment, causes: Sequence[RootCause], owners: Owne
     counts, is_permanent = assessment.counts(main.worst), main.lead.downtime_s == math.inf
     is_open = counts and not (main.worst.is_settled or main.is_pause)
     notes = _list_notes(assessment, main)
-    likeness = (main.harm, is_permanent, main.lead.impact.is_certain, _explain(causes), tuple(details))
+    is_entry_point = any(judgement.impact.is_entry_point for judgement in main.own)
+    likeness = (main.harm, is_permanent, is_entry_point, main.lead.impact.is_certain, _explain(causes), *details)
     return _Row(
         row(*cells, *details, prefix + _explain(causes, place)),
         main.status if counts else Status.MET,

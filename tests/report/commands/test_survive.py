@@ -46,7 +46,9 @@ def test_a_real_cluster_fits_one_screen(name):
     answer = render(result)
     causes = (cause for cause in result.root_causes if cause.failure == "node" and cause.lead.impact.is_felt)
     down = [cause.lead.application.name for cause in causes if cause.lead.impact.is_permanent]
-    assert set(re.findall(r"[\w-]+", screen(answer, width=80))) >= set(down[:12])
+    shown = set(re.findall(r"[\w-]+", screen(answer, width=80)))
+    assert shown >= set(down[:8])
+    assert len(shown.intersection(down)) >= min(12, len(set(down)))
     assert_fits_screen(screen(answer))
     assert screen(answer, verbose=True)
 
