@@ -27,6 +27,7 @@ from gxsim.kube.state import ClusterState, pod_top_owners
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.kube.state.node_pools import RemovalSetup
 from gxsim.kube.state.ownership import desired_replicas, get_owner_index
+from gxsim.kube.state.pod_names import index_pod_names
 from gxsim.kube.state.selection import service_member_periods
 from gxsim.kube.state.service_table import get_service_table
 from gxsim.kube.state.timeline import Timeline
@@ -211,6 +212,7 @@ def _build_indexes(state: ClusterState) -> None:
     pod_top_owners(state)
     get_owner_index(state)
     desired_replicas(state)
+    index_pod_names(state)
     build_image_index(state)
     find_network_daemon_sets(state)
 

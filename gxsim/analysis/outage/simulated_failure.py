@@ -22,6 +22,7 @@ from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.node_pools.scale_up import can_get_new_nodes, can_trigger_scale_up
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_key
+from gxsim.kube.state.pod_names import find_pods_named
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, LABELS, ObjectTarget
 from gxsim.model.base.table import Table
@@ -146,7 +147,7 @@ class SimulatedFailure(ObservedRun):
 
     def _find_ready_pods(self, names: Sequence[str]) -> list[int]:
         """Return the pods with one of *names*, in any namespace, that were serving just before the failure."""
-        return [pod for pod in self.state.find_pods_named(set(names)) if self.ready[pod]]
+        return [pod for pod in find_pods_named(self.state, set(names)) if self.ready[pod]]
 
     @property
     def location_phrase(self) -> str:

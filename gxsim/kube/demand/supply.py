@@ -214,10 +214,12 @@ class CpuModel:
         """Aggregate what the serving *pods* have *wanted*, and what they can get *on_node* and within their limits."""
         rows, count, limit = self.rows[pods], len(self.demand), self.limit[pods]
         available = np.minimum(on_node, limit)
-        order = np.argsort(wanted / available, kind="stable")
+        is_shared = self._is_shared[pods]
+        unshared = np.flatnonzero(~is_shared)
+        order = unshared[np.argsort(wanted[unshared] / available[unshared], kind="stable")]
         worst = np.zeros(count, np.intp)
         worst[rows[order]] = order  # The last pod written for a row is its most saturated one.
-        counts = self._is_shared[pods] | (worst[rows] == np.arange(len(pods)))
+        counts = is_shared | (worst[rows] == np.arange(len(pods)))
         is_starved = counts & (on_node < np.minimum(wanted, limit))
         return CpuSupply(
             demand_milli=np.bincount(rows[counts], wanted[counts], count).astype(float),
@@ -236,7 +238,7 @@ def keep_initial_cpu_columns(state: ClusterState, model: Model) -> None:
     """Store the parts of the CPU model of *state* that stay valid for its copies."""
     if get_demand(state, model.usage):
         cpu = build_cpu_model(state, model)
-        state.records.put({(InitialCpuColumns, ""): InitialCpuColumns(cpu.demand, cpu.rows, cpu.limit)})
+        state.records.store(InitialCpuColumns(cpu.demand, cpu.rows, cpu.limit))
 
 
 def _capacity_milli(node: Node) -> float:

@@ -1,6 +1,6 @@
 """The scheduling framework: filter nodes, score them, pick the best, and bind the pod."""
 
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Generator, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
 from itertools import pairwise, product
@@ -176,6 +176,10 @@ class Framework:
         """Return the mask of nodes that pass the filters on node properties: name, labels, taints and cordons."""
         self._refresh_caches()
         return self._demands.cached_constraints(template).mask
+
+    def eligibility_key(self, template: PodTemplate) -> Hashable:
+        """Return a key that is equal for templates with the same ``eligible`` nodes, however the nodes change."""
+        return self._plugins.filter_key(template)
 
     def fits_in_place_of(self, pod: int, others: Iterable[int]) -> list[bool]:
         """Return, for each of the bound pods *others*, whether *pod* would fit on its node if only it were removed."""

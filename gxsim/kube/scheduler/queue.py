@@ -1,7 +1,7 @@
 """The scheduling queue, which runs the scheduler during a simulation and retries unschedulable pods."""
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from functools import cache
@@ -40,6 +40,8 @@ class Framework(Protocol):
     def explain(self, pod: int) -> SchedulingExplanation: ...
 
     def eligible(self, template: PodTemplate) -> NDArray[np.bool_]: ...
+
+    def eligibility_key(self, template: PodTemplate) -> Hashable: ...
 
     def pods_per_node(self, pod: int) -> dict[str, float]: ...
 

@@ -8,8 +8,7 @@ may be out of date.
 import copy
 import dataclasses
 from collections import Counter
-from collections.abc import Mapping, Sequence, Set
-from itertools import compress
+from collections.abc import Mapping, Sequence
 from operator import attrgetter
 
 import numpy as np
@@ -161,6 +160,11 @@ class ClusterState(PodColumns):
     def template_scored(self) -> NDArray[np.int64]:
         """CPU and memory requests as LeastAllocated counts them, with shape (templates, 2)."""
         return self._templates.scored[: len(self.templates)]
+
+    @property
+    def template_limits(self) -> NDArray[np.int64]:
+        """CPU and memory limits with shape (templates, 2), and 0 where there is none."""
+        return self._templates.limits[: len(self.templates)]
 
     # ---- pods
 
@@ -654,13 +658,14 @@ class ClusterState(PodColumns):
     def check(self) -> None:
         """Raise InvariantError if the columns are inconsistent."""
         bound = self.pod_exists & (self.pod_node != PENDING) & (self.pod_phase <= PHASE_RUNNING)
-        rows = self.pod_template[bound]
+        rows, nodes = self.pod_template[bound].astype(np.intp), self.pod_node[bound].astype(np.intp)
         for name, column, per_template in (
             ("requested", self.requested, self.template_requests),
             ("scored_requested", self.scored_requested, self.template_scored),
         ):
             total = np.zeros_like(column)
-            np.add.at(total, self.pod_node[bound], per_template[rows])
+            for resource in range(column.shape[1]):  # One column at a time is ten times faster.
+                np.add.at(total[:, resource], nodes, per_template[:, resource][rows])
             if not np.array_equal(total, column):
                 raise InvariantError(f"{name} differs from the sum over bound pods")
         self._assert_no_pod(self.pod_ready & (self.pod_phase != PHASE_RUNNING), "is Ready but not Running")
@@ -677,10 +682,6 @@ class ClusterState(PodColumns):
     def pod_key(self, pod: int) -> str:
         """Return the pod's ``namespace/name``."""
         return f"{self.templates[self.pod_template[pod]].namespace}/{self.pod_names[pod]}"
-
-    def find_pods_named(self, names: Set[str]) -> list[int]:
-        """Return the rows of the pods that have one of *names*, in any namespace. Deleted pods are included."""
-        return list(compress(range(len(self.pod_names)), map(names.__contains__, self.pod_names))) if names else []
 
     def _touch_pod(self, pod: int, allowed: bool, problem: str) -> None:
         """Log a change to *pod*.

@@ -48,6 +48,10 @@ class Records:
         """Return the record of class *kind*, or a default instance without storing it if there is none."""
         return self._records.get((kind, "")) or kind()
 
+    def store(self, record: object) -> None:
+        """Replace the record of the same class by *record*."""
+        self._records[type(record), ""] = record
+
     def take(self, kinds: Collection[type]) -> dict[tuple[type, str], Any]:
         """Remove the records of the classes *kinds*, and return them by class and name."""
         return {key: self._records.pop(key) for key in [key for key in self._records if key[0] in kinds]}

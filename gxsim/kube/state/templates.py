@@ -14,13 +14,15 @@ from gxsim.model.k8s.pod import PodTemplate
 class TemplateRegistry:
     """Pod templates in registration order, with their requests as array rows.
 
-    ``requests`` has shape (capacity, resources) and ``scored`` has shape (capacity, 2). Both grow on demand.
+    ``requests`` has shape (capacity, resources). ``scored`` and ``limits`` have shape (capacity, 2).
+    They grow on demand.
     """
 
     def __init__(self, resources: int):
         self.templates: list[PodTemplate] = []
         self.requests = np.zeros((64, resources), np.int64)
         self.scored = np.zeros((64, 2), np.int64)
+        self.limits = np.zeros((64, 2), np.int64)
         self.in_namespace: dict[str, list[int]] = {}
         self._index: dict[PodTemplate, int] = {}
 
@@ -33,9 +35,10 @@ class TemplateRegistry:
         self.templates.append(template)
         self.in_namespace.setdefault(template.namespace, []).append(row)
         if row >= len(self.requests):
-            self.requests, self.scored = _doubled(self.requests), _doubled(self.scored)
+            self.requests, self.scored, self.limits = map(_doubled, (self.requests, self.scored, self.limits))
         self.requests[row] = request_vector(template)
         self.scored[row] = template.scored_requests
+        self.limits[row] = template.limits.get("cpu", 0), template.limits.get("memory", 0)
         return row
 
     def copy(self) -> "TemplateRegistry":
@@ -43,7 +46,7 @@ class TemplateRegistry:
         clone = TemplateRegistry(self.requests.shape[1])
         clone.templates, clone._index = self.templates.copy(), self._index.copy()
         clone.in_namespace = {namespace: rows.copy() for namespace, rows in self.in_namespace.items()}
-        clone.requests, clone.scored = self.requests.copy(), self.scored.copy()
+        clone.requests, clone.scored, clone.limits = self.requests.copy(), self.scored.copy(), self.limits.copy()
         return clone
 
 

@@ -98,6 +98,11 @@ class Changes:
         points = self._order[first:past]
         return self.times_s[points], self.values[points]
 
+    def for_rows(self, mask: NDArray[np.bool_]) -> tuple[NDArray, NDArray, NDArray]:
+        """Return the times, rows and values of the changes to the rows in *mask*."""
+        is_kept = mask[self.rows]
+        return self.times_s[is_kept], self.rows[is_kept], self.values[is_kept]
+
 
 class _PodSamples:
     """All ``POD_QUANTITIES`` of the pods that may have changed at each step.
@@ -109,18 +114,19 @@ class _PodSamples:
         self._times_s, self._rows, self._values = array("d"), array("q"), array("i")
         self._previous = np.empty(0, np.intp)  # For each sample, the one before it of the same pod, or -1.
 
-    def add(self, state: ClusterState, now: float, pods: Sequence[int]) -> None:
+    def add(self, state: ClusterState, now: float, pods: Sequence[int] | NDArray[np.intp]) -> None:
         """Sample the sorted rows *pods* at *now*."""
-        self._times_s.extend([now] * len(pods))
-        self._rows.extend(pods)
+        self._times_s += array("d", [now]) * len(pods)
         stored = _STORED_COLUMNS(state)
         if len(pods) <= _FEW_PODS:
             for pod in pods:
+                self._rows.append(pod)
                 values = [column.item(pod) for column in stored]
                 values.insert(_SERVING, state.is_serving(pod))
                 self._values.extend(values)
             return
-        rows = np.array(pods, np.intp)
+        rows = np.asarray(pods, np.int64)
+        self._rows.frombytes(rows.tobytes())
         columns = [column[rows] for column in stored]
         columns.insert(_SERVING, state.are_serving(rows))
         self._values.frombytes(np.array(columns, np.intc).tobytes("F"))
@@ -132,7 +138,7 @@ class _PodSamples:
             order = np.argsort(rows, kind="stable")
             self._previous = np.full(len(rows), -1)
             self._previous[order[1:]] = np.where(rows[order[1:]] == rows[order[:-1]], order[:-1], -1)
-        values = np.asarray(self._values)[POD_QUANTITIES.index(quantity) :: len(POD_QUANTITIES)]
+        values = np.asarray(self._values)[POD_QUANTITIES.index(quantity) :: len(POD_QUANTITIES)].copy()
         is_new = values != np.append(values, BLANKS.get(quantity, 0))[self._previous]
         return Changes(np.asarray(self._times_s)[is_new], rows[is_new], values[is_new].astype(dtype))
 
@@ -185,7 +191,7 @@ class Timeline:
                 flipped = np.append(is_new, False)  # The extra entry is for PENDING (-1).
                 pods.update(np.flatnonzero(flipped[state.pod_node]).tolist())
         if pods is None:
-            self._pods.add(state, now, range(len(state.pod_names)))
+            self._pods.add(state, now, np.arange(len(state.pod_names)))
         elif pods:
             self._pods.add(state, now, sorted(pods))
 
@@ -253,12 +259,7 @@ class Timeline:
         Ready (syncService in kubernetes pkg/controller/endpointslice/endpointslice_controller.go).
         """
         columns = [self.changes(quantity) for quantity in ("pod_exists", "pod_terminating")]
-        masks = [pods[column.rows] for column in columns]
-        points = [
-            (column.times_s[mask], column.rows[mask], column.values[mask])
-            for column, mask in zip(columns, masks, strict=True)
-        ]
-        times_s, rows, values = combine(points, [0, 0])
+        times_s, rows, values = combine([column.for_rows(pods) for column in columns], [0, 0])
         order = np.argsort(times_s, kind="stable")
         listed = (values[:, 0] > 0) & (values[:, 1] == 0)
         return Changes(times_s[order], rows[order], np.where(listed, ENDPOINT_READY, NO_ENDPOINT)[order])

@@ -6,6 +6,7 @@ dependencies. No request is simulated: the arrays hold the chance of success for
 there is usually one, and each period between two changes.
 """
 
+import weakref
 from collections.abc import Container, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
@@ -179,7 +180,8 @@ class _Calls:
     """Computes the chance that a call succeeds while its target is up. ``Health`` has propagated the outages."""
 
     def __init__(self, errors: ConnectionErrors, *, is_possible: bool):
-        self._errors, self._is_possible = errors, is_possible
+        self._errors: ConnectionErrors = weakref.proxy(errors)  # a reference cycle would keep the whole run in memory
+        self._is_possible = is_possible
         self._health, self._graph = errors.health, errors.health.graph
         self._by_service: dict[Vertex, _Success] = {}
         self._served: dict[bool, _Success] = {}

@@ -107,7 +107,7 @@ def keep_initial_series(timeline: Timeline) -> None:
     by_key: dict[str, ServiceSeries | None] = dict.fromkeys(get_service_table(state).by_key)
     by_key |= {series.name: series for series in count_services(timeline, state.cluster.services)}
     columns = {name: getattr(state, name).copy() for name in COUNTED_COLUMNS}
-    state.records.put({(InitialSeries, ""): InitialSeries(state.cluster.services, by_key, columns)})
+    state.records.store(InitialSeries(state.cluster.services, by_key, columns))
 
 
 def service_series(timeline: Timeline) -> list[ServiceSeries]:

@@ -4,6 +4,7 @@ States are step functions of time, so one solver serves an instant of the simula
 a whole run. DEGRADED does not propagate; MAY_FAIL and FAILS do.
 """
 
+from bisect import bisect_right
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence, Set
 from typing import NamedTuple
@@ -55,11 +56,13 @@ class StateSeries(NamedTuple):
 
     def at(self, times_s: NDArray | float) -> NDArray:
         """Return the state at each of *times_s*."""
+        if isinstance(times_s, float):  # several times faster for one time
+            return self.states[bisect_right(self.times_s, times_s, 1) - 1]
         return self.states[self.times_s[1:].searchsorted(times_s, "right")]
 
     def since_s(self, time_s: float) -> float:
         """Return the time at which the state that holds at *time_s* began."""
-        return float(self.times_s[self.times_s[1:].searchsorted(time_s, "right")])
+        return float(self.times_s[bisect_right(self.times_s, time_s, 1) - 1])
 
     def equals(self, other: "StateSeries") -> bool:
         return bool(self.states.tolist() == other.states.tolist() and self.times_s.tolist() == other.times_s.tolist())

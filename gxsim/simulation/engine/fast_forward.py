@@ -103,8 +103,7 @@ class FastForward:
         if until_s == now:
             return
         runs, next_s = cron_jobs.find_due_runs(state, now)
-        for run, took_s in self._routine_jobs.predict(runs, min(until_s, next_s) - now).items():
-            cron_jobs.count_run(state, run, now, took_s)
+        cron_jobs.count_runs(state, self._routine_jobs.predict(runs, min(until_s, next_s) - now), now)
 
     @property
     def _still_s(self) -> float:

@@ -17,13 +17,13 @@ from gxsim.kube.controllers.workloads.cron_job import DueRun
 from gxsim.kube.controllers.workloads.job_queue import BATCH_PERIOD_S
 from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
-from gxsim.kube.state import NO_OWNER, Owner
+from gxsim.kube.state import MEMORY, NO_OWNER, Owner
 from gxsim.kube.state.control_plane import FailingServices, NodeReservations
 from gxsim.kube.state.selection import service_index
 from gxsim.kube.state.workloads import Jobs
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.job import JobRules
-from gxsim.model.k8s.pod import PodAffinity
+from gxsim.model.k8s.pod import PodAffinity, PodTemplate
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.engine.components import Components
@@ -55,6 +55,14 @@ class _Precedent(NamedTuple):
     took_s: float | None
 
 
+class _PodGroup(NamedTuple):
+    """The *largest* requests and the total memory of pods that start together, and one pod per set of node rules."""
+
+    largest: NDArray[np.int64]
+    memory_bytes: int
+    samples: list[PodTemplate]
+
+
 class RoutineJobs:
     """Predicts the CronJob runs of one simulation from their previous runs, or from what another *learned_s*."""
 
@@ -62,8 +70,7 @@ class RoutineJobs:
         self._learned_s = learned_s
         self._components, self._state = components, components.state
         self._statuses = self._state.records.get_or_create(Jobs).statuses
-        self._eligible: dict[int, NDArray[np.bool_]] = {}  # by template row, until a node changes
-        self._node_revisions = 0
+        self._groups: dict[tuple[PodTemplate, ...], _PodGroup] = {}
         self._precedents: dict[int, _Precedent] = {}  # by CronJob row
         self._depends_on_other_pods: dict[int, bool] = {}  # by CronJob row
         self._is_plain = dict.fromkeys(learned_s, True)  # by CronJob row
@@ -81,7 +88,8 @@ class RoutineJobs:
             took_s = durations_s.get(run) or timings.job_run_s(self._state, run.cron_job) + timings.parameters.start_s
             if took_s + SYNCS_S >= quiet_s or not self._has_plain_pod(run.cron_job):
                 return {}
-        return durations_s if self._do_all_fit([self._state.owners[run.cron_job] for run in runs]) else {}
+        templates = tuple([self._state.owners[run.cron_job].template for run in runs])
+        return durations_s if self._do_all_fit(templates) else {}
 
     def can_omit(self, run: DueRun) -> bool:
         """Return True if the Jobs of the CronJob of *run* only take capacity for a moment, and survive an eviction."""
@@ -189,20 +197,22 @@ class RoutineJobs:
             or math.inf in (images.registry_back_s, *images.hosts_back_s.values())
         )
 
-    def _do_all_fit(self, cron_jobs: Sequence[Owner]) -> bool:
-        """Return True if a pod of each of *cron_jobs* fits and runs, wherever the scheduler puts the others."""
-        state, framework = self._state, self._components.framework
-        rows = [state.template(owner.template) for owner in cron_jobs]  # This may add rows.
-        requests = state.template_requests[rows]
-        largest, free = requests.max(axis=0), (state.allocatable - state.requested).clip(min=0)
+    def _do_all_fit(self, templates: tuple[PodTemplate, ...]) -> bool:
+        """Return True if a pod of each of *templates* fits and runs, wherever the scheduler puts the others."""
+        if templates not in self._groups:
+            self._groups[templates] = self._sum_up(templates)
+        state, (largest, memory_bytes, samples) = self._state, self._groups[templates]
+        free = (state.allocatable - state.requested).clip(min=0)
         slots = (free[:, largest > 0] // largest[largest > 0]).min(axis=1)  # No pod takes more than one.
-        memory = state.resource_index["memory"]
-        is_working = self._find_working_nodes(np.minimum(free[:, memory], requests[:, memory].sum()))
-        if self._node_revisions != len(state.revised_nodes):
-            self._node_revisions, self._eligible = len(state.revised_nodes), {}
-        self._eligible |= {row: framework.eligible(state.templates[row]) for row in rows if row not in self._eligible}
-        masks = {self._eligible[row].tobytes(): self._eligible[row] for row in rows}
-        return all(slots[mask].sum() >= len(cron_jobs) and is_working[mask].all() for mask in masks.values())
+        is_working = self._find_working_nodes(np.minimum(free[:, MEMORY], memory_bytes))
+        masks = map(self._components.framework.eligible, samples)
+        return all(slots[mask].sum() >= len(templates) and is_working[mask].all() for mask in masks)
+
+    def _sum_up(self, templates: Sequence[PodTemplate]) -> _PodGroup:
+        rows = [self._state.template(template) for template in templates]  # This may add rows.
+        requests = self._state.template_requests[rows]
+        by_rules = {self._components.framework.eligibility_key(template): template for template in templates}
+        return _PodGroup(requests.max(axis=0), int(requests[:, MEMORY].sum()), list(by_rules.values()))
 
     def _find_working_nodes(self, added_bytes: NDArray[np.int64]) -> NDArray[np.bool_]:
         """Return a mask of the nodes that start pods, and can spare *added_bytes* of memory without an eviction."""

@@ -6,6 +6,7 @@ from typing import Any
 
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.state import ClusterState, pod_workload_key
+from gxsim.kube.state.pod_names import find_pods_named
 from gxsim.kube.state.timeline import Timeline
 
 
@@ -21,7 +22,7 @@ def find_cached_image_recoveries(timeline: Timeline, fates: Iterable[Mapping[str
         if fate["serving_s"] is not None and fate["successor_node"] not in ("", fate["node"])
     }
     names, clauses = {name for _, name in moved}, dict[str, str]()
-    for pod in state.find_pods_named(names):
+    for pod in find_pods_named(state, names):
         fate = moved.get((pod_workload_key(state, pod), state.pod_names[pod]))
         if fate and fate["workload"] not in clauses and (needed := list(_unpullable_images(state, pod))):
             is_up = timeline.at("node_down", fate["serving_s"]) == 0

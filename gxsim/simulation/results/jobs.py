@@ -6,6 +6,7 @@ from typing import Any
 
 from gxsim.kube.kubelet.pod_timing import PodLifecycles, RunTimes
 from gxsim.kube.state import NO_OWNER, ClusterState, Event, top_owner
+from gxsim.kube.state.ownership import owners_of_kind
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Jobs
 from gxsim.model.base.table import Column, TableSchema
@@ -123,9 +124,8 @@ def has_failed(job: dict[str, Any]) -> bool:
 def _events_by_job(timeline: Timeline) -> dict[int, list[Event]]:
     """Group Job Events by owner row. If Jobs share a name, an Event belongs to the latest one created by then."""
     owners, named = timeline.state.owners, defaultdict[str, list[int]](list)
-    for row, owner in enumerate(owners):
-        if owner.kind == "Job":
-            named[owner.key].append(row)
+    for row in owners_of_kind(timeline.state, "Job"):
+        named[owners[row].key].append(row)
     events = defaultdict[int, list[Event]](list)
     for event in timeline.events:
         if event.kind == "Job" and (rows := named.get(event.name)):

@@ -88,9 +88,8 @@ class NodeLoad(Struct, frozen=True, kw_only=True):
 def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
     """Compute the load of every node at each of *times_s*."""
     state = timeline.state
-    by_template = [[template.limits.get(name, 0) for template in state.templates] for name in ("cpu", "memory")]
-    limits = np.array(by_template, np.int64).T[state.pod_template]
-    requests = state.template_requests[state.pod_template][:, [CPU, MEMORY]]
+    limits = state.template_limits[state.pod_template]
+    requests = state.template_requests[:, [CPU, MEMORY]][state.pod_template]
     usage = pod_usage(state, model.usage)
     host, volumes = host_usage(state, model.host_usage), _volume_bytes(state)
     shape = (len(times_s), len(state.nodes), 3)

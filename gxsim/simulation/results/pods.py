@@ -84,7 +84,10 @@ def pod_table(timeline: Timeline, reasons: PodReasons, workloads: Container[str]
     down only until then. Pass the keys of *workloads* to list only their pods.
     """
     changes = [timeline.changes(q) for q in ("pod_serving", "pod_terminating")]
-    times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
+    is_changing = np.zeros(len(timeline.state.pod_names), bool)
+    for column in changes:
+        is_changing[column.rows[column.times_s > 0]] = True
+    times, rows, values = combine([column.for_rows(is_changing) for column in changes], [0, 0])
     # A pod is down when its deletion starts, not when its containers exit, because its replacement may start earlier.
     times, rows, step = steps(times, rows, (values[:, 0] > 0) & (values[:, 1] == 0))
     losses = list(zip(times[step < 0].tolist(), rows[step < 0].tolist(), strict=True))

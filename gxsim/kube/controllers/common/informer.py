@@ -2,7 +2,8 @@
 
 import heapq
 import math
-from collections.abc import Callable, Iterable
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Mapping
 from typing import ClassVar
 
 import numpy as np
@@ -180,9 +181,23 @@ class WorkQueue:
 
     def peek(self, now: float) -> tuple[list[int], float]:
         """Return the owners whose delay expires by *now*, and when the next delay after that expires."""
-        later = self._queue.later if self._queue else ()
-        expired = {owner for time_s, owner in later if time_s <= now + TOLERANCE_S}
-        return sorted(expired), min((time_s for time_s, _ in later if time_s > now + TOLERANCE_S), default=math.inf)
+        later = sorted(self._queue.later) if self._queue else []
+        count = bisect_right(later, (now + TOLERANCE_S, math.inf))
+        return sorted({owner for _, owner in later[:count]}), later[count][0] if count < len(later) else math.inf
+
+    def postpone(self, times_s: Mapping[int, float], now: float) -> None:
+        """Move the syncs that are due at *now* for the owners in *times_s* to those times, which may be inf.
+
+        An owner in back-off keeps its sync.
+        """
+        assert self._queue is not None
+        moved = {owner: time_s for owner, time_s in times_s.items() if owner not in self._queue.retry_s}
+        if not moved:
+            return
+        later = [entry for entry in self._queue.later if entry[0] > now + TOLERANCE_S or entry[1] not in moved]
+        added = [(time_s, owner) for owner, time_s in moved.items() if time_s < math.inf]
+        later += [entry for entry in added if entry not in self._later]
+        self._queue.later[:], self._later = sorted(later), set(later)
 
     def hold(self, owner: int, until_s: float) -> None:
         """Postpone the next sync of *owner* to *until_s*, because its current sync lasts until then."""

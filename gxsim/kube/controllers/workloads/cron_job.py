@@ -5,6 +5,7 @@ selects by them. A skipped run emits one Event, whereas Kubernetes repeats JobAl
 """
 
 import math
+from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 from email.utils import format_datetime
@@ -32,6 +33,13 @@ class DueRun(NamedTuple):
     due_unix_s: float
     previous_job: int
     is_certain: bool  # to start now
+    next_s: float  # when the CronJob is synced for its next run
+
+
+class _RunTimes(NamedTuple):
+    due_unix_s: float
+    is_on_time: bool
+    next_s: float
 
 
 class CronJob:
@@ -101,7 +109,7 @@ class CronJob:
         cron = controller.workload.cron
         assert cron is not None
         unix_s = self.began_unix_s + now + TOLERANCE_S
-        next_s = schedule.after(unix_s) - self.began_unix_s + self.control_plane.cron_start_delay_s
+        next_s = self._next_sync_s(schedule, unix_s)
         if not math.isinf(next_s):
             self.queue.add([owner], next_s)
         jobs = state.records.get_or_create(Jobs)
@@ -138,6 +146,9 @@ class CronJob:
         jobs.scheduled_unix_s[owner] = due_s
         return True
 
+    def _next_sync_s(self, schedule: Schedule, unix_s: float) -> float:
+        return schedule.after(unix_s) - self.began_unix_s + self.control_plane.cron_start_delay_s
+
     def _create(self, state: ClusterState, owner: int, due_s: float, now: float) -> bool:
         """Create the Job that is due at the Unix time *due_s*. Return False if a quota rejects it."""
         job = build_job(state, owner, _job_name(state.owners[owner], due_s), now)
@@ -152,27 +163,42 @@ class CronJob:
     def find_due_runs(self, state: ClusterState, now: float) -> tuple[list[DueRun], float]:
         """Return the runs that are due at *now*, and when the next sync of any CronJob follows."""
         owners, next_s = self.queue.peek(now)
-        jobs, delay_s = state.records.get_or_create(Jobs), self.control_plane.cron_start_delay_s
-        unix_s, runs = self.began_unix_s + now + TOLERANCE_S, []
+        jobs, runs = state.records.get_or_create(Jobs), []
+        times: dict[tuple[str, str | None, float], _RunTimes] = {}  # Many CronJobs have the same schedule.
         for owner in owners:
-            cron = state.owners[owner].workload.cron
-            assert cron is not None
-            if owner in jobs.omitted or (schedule := self._schedule(state, owner, cron, now)) is None:
+            if owner in jobs.omitted:
                 continue
-            next_s = min(next_s, schedule.after(unix_s) - self.began_unix_s + delay_s)
-            created_unix_s = self.began_unix_s + max(state.owners[owner].created_s, 0.0)
-            due_unix_s = schedule.last(unix_s, jobs.scheduled_unix_s.get(owner, created_unix_s))
-            is_on_time = unix_s - due_unix_s < delay_s + ON_TIME_S
-            is_idle = all(jobs.is_finished(job) for job in self._jobs.get(owner, ()))
-            starts = is_on_time and is_idle and not (cron.suspend or state.owners[owner].deleted)
-            runs.append(DueRun(owner, due_unix_s, self._latest_job.get(owner, NO_OWNER), starts))
+            controller = state.owners[owner]
+            cron = controller.workload.cron
+            assert cron is not None
+            since_s = jobs.scheduled_unix_s.get(owner)
+            if since_s is None:
+                since_s = self.began_unix_s + max(controller.created_s, 0.0)
+            key = cron.schedule, cron.time_zone, since_s
+            if (known := times.get(key)) is None:
+                if (schedule := self._schedule(state, owner, cron, now)) is None:
+                    continue
+                known = times[key] = self._find_run_times(schedule, since_s, now)
+                next_s = min(next_s, known.next_s)
+            is_idle = all(map(jobs.is_finished, self._jobs.get(owner, ())))
+            starts = known.is_on_time and is_idle and not (cron.suspend or controller.deleted)
+            runs.append(DueRun(owner, known.due_unix_s, self._latest_job.get(owner, NO_OWNER), starts, known.next_s))
         return runs, next_s
 
-    def count_run(self, state: ClusterState, run: DueRun, now: float, took_s: float) -> None:
-        """Record that *run* starts at *now* and completes after *took_s*, so that its sync creates no Job."""
-        jobs, name = state.records.get_or_create(Jobs), _job_name(state.owners[run.cron_job], run.due_unix_s)
-        jobs.counted.append(CountedJob(run.cron_job, name, now, now + took_s))
-        jobs.scheduled_unix_s[run.cron_job] = run.due_unix_s
+    def _find_run_times(self, schedule: Schedule, since_unix_s: float, now: float) -> _RunTimes:
+        unix_s = self.began_unix_s + now + TOLERANCE_S
+        due_unix_s = schedule.last(unix_s, since_unix_s)
+        is_on_time = unix_s - due_unix_s < self.control_plane.cron_start_delay_s + ON_TIME_S
+        return _RunTimes(due_unix_s, is_on_time, self._next_sync_s(schedule, unix_s))
+
+    def count_runs(self, state: ClusterState, durations_s: Mapping[DueRun, float], now: float) -> None:
+        """Record that each run in *durations_s* starts at *now* and completes, and move its sync to the next run."""
+        jobs = state.records.get_or_create(Jobs)
+        for run, took_s in durations_s.items():
+            name = _job_name(state.owners[run.cron_job], run.due_unix_s)
+            jobs.counted.append(CountedJob(run.cron_job, name, now, now + took_s))
+            jobs.scheduled_unix_s[run.cron_job] = run.due_unix_s
+        self.queue.postpone({run.cron_job: run.next_s for run in durations_s}, now)
 
     def omit_runs(self, state: ClusterState, cron_job: int) -> None:
         """Leave out the due run of *cron_job* and all later ones."""
