@@ -162,7 +162,7 @@ class ActivePlugins:
 
     def diagnose(self, demand: Demand, situation: FilterContext) -> Diagnosis:
         """Run all filters on all nodes, and record the first rejection of each node."""
-        codes = np.where(self.nodes.state.node_exists, 0, -1).astype(np.int64)
+        codes = self.nodes.state.node_exists.astype(np.int64) - 1
         if demand.rejection is not None:
             return Diagnosis(codes, (), demand.rejection)
         rejections: list[Rejection] = []
@@ -172,7 +172,7 @@ class ActivePlugins:
         verdicts = tuple(self.verdicts(demand, ALL, situation))
         for verdict in verdicts:
             first = (codes == 0) & (verdict.codes > 0)
-            codes[first] = verdict.codes[first] + len(rejections)
+            np.add(verdict.codes, np.int64(len(rejections)), out=codes, where=first, dtype=np.int64)
             rejections += verdict.rejections
         return Diagnosis(codes, tuple(rejections), verdicts=verdicts)
 

@@ -70,11 +70,13 @@ class Diagnosis:
         """
         codes, rejections = self.codes.copy(), list(self.rejections)
         is_full = np.array([False, *(rejection.is_capacity_shortage for rejection in rejections), False])[codes]
-        for verdict in self.verdicts if is_full.any() else ():
+        for verdict in self.verdicts if np.count_nonzero(is_full) else ():
             for number, rule in enumerate(verdict.rejections, 1):
                 if rule.is_capacity_shortage:
                     continue
                 is_hidden = is_full & (verdict.codes == number)
+                if not np.count_nonzero(is_hidden):
+                    continue
                 is_full &= ~is_hidden
                 for code in sorted(set(codes[is_hidden].tolist())):
                     shortage = rejections[code - 1]
@@ -89,7 +91,10 @@ class Diagnosis:
         if self.pod is not None:
             violation = self.pod.violations[0]
             return FitError(self.node_count, blocking=((violation, self.node_count),), pod_violation=violation)
-        reported, blocking = self._count_violations(), self.blocking._count_violations()
+        reported = self._count_violations()
+        if len(self.blocking.rejections) == len(self.rejections):
+            return FitError(self.node_count, reported, blocking=reported)
+        blocking = self.blocking._count_violations()
         reported_counts = dict(reported)
         hidden = tuple((violation, count) for violation, count in blocking if count > reported_counts.get(violation, 0))
         return FitError(self.node_count, reported, hidden, blocking)
@@ -105,7 +110,7 @@ class Diagnosis:
         return {}
 
     def _count_violations(self) -> NodeCounts:
-        counts = np.bincount(self.codes[self.codes > 0], minlength=len(self.rejections) + 1)[1:].tolist()
+        counts = np.bincount(self.codes + 1, minlength=len(self.rejections) + 2)[2:].tolist()
         return count_violations(zip((rejection.violations for rejection in self.rejections), counts, strict=True))
 
 

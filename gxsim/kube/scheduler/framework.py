@@ -116,11 +116,18 @@ class Framework:
             return Decision(pod, node, self._nodes.names)
         if self._failures.has_failed_before(pod) and (known := self._find_known_failure(pod)):
             return known
+        if not self.assumed:
+            return self._choose_node(pod, *self._look_up(pod))
         with self._attempt(pod) as (demand, cached):
-            feasible = self._feasible(pod, demand, cached)
-            if not np.count_nonzero(feasible):
-                return self._cached_failure(pod, demand)
-            scores = self._plugins.relative_scores(demand, feasible)
+            return self._choose_node(pod, demand, cached)
+
+    def _choose_node(self, pod: int, demand: Demand, cached: CachedScores) -> Decision:
+        """Filter and score the nodes for *pod*."""
+        feasible = self._feasible(pod, demand, cached)
+        if not np.count_nonzero(feasible):
+            return self._cached_failure(pod, demand)
+        scores = self._plugins.relative_scores(demand, feasible)
+        scores = [weighted for weighted in scores if not isinstance(weighted[2], int)]  # Equal scores decide nothing.
         node = self._choose(pod, self._ranked(cached, feasible, scores))
         if node in cached.overrated:
             cached.settle()
@@ -315,7 +322,7 @@ class Framework:
                 counts.adjust(signature, node, -1)
 
     def _is_waiting(self, pod: int) -> bool:
-        return bool(self.state.pod_exists[pod] and self.state.pod_node[pod] == PENDING)
+        return bool(self.state.pod_exists.item(pod) and self.state.pod_node.item(pod) == PENDING)
 
     def _feasible(self, pod: int, demand: Demand, cached: CachedScores) -> NDArray[np.bool_]:
         """Return a (nodes,) mask of the nodes on which the pod fits, or of only its nominated node if that fits."""
@@ -367,8 +374,8 @@ class Framework:
         priority = self._priority(pod)
         others: dict[int, list[int]] = {}
         for other, node in {**self.nominated, **self.assumed}.items():
-            waits = other != pod and self._is_waiting(other)
-            if waits and (other in self.assumed or self._priority(other) >= priority):
+            is_ahead = other in self.assumed or self._priority(other) >= priority
+            if is_ahead and other != pod and self._is_waiting(other):
                 others.setdefault(node, []).append(other)
         return others
 

@@ -44,6 +44,8 @@ class PreemptionPDBs:
         self._read(pdbs)
         covering = self._look_up(self._state.pod_template[pods])
         positions, columns = np.nonzero(covering >= 0)
+        if not len(positions):
+            return np.zeros(len(pods), bool)
         indices = covering[positions, columns]
         keys = indices * len(self._state.nodes) + self._state.pod_node[pods[positions]]
         order = np.argsort(keys, kind="stable")
@@ -90,6 +92,7 @@ class DefaultPreemption:
     def __init__(self, state: ClusterState, ties: Streams | None = None):
         self._state, self._ties = state, ties
         self._priorities = np.zeros(0, np.int64)  # By template row, for the templates seen so far.
+        self._pod_priorities = np.zeros(0, np.int64)  # Likewise by pod row.
         self._pdbs = PreemptionPDBs(state)
 
     def nominate(
@@ -185,10 +188,13 @@ class DefaultPreemption:
         if unseen:
             self._priorities = np.append(self._priorities, [template.priority for template in unseen])
         lower_priority = self._priorities < priority
-        if not lower_priority.any():
+        if not np.count_nonzero(lower_priority):
             return np.zeros(0, np.intp)
+        if len(self._pod_priorities) < len(state.pod_template):
+            added = self._priorities[state.pod_template[len(self._pod_priorities) :]]
+            self._pod_priorities = np.append(self._pod_priorities, added)
         is_bound = (state.pod_node >= 0) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
-        return np.flatnonzero(is_bound & lower_priority[state.pod_template])
+        return (is_bound & (self._pod_priorities < priority)).nonzero()[0]
 
     def _select_victims(
         self, trial: FitTrial, pods: NDArray[np.intp], pdbs: Sequence[PodDisruptionBudget]
@@ -217,9 +223,12 @@ class DefaultPreemption:
         """
         state, starts, counts = self._state, victims.bounds[:-1], np.diff(victims.bounds)
         priorities = self._priorities[state.pod_template[victims.pods]]
-        started_s = np.nan_to_num(state.pod_started_s[victims.pods[starts]], nan=np.inf, neginf=-np.inf)
+        started_s = state.pod_started_s[victims.pods[starts]]
+        started_s[np.isnan(started_s)] = np.inf
         total = np.add.reduceat(priorities, starts) + 2**31 * counts
         tied = np.arange(len(starts))
         for cost in (victims.violations, priorities[starts], total, counts, -started_s):
-            tied = tied[cost[tied] == cost[tied].min()]
+            if len(tied) > 1:
+                costs = cost[tied]
+                tied = tied[costs == costs[costs.argmin()]]
         return sorted(tied.tolist(), key=lambda position: state.nodes[victims.nodes[position]].name.encode())

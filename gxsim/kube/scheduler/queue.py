@@ -214,14 +214,14 @@ class Scheduler:
 
     def _flush(self, state: ClusterState, now: float) -> None:
         """Requeue the pods that have been unschedulable for longer than ``unschedulable_flush_s``."""
-        if (
-            not self._unschedulable
-            or self._flush_s(min(entry.tried_s for entry in self._unschedulable.values())) > now + TOLERANCE_S
-        ):
+        if not self._unschedulable or self._flush_s(self._first_tried_s()) > now + TOLERANCE_S:
             return
         for pod in [p for p, entry in self._unschedulable.items() if self._flush_s(entry.tried_s) <= now + TOLERANCE_S]:
             del self._unschedulable[pod]
             self._activate(state, pod, now)
+
+    def _first_tried_s(self) -> float:
+        return min([entry.tried_s for entry in self._unschedulable.values()])
 
     def _flush_s(self, tried_s: float) -> float:
         """Return the time of the first flush that requeues a pod last attempted at *tried_s*."""

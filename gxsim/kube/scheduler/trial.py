@@ -169,13 +169,13 @@ class FitTrial:
         ranks = rank_in_runs(nodes)
         hosts, columns = nodes[ranks == 0], np.cumsum(ranks == 0) - 1
         amounts = np.zeros((ranks.max() + 1, spare.shape[1], len(hosts)), np.int64)  # (rank, resource, node)
-        for position, resource in enumerate(self.demand.requested):
-            amounts[ranks, position, columns] = state.template_requests[state.pod_template[pods], resource]
+        requests = state.template_requests.take(state.pod_template[pods], axis=0)
+        amounts[ranks, :, columns] = requests.take(self.demand.requested, axis=1)
         spare = spare[hosts].T + amounts.sum(axis=0)
         can_fit, is_reprieved = (spare >= 0).all(axis=0) & self._passing[hosts], []
-        for requests in amounts:
-            is_reprieved.append((requests <= spare).all(axis=0))
-            spare -= requests * is_reprieved[-1]
+        for of_rank in amounts:
+            is_reprieved.append(np.logical_and.reduce(of_rank <= spare))
+            spare -= of_rank * is_reprieved[-1]
         return can_fit[columns] & ~np.array(is_reprieved)[ranks, columns], can_fit[columns]
 
     def diagnose_without(self, pods: NDArray[np.intp]) -> Diagnosis:
@@ -187,16 +187,19 @@ class FitTrial:
         state = self._state
         if self._needs_full_check:
             return Diagnosis(np.zeros(len(state.nodes), np.int64), ())
-        nodes, templates = state.pod_node[pods], state.pod_template[pods]
+        nodes, templates = state.pod_node[pods].astype(np.intp), state.pod_template[pods]
+        requests = state.template_requests.take(templates, axis=0)
         requested = (
             self._requested_with_reserved if self._resources_only and self._reserved else self._requested
         ).copy()
         for resource in self.demand.requested:
-            np.subtract.at(requested[:, resource], nodes, state.template_requests[templates, resource])
+            np.subtract.at(requested[:, resource], nodes, requests[:, resource])
         diagnosis = self._plugins.diagnose(self.demand, FilterContext(requested))
         counted = [signature for counts in self._counts for signature in counts.counted_signatures()]
-        diagnosis.codes[nodes[np.isin(self._bindings.signatures_of(templates), counted)]] = 0
-        diagnosis.codes[[] if self._resources_only else list(self._reserved)] = 0
+        if counted:
+            diagnosis.codes[nodes[np.isin(self._bindings.signatures_of(templates), counted)]] = 0
+        if not self._resources_only:
+            diagnosis.codes[list(self._reserved)] = 0
         return diagnosis
 
     def undo(self) -> None:

@@ -63,7 +63,8 @@ class VolumeFinder:
 
     def match(self, claims: Sequence[Claim]) -> list[VolumeChoice]:
         """Choose the smallest suitable PV for each PVC on each node, smallest PVC first and using no PV twice."""
-        storage, choices, taken = self._state.storage, [], list[NDArray[np.intp]]()
+        storage, choices = self._state.storage, []
+        taken: list[NDArray[np.intp]] = []
         for claim in sorted(claims, key=lambda c: c.size_bytes):
             reserved = [volume for volume in storage.volumes_for_claim(claim.key) if can_bind(volume, claim)]
             if reserved:  # A PVC with a reserved PV can bind only to that one.

@@ -1,10 +1,9 @@
 """Why the scheduler finds no node for a pod, as values from which kube-scheduler's messages are derived."""
 
-from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, unique
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import NamedTuple
 
 from gxsim.model.base.table import TypedCell
@@ -100,16 +99,22 @@ NodeCounts = tuple[tuple[Violation, int], ...]  # each violation with the number
 
 def count_violations(groups: Iterable[tuple[Iterable[Violation], int]]) -> NodeCounts:
     """Count the nodes per violation from (violations, node count) pairs, sorted like kube-scheduler's message."""
-    counts = Counter[Violation]()
+    counts: dict[Violation, int] = {}
     for violations, node_count in groups:
         for violation in violations if node_count else ():
-            counts[violation] += node_count
-    return tuple(sorted(counts.items(), key=lambda item: format_node_counts([item])))
+            counts[violation] = counts.get(violation, 0) + node_count
+    return tuple(sorted(counts.items(), key=_format_node_count))
+
+
+@lru_cache(maxsize=1024)  # the Pending pods of a large failure repeat few of them very often
+def _format_node_count(item: tuple[Violation, int]) -> str:
+    violation, count = item
+    return f"{count} {violation}"
 
 
 def format_node_counts(counts: Iterable[tuple[Violation, int]]) -> str:
     """Format counts as ``1 Insufficient cpu, 3 Too many pods``."""
-    return ", ".join(f"{count} {violation}" for violation, count in counts)
+    return ", ".join(map(_format_node_count, counts))
 
 
 @dataclass(frozen=True)

@@ -17,6 +17,7 @@ from gxsim.analysis.drain import upgrade as upgrade_command
 from gxsim.analysis.drain.upgrade_run import rerun_upgrade
 from gxsim.analysis.outage.failure_sweep import FailureSweep, build_faults
 from gxsim.analysis.outage.impact import impact_row
+from gxsim.kube.controllers.common.informer import WorkQueue
 from gxsim.kube.state.workloads import Jobs
 from tests.support.cases.downtime import named
 from tests.support.sampling import examples, slow_except
@@ -79,6 +80,16 @@ def test_the_tables_equal_those_of_the_full_simulation(simulate, seed, tmp_path,
     fast = simulate(start)
     monkeypatch.setattr(runner, "has_only_node_faults", lambda _: False)
     assert_same_tables(start, fast, simulate(start))
+
+
+@pytest.mark.parametrize("seed", slow_except((0,), range(examples(18))))
+def test_a_counted_run_needs_no_sync(seed, tmp_path, monkeypatch):
+    start = SimulationStart(resolve_case(random_case(tmp_path, random.Random(seed))))
+    fast = fail(start)
+    monkeypatch.setattr(WorkQueue, "postpone", lambda *_: None)
+    synced = fail(start)
+    assert fast.timeline.events == synced.timeline.events
+    assert fast.state.records.read(Jobs) == synced.state.records.read(Jobs)
 
 
 def start_with(folder: Path, objects: list[Object], at: str = "7m", **model: Any) -> SimulationStart:

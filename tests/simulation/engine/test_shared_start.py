@@ -13,6 +13,7 @@ from gxsim.kube.controllers.hpa.controller import KnownHPAs
 from gxsim.kube.demand.supply import InitialCpuColumns, build_cpu_model
 from gxsim.kube.state import NO_OWNER
 from gxsim.kube.state.ownership import children_of, desired_replicas, owners_of_kind
+from gxsim.kube.state.pod_names import find_pods_named
 from gxsim.kube.state.selection import (
     ONLY_WITH_SERVICE,
     long_running_services,
@@ -101,6 +102,10 @@ def test_the_indexes_after_a_run_equal_a_scan_of_all_rows(seed, tmp_path):
         assert list(children_of(state, parent)) == [row for row, owner in owners if owner.parent == parent]
     assert list(owners_of_kind(state, "Job")) == [row for row, owner in owners if owner.kind == "Job"]
     assert desired_replicas(state).tolist() == [0 if owner.deleted else owner.replicas for owner in state.owners]
+    names = set(state.pod_names[::3]) | {state.pod_names[-1], "absent"}
+    assert find_pods_named(state, names) == [pod for pod, name in enumerate(state.pod_names) if name in names]
+    limits = [[template.limits.get(name, 0) for name in ("cpu", "memory")] for template in state.templates]
+    assert state.template_limits.tolist() == limits
     for workload in health.graph.workloads:
         pods = [pod for pod, vertex in enumerate(health.intrinsic.pod_workloads) if vertex == workload]
         assert health.intrinsic.pods(workload) == pods

@@ -141,6 +141,9 @@ class CurrentPDBs:
         self._source: tuple[PodDisruptionBudget, ...] | None = None
         self._pdbs: dict[str, PodDisruptionBudget] = {}  # by key, in input order
         self._pods, self._owners = LogCursor(), LogCursor()
+        self._replicas: dict[int, int] = {}  # of the owners that have changed, as last seen
+        self._keys_by_template: dict[int, list[str]] = {}
+        self._templates_by_key: dict[str, tuple[int, list[int]]] = {}  # with the number of templates in the namespace
 
     def __call__(self) -> list[PodDisruptionBudget]:
         state = self._state
@@ -148,18 +151,37 @@ class CurrentPDBs:
         if self._source is not state.cluster.disruption_budgets or has_moved_roles(state):
             self._source = state.cluster.disruption_budgets
             self._pdbs = {pdb.key: pdb for pdb in pdbs_with_current_status(state)}
+            self._replicas, self._keys_by_template, self._templates_by_key = {}, {}, {}
             return list(self._pdbs.values())
-        templates = (state.templates[row] for row in set(state.pod_template[pods].tolist()))
-        stale = {
-            pdb.key for template in templates for pdb in pdbs_for_labels(state, template.namespace, template.labels)
-        }
-        for namespace in {state.owners[owner].namespace for owner in owners}:  # Their scale may have changed.
-            stale.update(pdb.key for pdb in _pdbs_in_namespace(state, namespace))
+        stale = {key for row in set(state.pod_template[pods].tolist()) for key in self._find_keys(row)}
+        for row in owners:
+            owner = state.owners[row]
+            if owner.parent == NO_OWNER and self._replicas.get(row) != owner.replicas:
+                self._replicas[row] = owner.replicas
+                stale.update(pdb.key for pdb in _pdbs_in_namespace(state, owner.namespace))
         for key in stale:
-            status = compute_pdb_status(state, self._pdbs[key])
-            if status.disruptions_allowed != self._pdbs[key].disruptions_allowed:
-                self._pdbs[key] = replace(self._pdbs[key], disruptions_allowed=status.disruptions_allowed)
+            pdb = self._pdbs[key]
+            selected = state.pod_exists & pods_of_templates(state, self._find_templates(pdb))
+            allowed = _status(state, pdb, selected.nonzero()[0]).disruptions_allowed
+            if allowed != pdb.disruptions_allowed:
+                self._pdbs[key] = replace(pdb, disruptions_allowed=allowed)
         return list(self._pdbs.values())
+
+    def _find_keys(self, row: int) -> list[str]:
+        """Return the keys of the PDBs that select the pods of the template in *row*."""
+        if row not in self._keys_by_template:
+            template = self._state.templates[row]
+            pdbs = pdbs_for_labels(self._state, template.namespace, template.labels)
+            self._keys_by_template[row] = [pdb.key for pdb in pdbs]
+        return self._keys_by_template[row]
+
+    def _find_templates(self, pdb: PodDisruptionBudget) -> list[int]:
+        """Return ``covered_templates``, matching only the templates that are new."""
+        seen, covered = self._templates_by_key.get(pdb.key, (0, []))
+        rows, templates = self._state.templates_in(pdb.namespace), self._state.templates
+        covered += [row for row in rows[seen:] if _pdb_selects(pdb, pdb.namespace, templates[row].labels)]
+        self._templates_by_key[pdb.key] = len(rows), covered
+        return covered
 
 
 def compute_pdb_status(state: ClusterState, pdb: PodDisruptionBudget) -> PDBStatus:

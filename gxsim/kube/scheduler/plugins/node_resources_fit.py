@@ -22,6 +22,8 @@ from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.kernels import fit
 
+_FEW_PATTERNS = 256
+
 
 class ScoringCapacity:
     """Allocatable resources and resource weights, prepared for the scoring kernels."""
@@ -49,6 +51,8 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         self._plain = list(self._weights) == ["cpu", "memory"]
         self._capacity = ScoringCapacity(self._state.allocatable[:, :2], tuple(self._weights.values())[:2])
         self._filters = self._profile.filters is None or self.name in self._profile.filters
+        self._bits: dict[tuple[int, ...], tuple[NDArray[np.int64], NDArray[np.int64]]] = {}
+        self._rejections: dict[tuple[tuple[int, ...], tuple[str, ...], int], Rejection] = {}
         # Columns that must fit.
         self.resources = [r for r, name in enumerate(self._state.resources) if not self._ignores(name)]
 
@@ -84,7 +88,10 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         enough = load.requested <= take_rows(self._state.allocatable, load.rows)
         if np.count_nonzero(enough) == enough.size:
             return True
-        return np.logical_and.reduce(enough[:, list(demand.requested)], axis=1)
+        passes = np.ones(len(enough), bool)
+        for resource in demand.requested:
+            passes &= enough[:, resource]
+        return passes
 
     def fits(self, demand: Demand, node: int, requested: NDArray[np.int64]) -> bool:
         """Return True if *demand* fits on *node*, given the (nodes, resources) array *requested*."""
@@ -107,22 +114,32 @@ class NodeResourcesFit(PodFilter, ResourceScore):
 
     def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
         """Report every insufficient resource per node. A request above the node's allocatable is unresolvable."""
-        requested, allocatable = situation.requested[rows], self._state.allocatable[rows]
-        insufficient = np.zeros(len(requested), np.int64)  # One bit per requested resource.
-        unresolvable = np.zeros(len(requested), bool)
-        for bit, resource in enumerate(demand.requested):
-            pod_requests = demand.requests[resource]
-            insufficient |= (requested[:, resource] + pod_requests > allocatable[:, resource]).astype(np.int64) << bit
-            if resource != PODS:
-                unresolvable |= pod_requests > allocatable[:, resource]
+        allocatable, pod_requests = self._state.allocatable[rows], demand.requests
+        bits, oversized_bits = self._get_bits(demand.requested)
+        insufficient = (situation.requested[rows] + pod_requests > allocatable) @ bits
         if demand.unknown:
-            unresolvable[:] = True
-        elif not insufficient.any():
+            insufficient += 1
+        elif not np.count_nonzero(insufficient):
             return None
-        patterns, codes = _distinct(insufficient * 2 + unresolvable)
-        if patterns[0] == 0:
-            return FilterVerdict(codes, tuple(self._rejection(demand, int(p)) for p in patterns[1:]))
-        return FilterVerdict(codes + 1, tuple(self._rejection(demand, int(p)) for p in patterns))
+        else:
+            insufficient += (pod_requests > allocatable) @ oversized_bits > 0
+        patterns, codes = _distinct(insufficient)
+        rejections = tuple([self._get_rejection(demand, pattern) for pattern in patterns.tolist() if pattern])
+        return FilterVerdict(codes if patterns[0] == 0 else codes + 1, rejections)
+
+    def _get_bits(self, requested: tuple[int, ...]) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
+        """Return the bit of each resource in a pattern, or 0 if it is not *requested*; then the same without pods."""
+        if requested not in self._bits:
+            bits = np.zeros(len(self._state.resources), np.int64)
+            bits[list(requested)] = 2 << np.arange(len(requested))
+            self._bits[requested] = bits, np.where(np.arange(len(bits)) == PODS, 0, bits)
+        return self._bits[requested]
+
+    def _get_rejection(self, demand: Demand, pattern: int) -> Rejection:
+        key = demand.requested, demand.unknown, pattern
+        if key not in self._rejections:
+            self._rejections[key] = self._rejection(demand, pattern)
+        return self._rejections[key]
 
     def _rejection(self, demand: Demand, pattern: int) -> Rejection:
         """Build the rejection for a bit *pattern*. Bit 0 means unresolvable, and higher bits mark short resources."""
@@ -169,7 +186,9 @@ class NodeResourcesFit(PodFilter, ResourceScore):
 
 def _distinct(values: NDArray[np.int64]) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
     """Compute ``np.unique(values, return_inverse=True)``, counting small values instead of sorting them."""
-    if values.max() > len(values):
+    if len(values) == 1:
+        return values, np.zeros(1, np.int64)
+    if values.max() > max(len(values), _FEW_PATTERNS):
         return np.unique(values, return_inverse=True)
     is_present = np.bincount(values) > 0
     return np.flatnonzero(is_present), (np.cumsum(is_present) - 1)[values]
