@@ -149,7 +149,7 @@ def observe(tables: Tables, measure: str, argument: str) -> tuple[float | None, 
 
 def at_risk_remark(names: Sequence[str]) -> str:
     """Return the caveat that a measure leaves out the time in which the named objects are only at risk."""
-    return f"time at risk is not counted for {listed(names, 3)}"
+    return f"possible downtime is not counted for {listed(names, 3)}"
 
 
 def _require_outage_ended(tables: Tables, expectation: Expectation, observed: float | str) -> None:

@@ -187,7 +187,12 @@ def _outages_grid(result: StorageForecast) -> Grid:
         for outage in result.outages
         if outage.fails or outage.may_fail
     )
-    columns = (Heading("Disk or PVC"), Heading("Down"), Heading("At risk"), Heading("Effect", min_terminal_width=160))
+    columns = (
+        Heading("Disk or PVC"),
+        Heading("Down"),
+        Heading("May go down"),
+        Heading("Effect", min_terminal_width=160),
+    )
     return Grid(name="failing_services", title="Services affected when full", columns=columns, rows=rows)
 
 

@@ -88,7 +88,7 @@ def _effects(difference: Difference) -> Iterator[tuple[str, str, str]]:
         downtime = approximate_duration(outage["none_s"]) if outage["none_s"] else "until a later change"
         yield outage["service"], "down", "permanently" if outage["for_good"] else downtime
     for service in difference.unprobed_services:
-        yield service, "at risk", "until new pods without a readiness probe listen"
+        yield service, "may go down", "until new pods without a readiness probe listen"
     for gap in difference.drain_gaps.rows():
         yield gap["service"], "down in the drain", approximate_duration(gap["none_s"])
     for obstacle in difference.drain_obstacles.rows():

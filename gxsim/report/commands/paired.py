@@ -19,7 +19,7 @@ from gxsim.util.units import human_duration
 Row = Mapping[str, Any]
 METRIC_WIDTH = 50
 TONES: Mapping[str, Tone] = {WORSE: "bad", BETTER: "good", UNKNOWN: "warn"}
-METRIC_NAMES = {UNAVAILABLE: "downtime", WITHOUT: "pod downtime", MAY_FAIL_FOR: "time at risk"}
+METRIC_NAMES = {UNAVAILABLE: "downtime", WITHOUT: "pod downtime", MAY_FAIL_FOR: "possible downtime"}
 
 
 def paired_answer(result: Paired) -> Answer:

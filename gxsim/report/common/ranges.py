@@ -37,7 +37,7 @@ METRIC_NAMES = {
     metrics.OUTBOX: "largest outbox",
     metrics.COMMIT_P99: "p99 to commit",
     metrics.LOST: "lost commands",
-    metrics.MAY_FAIL_FOR: "time at risk",
+    metrics.MAY_FAIL_FOR: "possible downtime",
     metrics.NO_MAJORITY: "no quorum",
 }
 NAMED_WITH_KIND = (PATH, CHANNEL, metrics.USERS, metrics.PHASE, CONTROL_PLANE.kind)

@@ -26,7 +26,7 @@ def race_facts(races: Table) -> Iterator[str]:
         first = next(races.rows())
         only_one = f"{first['object']} {first['outcome']} in {first['runs_affected']} of {first['runs']} runs"
         subject = only_one if len(services) == 1 else join_names(services, 56)
-        yield f"At risk, depending on scheduling order: {subject}."
+        yield f"May go down, depending on scheduling order: {subject}."
     for race in races.rows():
         if race["outcome"] == Outcome.DRAINED:
             blocked_runs = race["runs"] - race["runs_affected"]

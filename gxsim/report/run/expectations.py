@@ -44,7 +44,7 @@ def expectation_caveats(result: Result) -> Iterator[str]:
         if verdict.why_unknown:
             yield f"{text} is unknown: {verdict.why_unknown}."
         if at_risk := [f"{name} ({duration(time_s)})" for name, time_s in verdict.may_fail_s.items()]:
-            yield f"{text} ignores time at risk: {listed(at_risk, MAX_NAMES)}."
+            yield f"{text} ignores possible downtime: {listed(at_risk, MAX_NAMES)}."
     patterns = {item.expectation.argument for item in result.verdicts if item.expectation.measure in SERVICE_MEASURES}
     if empty := [
         name for name in services_without_pods(result.tables) if any(fnmatchcase(name, glob) for glob in patterns)

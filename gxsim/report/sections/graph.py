@@ -14,7 +14,7 @@ from gxsim.simulation.dependencies.graph import INFERRED, UNKNOWN, Dependency, V
 
 HOW_TO_CORRECT = """\
 # The dependencies of each workload. Correct this list and pass it back with -f; unchanged, it changes no result.
-#   label: inferred  Found in the manifests, so the workload is only at risk. Remove the label to confirm it.
+#   label: inferred  Found in the manifests, so an outage is only possible. Remove the label to confirm it.
 #   label: observed  The same, but seen by tracing or a service mesh.
 #   kind: none       Marks a wrong dependency. A deleted entry would be inferred again.
 #   to: nothing      The workload has no dependencies other than those listed.

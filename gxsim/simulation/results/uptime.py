@@ -21,7 +21,7 @@ UPTIME = TableSchema(
         Column("failing_s", float, "Total downtime; for a consensus group, time without quorum", "Total downtime"),
         Column("outages", int, "Number of outages", "Outages"),
         Column("longest_s", float, "Duration of the longest outage", "Longest"),
-        Column("may_fail_s", float, "Additional time at risk", "At risk"),
+        Column("may_fail_s", float, "Additional time in which it may be down", "May be down"),
         Column("available_low_percent", float, "Minimum availability across runs; empty for a single run"),
         Column("available_high_percent", float, "Maximum availability across runs"),
         Column("available_mean_percent", float, "Mean availability across runs"),
