@@ -1,7 +1,7 @@
 """Cloud machine types, with their allocatable resources and list prices.
 
-docs/concepts/capacity.md lists the sources of ``machine_types.csv``. Prices are on-demand list prices for Linux in one
-region.
+docs/reference/capacity-rules.md lists the sources of ``machine_types.csv``. Prices are on-demand list prices for Linux
+in one region.
 """
 
 import csv

@@ -30,7 +30,7 @@ from gxsim.model.k8s.rbac import (
 
 # The objects that kube-apiserver creates at start-up (kubernetes plugin/pkg/auth/authorizer/rbac/bootstrappolicy), one
 # per line. They come from tests/truth/admission/rbac/bootstrap.json.gz, without the additions of OpenShift's fork
-# (docs/concepts/network-policies.md). Aggregated roles have no rules here.
+# (tests/truth/admission/README.md). Aggregated roles have no rules here.
 BOOTSTRAP_POLICY = Path(__file__).with_name("bootstrap_policy.jsonl")
 BOOTSTRAP_VERSION = "1.36"
 
