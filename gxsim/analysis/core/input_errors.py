@@ -4,7 +4,7 @@ Valid input never gets here. Invalid fields are taken out, and what is left goes
 that may follow from a field that was taken out is not reported.
 """
 
-from collections.abc import Callable, Iterator, Set
+from collections.abc import Callable, Iterator, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import replace
 from fnmatch import fnmatchcase
@@ -33,6 +33,7 @@ from gxsim.model.base.fields import python_names
 from gxsim.model.spec.dependencies import PROJECTION
 from gxsim.model.spec.expectation import GROUP_METRICS, SERVICE_METRICS, WORKLOAD_METRICS
 from gxsim.model.spec.model import Model
+from gxsim.model.spec.suite import UNAVAILABLE
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.faults.injections import build_injections
@@ -187,17 +188,28 @@ def _find_unmatched_expectations(case: Case, state: ClusterState, incomplete: Se
     """Yield an error for each expectation about a Service, workload or consensus group that no run could have."""
     if case.cluster.later_manifests:
         return
+    workloads = [*(owner.key for owner in state.owners), *list_workload_keys(case.cluster)]
     subjects: list[tuple[str, tuple[str, ...], list[str]]] = [
         ("service", SERVICE_METRICS, [service.key for service in case.cluster.services]),
-        ("workload", WORKLOAD_METRICS, [*(owner.key for owner in state.owners), *list_workload_keys(case.cluster)]),
+        ("workload", WORKLOAD_METRICS, workloads),
     ]
     if "consensusGroups" not in incomplete:
         subjects.append(("group", GROUP_METRICS, [group.name for group in case.model.consensus_groups]))
     for position, expectation in enumerate(case.scenario.expect):
+        if expectation.measure == UNAVAILABLE and _may_name_other_objects(expectation.argument, workloads):
+            continue
         for noun, metrics, names in subjects:
             if expectation.measure in metrics and not any(fnmatchcase(name, expectation.argument) for name in names):
                 hint = suggest_name(expectation.argument, sorted(set(names)))
                 yield ScenarioError(f"expect[{position}]", f"{expectation.text}: no {noun} matches; {hint}")
+
+
+def _may_name_other_objects(pattern: str, workloads: Sequence[str]) -> bool:
+    """Return True if *pattern* matches one of *workloads*, or may be a host or a name such as ``app:shop``."""
+    namespace, slash, _ = pattern.partition("/")
+    if not slash or "." in namespace or ":" in namespace:
+        return True
+    return any(fnmatchcase(workload, pattern) for workload in workloads)
 
 
 def _may_follow_from_repair(error: ScenarioError, case: Case, incomplete: Set[str]) -> bool:

@@ -21,6 +21,8 @@ from gxsim.analysis.scenario.alert_delays import (
     longest_bounds_s,
     soonest_bounds_s,
 )
+from gxsim.analysis.scenario.downtimes import DOWNTIMES, reads_downtimes
+from gxsim.analysis.targets.applications import matches_pattern
 from gxsim.errors import ExpectationError, raise_all
 from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import UNKNOWN
@@ -110,6 +112,10 @@ def evaluate_expectations(
 def _scoped_tables(tables: Tables, scope: NamespaceScope, expectation: Expectation) -> Tables:
     """Limit *tables* to *scope*. The total row of all paths stays only if *expectation* names it."""
     scoped = scope.filter_tables(tables)
+    if _names_other_objects(tables, expectation):
+        scoped[DOWNTIMES.name] = scope.filter_table(tables[DOWNTIMES.name])
+    else:  # a pattern for Services does not turn to other objects in a namespace without them
+        scoped.pop(DOWNTIMES.name, None)
     if expectation.measure == "answered" and expectation.argument != "all":
         scoped["paths"] = scoped["paths"].where(lambda row: row["path"] != "all")
     return scoped
@@ -117,6 +123,8 @@ def _scoped_tables(tables: Tables, scope: NamespaceScope, expectation: Expectati
 
 def _evaluate(tables: Tables, expectation: Expectation) -> ExpectationResult:
     """Evaluate one expectation. Raise LookupError if it matches no object."""
+    if _names_other_objects(tables, expectation):
+        return _evaluate_named_downtime(tables, expectation)
     try:
         observed = MEASURERS[expectation.measure](tables, expectation)
         _require_outage_ended(tables, expectation, observed)
@@ -130,12 +138,53 @@ def _evaluate(tables: Tables, expectation: Expectation) -> ExpectationResult:
     )
 
 
+def _names_other_objects(tables: Tables, expectation: Expectation) -> bool:
+    """Return True if *expectation* bounds a downtime with a pattern that matches no Service, such as ``users:emea``."""
+    return reads_downtimes(expectation, tables) and DOWNTIMES.name in tables
+
+
+def _evaluate_named_downtime(tables: Tables, expectation: Expectation) -> ExpectationResult:
+    """Evaluate ``unavailable`` for the worst of the objects that its pattern matches, as it would in a Suite."""
+    table, pattern = tables[DOWNTIMES.name], expectation.argument
+    rows = [row for row in table.rows() if matches_pattern(pattern, row["name"])]
+    if not rows:
+        raise LookupError(
+            f"no service or other object matches; {suggest_name(pattern, sorted({*table.columns['name']}))}"
+        )
+    longest_s = max(row["downtime_s"] or 0.0 for row in rows)
+
+    unknown = sorted({row["object"] for row in rows if row["downtime_s"] is None})
+    ongoing = sorted({row["object"] for row in rows if row["is_down_at_end"]})
+    why_unknown = ""
+    if unknown and not _is_decided_by(expectation, longest_s):
+        why_unknown = f"the run does not show the downtime of {listed(unknown, 3)}"
+    elif ongoing and expectation.comparison in ("<", "<=") and expectation.holds(longest_s):
+        why_unknown = _describe_ongoing(ongoing, "down")
+    if why_unknown:
+        return ExpectationResult(expectation=expectation, observed=UNKNOWN, holds=False, why_unknown=why_unknown)
+
+    holds, may_fail_s = expectation.holds(longest_s), {}
+    for row in sorted(rows, key=itemgetter("may_fail_s"), reverse=True):
+        if holds and not expectation.holds(max(longest_s, (row["downtime_s"] or 0.0) + row["may_fail_s"])):
+            may_fail_s[row["object"]] = row["may_fail_s"]
+    return ExpectationResult(expectation=expectation, observed=longest_s, holds=holds, may_fail_s=may_fail_s)
+
+
+def _is_decided_by(expectation: Expectation, longest_s: float) -> bool:
+    """Return True if a downtime of *longest_s* decides *expectation*, however long other objects are down."""
+    if expectation.comparison in ("==", "!="):
+        return longest_s > float(expectation.value)
+    return longest_s > 0 and expectation.holds(longest_s) == expectation.holds(math.inf)
+
+
 def observe(tables: Tables, measure: str, argument: str) -> tuple[float | None, str]:
     """Measure the objects that match *argument*. Return the value (None if unknown) and a caveat (empty if none).
 
     Raise LookupError if nothing matches.
     """
     bound = Expectation(text=measure, measure=measure, argument=argument, comparison="<", value=math.inf)
+    if _names_other_objects(tables, bound):
+        return _observe_named_downtime(tables, bound)
     value = None
     try:
         value = float(MEASURERS[measure](tables, bound))
@@ -145,6 +194,15 @@ def observe(tables: Tables, measure: str, argument: str) -> tuple[float | None, 
     if measure in WORST_CASES and (names := _at_risk_s(tables, replace(bound, comparison="==", value=value), value)):
         return value, at_risk_remark([*names])
     return value, ""
+
+
+def _observe_named_downtime(tables: Tables, bound: Expectation) -> tuple[float | None, str]:
+    """Do the work of ``observe`` for a downtime whose pattern matches no Service. *bound* always holds."""
+    measured = _evaluate_named_downtime(tables, replace(bound, comparison="!=", value=math.inf))
+    if isinstance(measured.observed, str):
+        return None, measured.why_unknown
+    exact = _evaluate_named_downtime(tables, replace(bound, comparison="<=", value=measured.observed))
+    return measured.observed, at_risk_remark([*exact.may_fail_s]) if exact.may_fail_s else exact.why_unknown
 
 
 def at_risk_remark(names: Sequence[str]) -> str:
@@ -157,9 +215,12 @@ def _require_outage_ended(tables: Tables, expectation: Expectation, observed: fl
     if expectation.measure in ONGOING_AT_END and expectation.comparison in ("<", "<=") and expectation.holds(observed):
         ongoing = dict.fromkeys(ONGOING_AT_END[expectation.measure](tables))
         if names := [name for name in ongoing if fnmatchcase(name, expectation.argument)]:
-            state = _ONGOING_PHRASES.get(expectation.measure, "down")
-            is_down = f"{listed(names, 3)} {'are' if names[1:] else 'is'} still {state} at the end of the run"
-            raise NotMeasurable(f"{is_down}; increase the horizon")
+            raise NotMeasurable(_describe_ongoing(names, _ONGOING_PHRASES.get(expectation.measure, "down")))
+
+
+def _describe_ongoing(names: Sequence[str], state: str) -> str:
+    verb = "are" if len(names) > 1 else "is"
+    return f"{listed(names, 3)} {verb} still {state} at the end of the run; increase the horizon"
 
 
 def _without_endpoint_at_end(tables: Tables) -> Iterator[str]:
@@ -317,10 +378,7 @@ def _downtime_measure(column: str, *, with_pauses: bool = False) -> Callable[[Ta
             paused_s = {pause["service"]: pause["paused_s"] for pause in tables["pauses"].rows()}
         longest_s = float(max(row[column] + paused_s.get(row["service"], 0.0) for row in rows))
         never_served = [row["service"] for row in rows if math.isnan(row["availability_percent"]) and not row[column]]
-        is_decided = expectation.holds(longest_s) == expectation.holds(math.inf)
-        if expectation.comparison in ("==", "!="):
-            is_decided = longest_s > float(expectation.value)
-        if never_served and not (longest_s and is_decided):
+        if never_served and not _is_decided_by(expectation, longest_s):
             names = listed(never_served, 3)
             raise NotMeasurable(f"no ready endpoint at {names} for the whole run, so there is no outage to measure")
         return longest_s

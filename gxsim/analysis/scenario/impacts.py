@@ -10,7 +10,7 @@ from gxsim.analysis.core.result import tables_by_name
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.connection_errors import RunErrors
+from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors
 from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.effects import Denial, Effect, FailedJob, FailedRequests, OomKill
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE, find_impacts, judge_preexisting, outage_impacts
@@ -18,12 +18,13 @@ from gxsim.analysis.outage.impact import Impact, impacts_table
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.out_of_memory import find_memory_kills
+from gxsim.analysis.scenario.downtimes import downtimes_table
 from gxsim.analysis.scenario.measured_outages import with_measured_outages
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import find_side_effects, optional_rows
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import SOONEST_S
+from gxsim.model.base.table import SOONEST_S, Table
 from gxsim.simulation.dependencies.graph import ENTRY, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
@@ -36,21 +37,34 @@ SYMPTOMS = (Cause.DEPENDENCY, Cause.ORDER, Cause.DAEMON_SET)  # of another pod o
 
 def with_impacts(result: Result) -> Result:
     """Return *result* with the impacts that its tables and its timeline show."""
+    classifier = ImpactClassifier(result.case, result.state)
+    observed, errors = _observe(result, classifier, NO_TARGETS)
+    impacts = find_impacts(observed, classifier, result.namespace)
+    tables = {**result.tables, **tables_by_name(impacts_table(impacts))}
+    return replace(result, impacts=impacts, errors=errors.collect_series(result.namespace), tables=tables)
+
+
+def measure_downtimes(result: Result) -> Table:
+    """Build the table ``named_downtimes``. Unlike ``with_impacts``, this counts even the briefest errors."""
+    classifier = ImpactClassifier(result.case, result.state)
+    observed, _ = _observe(result, classifier, ErrorTolerance(limit_s=0.0))
+    return downtimes_table(find_impacts(observed, classifier), classifier, result.timeline.horizon_s)
+
+
+def _observe(result: Result, classifier: ImpactClassifier, tolerance: ErrorTolerance) -> tuple[list[Impact], RunErrors]:
+    """Return what goes wrong in all namespaces, and the errors of new connections."""
     start = result.start or SimulationStart(result.case, state=result.state)
     run = ObservedRun(start, Health(result.timeline, result.case.model, result.services), 0.0)
     outages, detected = _OutageImpacts(result, run), list(_judge_without_baseline(result, detect_run(run)))
     observed = list(judge_preexisting(outages.find(), outages.statuses, result.case.cluster, SOONEST_S))
     observed += [*detected, *find_side_effects(result, detected, outages.explained_workloads)]
     observed = with_measured_outages(observed, result, run.health)
-    classifier = ImpactClassifier(result.case, result.state)
-    errors = RunErrors(run, detected, classifier)
+    errors = RunErrors(run, detected, classifier, tolerance)
     measured = set[ObjectRef]()  # the simulated requests have extended these outages already
     if result.traffic:
         measured = {impact.object for impact in observed if impact.is_down and impact.object.kind == ENTRY}
     observed += (impact for impact in errors.find_impacts() if impact.object not in measured)
-    impacts = find_impacts(observed, classifier, result.namespace)
-    tables = {**result.tables, **tables_by_name(impacts_table(impacts))}
-    return replace(result, impacts=impacts, errors=errors.collect_series(result.namespace), tables=tables)
+    return observed, errors
 
 
 def _judge_without_baseline(result: Result, detected: Sequence[Impact]) -> Iterator[Impact]:

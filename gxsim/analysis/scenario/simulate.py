@@ -22,8 +22,9 @@ from gxsim.analysis.core.tables import TABLE_NAMES, RunTables
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.scenario import data_plane
 from gxsim.analysis.scenario.data_loss import WRITES_LOST, check_restores, writes_lost_table
+from gxsim.analysis.scenario.downtimes import DOWNTIMES, reads_downtimes
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
-from gxsim.analysis.scenario.impacts import with_impacts
+from gxsim.analysis.scenario.impacts import measure_downtimes, with_impacts
 from gxsim.analysis.scenario.pauses import PAUSES, pauses_table
 from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state.timeline import Timeline
@@ -203,7 +204,15 @@ class LazyRun(Mapping[str, Table]):
     def _pauses(self) -> Table:
         return pauses_table(ObservedRun(self.start, self.cluster_tables.health, 0.0))
 
+    @cached_property
+    def _downtimes(self) -> Table:
+        """The table ``named_downtimes``. It needs a whole result, whose data plane takes the random streams anew."""
+        run = replace(self.run, streams=Streams(self.start.seed))
+        return measure_downtimes(_build_result(self.start, run, namespace=""))
+
     def __getitem__(self, name: str) -> Table:
+        if name == DOWNTIMES.name:
+            return self._downtimes
         if name in (HEALTH.name, FAILING.name):
             return self._without_causes[name]
         if name == PAUSES.name:
@@ -313,13 +322,22 @@ def _add_denied_connections(tables: RunTables, results: data_plane.DataPlaneResu
 def _simulate_scenario(
     case: Case, seed: int, progress: Callable[[float], None] | None, *, scope: NamespaceScope, awaits_restore: bool
 ) -> Result:
-    """Simulate the cluster and then the data plane, build all tables, and evaluate the expectations."""
+    """Simulate the cluster, build the result, and evaluate the expectations."""
     start = SimulationStart(case, seed)
+    result = _build_result(start, _simulate_faults(start, progress, awaits_restore=awaits_restore), scope.namespace)
+    expectations, tables = case.scenario.expect, dict(result.tables)
+    if any(reads_downtimes(expectation, tables) for expectation in expectations):
+        tables[DOWNTIMES.name] = measure_downtimes(result)
+    return replace(result, tables=tables, verdicts=evaluate_expectations(expectations, tables, scope))
+
+
+def _build_result(start: SimulationStart, run: CompletedRun, namespace: str) -> Result:
+    """Simulate the data plane of *run* and build its tables. The result has no verdicts or impacts yet."""
+    case, scenario, seed = start.case, start.case.scenario, start.seed
     initial_tables = [node_failure_headroom(start.state, case.model, case.profile)]
     if case.placement is not None:
         scheduled, _ = build_initial_state(case, None, tie_breaker(case, Streams(seed)))
         initial_tables.append(placement_table(start.state, scheduled))
-    scenario, run = case.scenario, _simulate_faults(start, progress, awaits_restore=awaits_restore)
     run_tables = RunTables(case, run.timeline)
     results = _add_alert_tables(start, run_tables, data_plane.simulate_data_plane(case, run_tables.health, run.streams))
     results = _add_denied_connections(run_tables, _add_scrape_targets(run_tables, results))
@@ -332,7 +350,7 @@ def _simulate_scenario(
     summary = summary.with_notes(removed_member_notes(run.state, case.model))
     replayed = ReplayResults(run.timeline, case.model) if scenario.replay else None
     summary = summary.with_notes((*results.notes, *(replayed.notes if replayed else ())))
-    summary = summary.with_run(run_tables.health, has_outage=len(run_tables["failing"]) > 0, namespace=scope.namespace)
+    summary = summary.with_run(run_tables.health, has_outage=len(run_tables["failing"]) > 0, namespace=namespace)
     summary = replace(summary, one_run=SingleRun(seed, "run") if scenario.faults else None)
     tables = {
         table.name: table
@@ -356,8 +374,8 @@ def _simulate_scenario(
         histories=results.histories,
         traffic=results.traffic,
         ledgers=results.ledgers,
-        verdicts=evaluate_expectations(scenario.expect, tables, scope),
-        namespace=scope.namespace,
+        verdicts=(),
+        namespace=namespace,
         assumptions=(
             *ASSUMPTIONS,
             *fault_caveats(run.timeline, case.model, scenario.data_plane),

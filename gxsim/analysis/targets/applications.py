@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from fnmatch import fnmatchcase
 from functools import cached_property
 
 from gxsim.analysis.core.unseen_workloads import UnseenWorkload, find_unseen_workloads
@@ -62,6 +63,11 @@ ALL_USERS = Application(ApplicationKind.USERS, "", "all")  # the request paths, 
 def is_comparable(pattern: str, name: str) -> bool:
     """Return True if *pattern* may match *name*. A prefix such as ``app:`` must be written out, except in ``*``."""
     return pattern == "*" or pattern.startswith(PREFIXES) == name.startswith(PREFIXES)
+
+
+def matches_pattern(pattern: str, name: str) -> bool:
+    """Return True if the *pattern* of a target or an expectation matches *name*."""
+    return is_comparable(pattern, name) and fnmatchcase(name, pattern)
 
 
 class Applications:

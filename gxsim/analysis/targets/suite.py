@@ -5,7 +5,6 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
-from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +12,7 @@ from gxsim.analysis.core.arguments import parse_seconds
 from gxsim.analysis.core.initial_state import build_unscheduled_state
 from gxsim.analysis.outage.connection_errors import ErrorTolerance
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
-from gxsim.analysis.targets.applications import Applications, is_comparable
+from gxsim.analysis.targets.applications import Applications, matches_pattern
 from gxsim.errors import Argument, ErrorCollector, ScenarioError, raise_all
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
@@ -79,7 +78,7 @@ class Target:
 
     def matches(self, names: Iterable[str]) -> bool:
         """Return True if the pattern matches one of the *names*."""
-        return any(fnmatchcase(name, self.pattern) for name in names if is_comparable(self.pattern, name))
+        return any(matches_pattern(self.pattern, name) for name in names)
 
     def explain_no_match(self, names: Sequence[str]) -> str:
         """Say that the pattern matches none of the *names*, and suggest the nearest."""

@@ -31,7 +31,8 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     "unavailable": (
         True,
         "duration",
-        "highest total downtime of a matching Service, including failovers and that caused by dependencies",
+        "highest total downtime of a matching Service, including failovers and that caused by dependencies; if no "
+        "Service matches, that of the matching workloads, hosts, app:NAME, users:NAME or channel:NAME, as in a Suite",
     ),
     "no_endpoint": (True, "duration", "highest total time that a matching Service had no working endpoints"),
     "degraded": (

@@ -1,0 +1,120 @@
+"""The downtime of everything that a Suite can name, for a Scenario's ``unavailable``.
+
+A pattern that matches a Service is measured from the table ``services``. This table serves all other patterns, such as
+``users:emea``, ``app:shop``, a host or a workload. It counts what a Suite counts by default, except overloads.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from fnmatch import fnmatchcase
+
+import numpy as np
+
+from gxsim.analysis.outage.effects import Effect, FailedConnections, Meaning, Pauses
+from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.targets.applications import Applications
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.expectation import Expectation
+from gxsim.model.spec.suite import DEFAULT_ERROR_SHARE, UNAVAILABLE
+from gxsim.simulation.dependencies.error_series import total_s
+from gxsim.util.kernels.uptime import NEVER, Windows, union_windows
+
+DOWNTIMES = TableSchema(
+    "named_downtimes",
+    "The downtime of each object, under each name that a Suite has for it. Only built if an expectation reads it",
+    (
+        Column("name", str, "A name that a pattern can match, such as app:shop or users:emea"),
+        Column("kind", str, "Kind of the object"),
+        Column("object", str, "The Service, workload, host, quorum, channel, request path or user population"),
+        Column("downtime_s", float, "Total time of its outages, failovers and failed connections; empty if unknown"),
+        Column("may_fail_s", float, "Further time in which it may be down"),
+        Column("is_down_at_end", bool, "True if it has not recovered when the run ends"),
+    ),
+    given_by=("gxsim run",),
+)
+# Retries or queues may hide a part of these outages from the simulated requests. ``lose`` counts them in full.
+SOFTENED_OUTAGES = (Effect.DELAYED, Effect.SOME_REQUESTS_FAIL, Effect.LOSES_MEMBER)
+
+
+def reads_downtimes(expectation: Expectation, tables: Mapping[str, Table]) -> bool:
+    """Return True if *expectation* bounds the downtime of something other than the Services in *tables*."""
+    if expectation.measure != UNAVAILABLE:
+        return False
+    return not any(fnmatchcase(service, expectation.argument) for service in tables["services"].columns["service"])
+
+
+def downtimes_table(impacts: Sequence[Impact], classifier: ImpactClassifier, horizon_s: float) -> Table:
+    """Build the table ``named_downtimes`` from the *impacts* on all namespaces, in a run that ends at *horizon_s*."""
+    applications = Applications(classifier)
+    by_name = defaultdict[tuple[str, ObjectRef], list[Impact]](list)
+    for ref in applications.objects:
+        for name in applications.affected_names(ref):
+            by_name[name, ref] = []
+    for impact in filter(_is_downtime, impacts):
+        for name in _list_affected_names(impact, applications):
+            by_name[name, impact.object].append(impact)
+
+    unsimulated = {*applications.unseen, *_find_hosts_without_pods(classifier)}
+    rows = []
+    for (name, ref), harms in sorted(by_name.items()):
+        certain = [impact for impact in harms if impact.is_certain]
+        downtime_s = _total_downtime_s(certain, horizon_s)
+        possible = [*harms, *(risk for impact in harms for risk in impact.extensions if _is_downtime(risk))]
+        is_known = ref not in unsimulated and all(impact.downtimes_s for impact in certain)
+        rows.append(
+            {
+                "name": name,
+                "kind": ref.kind,
+                "object": str(ref),
+                "downtime_s": downtime_s if is_known else None,
+                "may_fail_s": _total_downtime_s(possible, horizon_s) - downtime_s,
+                "is_down_at_end": any(math.inf in impact.downtimes_s for impact in certain),
+            }
+        )
+    return DOWNTIMES.table(rows)
+
+
+def _is_downtime(impact: Impact) -> bool:
+    if impact.effect in SOFTENED_OUTAGES:
+        return impact.outage is not None and impact.outage.is_certain
+    return impact.counts_as in (Meaning.DOWNTIME, Meaning.POSSIBLE_DOWNTIME)
+
+
+def _list_affected_names(impact: Impact, applications: Applications) -> list[str]:
+    """List the names whose downtime includes *impact*."""
+    if impact.effect is Effect.LOSES_MEMBER:  # its application carries on
+        return [impact.name, *(workload.key for workload in applications.workloads(impact.object))]
+    if impact.effect is Effect.CUT_OFF:  # the errors of each population show which side of the partition it is on
+        return applications.names(impact.object)
+    return applications.affected_names(impact.object)
+
+
+def _find_hosts_without_pods(classifier: ImpactClassifier) -> Iterator[ObjectRef]:
+    """Yield the hosts that lead to no simulated workload, so that no outage can show."""
+    for host in classifier.hosts:
+        routes = classifier.routes_by_host.get(host, ())
+        if not any(classifier.graph.backends.get(route.backend) for route in routes):
+            yield host
+
+
+def _total_downtime_s(impacts: Sequence[Impact], horizon_s: float) -> float:
+    """Return the time that the *impacts* on one object cover. A range counts by its worse end."""
+    if not impacts:
+        return 0.0
+    covered_s = total_s(union_windows([_find_windows(impact).clip(0, horizon_s) for impact in impacts]))
+    durations_s = [time_s for impact in impacts for time_s in impact.downtimes_s if time_s < math.inf]
+    return max([covered_s, *durations_s])
+
+
+def _find_windows(impact: Impact) -> Windows:
+    """Return the periods in which *impact* keeps its object down, as far as they are known."""
+    if isinstance(impact.payload, FailedConnections):
+        return impact.payload.series.windows(DEFAULT_ERROR_SHARE)
+    if isinstance(impact.payload, Pauses) and impact.payload.starts_s and impact.downtime_s:
+        return np.array([(start_s, start_s + impact.downtime_s) for start_s in impact.payload.starts_s])
+    if impact.outage:
+        return np.array([(interval.from_s, interval.to_s) for interval in impact.outage.intervals])
+    return NEVER
