@@ -158,6 +158,17 @@ class TestHelm:
         assert files == {"clusters/prod/apps.yaml"}
         assert replicas("clusters/prod").items() >= {"web": 2, "api": 3}.items()
 
+    def test_a_variable_in_the_values_of_a_release_stays(self):
+        write_release()
+        release = yaml.safe_load(Path("base/shop.yaml").read_text())
+        release["spec"]["values"] = {"web": {"replicaCount": "${count}"}}
+        b.write_yaml("base/shop.yaml", [release])
+        b.write_yaml(
+            "clusters/prod/apps.yaml", [kustomization("apps", "./base", postBuild={"substitute": {"count": "1"}})]
+        )
+        assert write("clusters/prod", SCALE)[1] == {"clusters/prod/apps.yaml"}
+        assert 'count: "2"' in Path("clusters/prod/apps.yaml").read_text()
+
     def test_a_release_patches_in_tolerations_that_its_chart_lacks(self):
         write_release()
         template = Path("chart/templates/apps.yaml")
