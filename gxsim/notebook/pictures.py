@@ -40,7 +40,7 @@ def draw_figure(
 ) -> Figure:
     """Draw *result* under *title*. Raises ScenarioError if it has no figure.
 
-    *sides* are the two clusters of a diff, and *first_day* is the start of a forecast. With *ax*, the main panel
+    *sides* are the two clusters of a diff, and *first_day* is the start of a forecast. With *ax*, a single panel
     is drawn there, and its figure is returned.
     """
     from gxsim.analysis.explain.graph import GraphAnswer

@@ -208,7 +208,7 @@ def _summarise(damage: Damage, judgements: Sequence[Judgement], down: int, perma
     if damage.pods_short:
         return f"{counted(damage.pods_short, 'pod')} missing"
     if damage.may_fail:
-        return f"{counted(len(damage.may_fail), 'Service')} at risk"
+        return f"{counted(len(damage.may_fail), 'Service')} may go down"
     if harmed := [judgement.impact for judgement in judgements if judgement.impact.is_harm]:
         return _name_effect(harmed[0])
     return "unknown" if damage.method == EvaluationMethod.INCONCLUSIVE else "no outage"
