@@ -7,7 +7,7 @@ workload whose pods fail by themselves. Start with ``RootCauseFinder.chain``.
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import cached_property
-from itertools import tee
+from itertools import islice
 from typing import NamedTuple
 
 import numpy as np
@@ -100,7 +100,7 @@ class RootCauseFinder:
         self.health, self.intrinsic, self.states = health, health.intrinsic, health.states
         self.timeline, self.state = health.timeline, health.timeline.state
         self._stops: dict[Vertex, tuple[np.ndarray, np.ndarray]] = {}
-        self._cause_cache: dict[tuple[Vertex, float], Iterator[_Cause]] = {}
+        self._best_causes: dict[tuple[Vertex, float], _Cause | None] = {}
 
     def chain(self, vertex: Vertex, time_s: float) -> list[CausalStep]:
         """Return the steps from *vertex* to its root cause at *time_s*; empty if it is healthy."""
@@ -213,11 +213,12 @@ class RootCauseFinder:
         return cause.reason.wrap(ReasonCode.ABOUT_POD, self.state.pod_names[pod]) if cause.dependency else None
 
     def _causes(self, vertex: Vertex, time_s: float) -> Iterator[_Cause]:
-        """Iterate over the explanations of *vertex* at *time_s*, best first. Cached, as chains overlap."""
-        self._cause_cache[vertex, time_s], causes = tee(
-            self._cause_cache.get((vertex, time_s)) or self._generate_causes(vertex, time_s)
-        )
-        return causes
+        """Yield the explanations of *vertex* at *time_s*, best first. The best is cached, as chains overlap."""
+        if (vertex, time_s) not in self._best_causes:
+            self._best_causes[vertex, time_s] = next(self._generate_causes(vertex, time_s), None)
+        if (best := self._best_causes[vertex, time_s]) is not None:
+            yield best
+            yield from islice(self._generate_causes(vertex, time_s), 1, None)
 
     def _generate_causes(self, vertex: Vertex, time_s: float) -> Iterator[_Cause]:
         """Yield the explanations of *vertex* at *time_s*, from its dependencies or its own state, whichever is worse.

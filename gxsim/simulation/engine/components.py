@@ -140,7 +140,7 @@ class Components:
         """Create the components. *hpas* is the HPA controller to continue with, if this run has had one."""
         control_plane, kubelet = setup.control_plane, setup.kubelet
         self.state, self.framework, self.control_plane, self.phases = state, framework, control_plane, phases
-        take = state.records.get_or_create
+        self.profile, take = setup.profile, state.records.get_or_create
         self.leases, self.informer = leases, take(Informer)
         self.attachments, self.images = AttachedVolumes(take(Attachments)), take(Images)
         self.admission = Admission(

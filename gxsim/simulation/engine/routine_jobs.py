@@ -7,6 +7,7 @@ Before a CronJob's first Job, its Jobs in a run without faults can serve as the 
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import numpy as np
@@ -24,6 +25,7 @@ from gxsim.kube.state.workloads import Jobs
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.job import JobRules
 from gxsim.model.k8s.pod import PodAffinity, PodTemplate
+from gxsim.model.k8s.scheduler_profile import SchedulerProfile
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.engine.components import Components
@@ -63,6 +65,14 @@ class _PodGroup(NamedTuple):
     samples: list[PodTemplate]
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class KnownPodGroups:
+    """State record that caches the groups under one scheduler *profile*. All copies of the state fill the same one."""
+
+    profile: SchedulerProfile | None = None
+    by_templates: dict[tuple[PodTemplate, ...], _PodGroup] = field(default_factory=dict)
+
+
 class RoutineJobs:
     """Predicts the CronJob runs of one simulation from their previous runs, or from what another *learned_s*."""
 
@@ -70,7 +80,11 @@ class RoutineJobs:
         self._learned_s = learned_s
         self._components, self._state = components, components.state
         self._statuses = self._state.records.get_or_create(Jobs).statuses
-        self._groups: dict[tuple[PodTemplate, ...], _PodGroup] = {}
+        known = self._state.records.get_or_create(KnownPodGroups)
+        if known.profile is not components.profile:
+            known = KnownPodGroups(components.profile)
+            self._state.records.store(known)
+        self._groups = known.by_templates
         self._precedents: dict[int, _Precedent] = {}  # by CronJob row
         self._depends_on_other_pods: dict[int, bool] = {}  # by CronJob row
         self._is_plain = dict.fromkeys(learned_s, True)  # by CronJob row
@@ -209,8 +223,7 @@ class RoutineJobs:
         return all(slots[mask].sum() >= len(templates) and is_working[mask].all() for mask in masks)
 
     def _sum_up(self, templates: Sequence[PodTemplate]) -> _PodGroup:
-        rows = [self._state.template(template) for template in templates]  # This may add rows.
-        requests = self._state.template_requests[rows]
+        requests = np.array([self._state.request_vector(template) for template in templates])
         by_rules = {self._components.framework.eligibility_key(template): template for template in templates}
         return _PodGroup(requests.max(axis=0), int(requests[:, MEMORY].sum()), list(by_rules.values()))
 

@@ -19,6 +19,7 @@ from gxsim.analysis.outage.failure_sweep import FailureSweep, build_faults
 from gxsim.analysis.outage.impact import impact_row
 from gxsim.kube.controllers.common.informer import WorkQueue
 from gxsim.kube.state.workloads import Jobs
+from gxsim.simulation.engine.routine_jobs import KnownPodGroups
 from tests.support.cases.downtime import named
 from tests.support.sampling import examples, slow_except
 from tests.support.small_runs import Object, app, node, stop, write
@@ -90,6 +91,14 @@ def test_a_counted_run_needs_no_sync(seed, tmp_path, monkeypatch):
     synced = fail(start)
     assert fast.timeline.events == synced.timeline.events
     assert fast.state.records.read(Jobs) == synced.state.records.read(Jobs)
+
+
+def test_a_run_that_inherits_the_groups_of_pods_equals_the_first(tmp_path):
+    start = start_with(tmp_path, [cron_job("x", "*/5 * * * *"), cron_job("y", "*/10 * * * *", "1")])
+    first, second = fail(start), fail(start)
+    assert start.settled.records.read(KnownPodGroups).by_templates
+    assert first.timeline.events == second.timeline.events
+    assert first.state.records.read(Jobs) == second.state.records.read(Jobs)
 
 
 def start_with(folder: Path, objects: list[Object], at: str = "7m", **model: Any) -> SimulationStart:

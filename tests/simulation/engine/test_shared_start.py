@@ -1,6 +1,7 @@
 """A run that reads the indexes of its start gives the same results as one that reads the whole cluster."""
 
 import random
+import weakref
 from dataclasses import astuple
 
 import numpy as np
@@ -8,6 +9,8 @@ import pytest
 
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.survive.measures import measure_failure
 from gxsim.kube.controllers.common.informer import Informer
 from gxsim.kube.controllers.hpa.controller import KnownHPAs
 from gxsim.kube.demand.supply import InitialCpuColumns, build_cpu_model
@@ -25,6 +28,7 @@ from gxsim.simulation.dependencies.endpoints import InitialSeries
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth
 from gxsim.simulation.dependencies.outages import find_outages, outage_candidates
+from gxsim.util.gc_tuning import collector_paused
 from tests.support import builders as b
 from tests.support.cases.engine import history
 from tests.support.random_snapshots import RandomSnapshot
@@ -113,6 +117,20 @@ def test_the_indexes_after_a_run_equal_a_scan_of_all_rows(seed, tmp_path):
     workloads = long_running_workloads(state, but=ONLY_WITH_SERVICE)
     unselected = [(name, pods) for name, pods in workloads.items() if served.isdisjoint(pods)]
     assert list(workloads_without_service(state).items()) == unselected
+
+
+def test_an_evaluated_failure_is_freed_without_the_garbage_collector(tmp_path):
+    states = []
+
+    def measure(failure):
+        states.append(weakref.ref(failure.state))
+        return measure_failure(failure)
+
+    sweep = FailureSweep(build_start(1, tmp_path), measure=measure)
+    with collector_paused():
+        for failure in sweep.node_sets(1):
+            sweep.evaluate(failure)
+            assert states[-1]() is None
 
 
 def test_a_run_changes_neither_the_owners_nor_the_pod_index_of_its_start(tmp_path):
