@@ -54,7 +54,8 @@ def report(folder: Path) -> int:
             gaps.append(f"{action}/{application}: not scored, because it failed before the action.")
         rows += score_saved_predictions(folder / action)
     wrong = [f"WRONG {row}" for row in rows if row.mistakes]
-    say("\n".join(["", *wrong, *summarise(rows), *gaps]))
+    summary = summarise(rows) if rows else []
+    say("\n".join(["", *wrong, *summary, *gaps]))
     return 2 if gaps else int(bool(wrong))
 
 
