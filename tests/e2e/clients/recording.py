@@ -115,5 +115,5 @@ def _summarise_prediction(tables: Tables, application: str, action: Action) -> R
             return {"status": status, "downtime_s": row["downtime_s"], "permanent": row["permanent"]}
     for row in tables["interrupted_services"]:
         if row["service"] == f"{NAMESPACE}/{application}":
-            return {"status": status, "downtime_s": row["none_s"]}
+            return {"status": status, "effect": row["effect"], "downtime_s": row["none_s"]}
     return {"status": status}
