@@ -72,6 +72,7 @@ def _first_use(name: str, command: str, nodes: int = 0, requires: Path | None = 
 
 
 PRODUCTION_SIZES, TWO_CORE_NODES = (20, 200, 1_000), 200
+MAX_DEFAULT_NODES = 200  # so that the default rows take under 30 minutes; only the first command runs on more
 DEFAULT_COMMANDS = {
     "`lose` a node": "lose node-00005",
     "`lose` a zone": "lose zone/eu-west-1a",
@@ -85,7 +86,7 @@ DEFAULT_COMMANDS = {
     "`headroom`, with usage": "headroom -f top.txt",
     "`survive`, with usage": "survive -f top.txt",
 }
-WITH_WORKERS = ("`headroom`", "`survive`", "`survive`, with targets")
+WITH_WORKERS = ("`survive`, with targets",)
 
 
 def _production_benchmarks(sizes: Sequence[int]) -> Iterator[Benchmark]:
@@ -205,6 +206,14 @@ def list_benchmarks(sizes: list[int]) -> Iterator[Benchmark]:
         for step, name in NOTEBOOK.items():
             yield Benchmark(f"notebook: {name}", f"notebook snapshot.json {step}", NOTEBOOK_NODES)
     yield from (benchmark for benchmark in (*_diff_benchmarks(), *OTHERS) if benchmark.nodes in (0, *sizes))
+
+
+def _default_benchmarks() -> Iterator[Benchmark]:
+    """Yield the rows of the benchmarks page."""
+    production = list(_production_benchmarks(PRODUCTION_SIZES))
+    for benchmark in (*production, *SUMMARY):
+        if benchmark.nodes <= MAX_DEFAULT_NODES or benchmark.name == production[0].name:
+            yield benchmark
 
 
 def _diff_benchmarks() -> Iterator[Benchmark]:
@@ -337,7 +346,7 @@ def select_benchmarks() -> list[Benchmark]:
     parser.add_argument("--nodes", help="cluster sizes, each at least 10")
     parser.add_argument("--only", default="", help="measure only the rows whose name contains this text")
     options = parser.parse_args()
-    benchmarks = [*_production_benchmarks(PRODUCTION_SIZES), *REPLAYS, *SUMMARY]
+    benchmarks = list(_default_benchmarks())
     if options.nodes or options.only:
         sizes = sorted(map(int, options.nodes.split(","))) if options.nodes else list(SIZES)
         benchmarks = [benchmark for benchmark in list_benchmarks(sizes) if options.only in benchmark.name]
