@@ -7,12 +7,16 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
+from tests.e2e.clients.recording import score_saved_predictions
 from tests.e2e.clients.scoring import TARGETS_S, UNDECIDED, Mistake, Seen, count_statuses, find_mistake, score_trial
 from tests.support.paths import TESTS
 
 RECORDINGS = TESTS / "truth" / "clients"
 # By trial: the applications that are wrong, and the number of undecided statuses.
 SCORES = {
+    "blind-drain": ([], 12),
+    "blind-power-off": ([], 0),
+    "blind-rollout": (["app-19"], 14),  # its backend is recreated, and whatif does not list the callers
     "drain": ([], 4),
     "kubelet": ([], 2),
     "planned": ([], 0),
@@ -44,6 +48,14 @@ def test_statuses_agree_with_what_the_client_saw(trial, monkeypatch):
     rows = score_trial(folder, {target_s: ask(with_target(target_s)) for target_s in TARGETS_S})
     wrong = [row.application for row in rows if row.mistakes]
     assert (wrong, count_statuses(rows)[UNDECIDED]) == SCORES[trial], [str(row) for row in rows if row.mistakes]
+
+
+def test_the_blind_run_has_the_published_score():
+    rows = [row for folder in RECORDINGS.glob("blind-*") for row in score_saved_predictions(folder)]
+    assert {row.name: row.mistakes for row in rows if row.mistakes} == {
+        "blind-rollout/app-19": {10: Mistake.FALSE_PASS_DOWN}
+    }
+    assert (len(rows), count_statuses(rows)[UNDECIDED]) == (63, 26)
 
 
 @pytest.mark.parametrize(
