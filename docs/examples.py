@@ -2,9 +2,11 @@
 
 A ``console`` block holds commands after ``$`` and their output. They run in a copy of ``docs/example``, in the order of
 the page. A block whose first line is a comment with a file name is saved under that name first. The ``python`` blocks
-of a page run as one script. Other blocks, such as ``sh``, are not run.
+of a page run like the cells of one notebook. A ``text`` block right after a cell holds its output, and an image right
+after a cell is the figure that it returns. Other blocks, such as ``sh``, are not run.
 """
 
+import json
 import os
 import re
 import shutil
@@ -16,6 +18,11 @@ from pathlib import Path
 DOCS = Path(__file__).resolve().parent
 ROOT = DOCS.parent
 BLOCK = re.compile(r"^```(?P<language>\w+)\n(?P<text>.*?)^```$", re.MULTILINE | re.DOTALL)
+CELL = re.compile(
+    r"^```python\n(?P<source>(?:(?!```).*\n)*)```\n"
+    r"(?:\n```text\n(?P<output>(?:(?!```).*\n)*)```\n|\n!\[.*\]\((?P<image>.*)\)\n)?",
+    re.MULTILINE,
+)
 FILE_NAME = re.compile(r"# ([\w-]+\.\w+)\n")
 ENVIRONMENT = {
     "COLUMNS": "100",
@@ -39,36 +46,64 @@ def pages_with_examples() -> list[Path]:
     return [page for page in written if re.search("^```(console|python)$", page.read_text("utf-8"), re.MULTILINE)]
 
 
-def with_current_output(page: Path) -> str:
-    """Return the text of *page* with the output that its commands print now."""
+def with_current_output(page: Path, *, saves_figures: bool = False) -> str:
+    """Return the text of *page* with the output that its examples print now.
+
+    Figures are always drawn, but replace the page's images only if it *saves_figures*.
+    """
     with tempfile.TemporaryDirectory() as scratch:
         for name in ("example", "example-study"):
             shutil.copytree(DOCS / name, Path(scratch, name))
-        folder, python_blocks = Path(scratch, "example"), []
+        folder = Path(scratch, "example")
 
         def run_block(block: re.Match[str]) -> str:
             if block["language"] == "console":
                 commands = re.findall(r"^\$ (.*)$", block["text"], re.MULTILINE)
                 return f"```console\n{''.join(_transcript(command, folder) for command in commands)}```"
-            if block["language"] == "python":
-                python_blocks.append(block["text"])
-            elif name := FILE_NAME.match(block["text"]):
+            if block["language"] != "python" and (name := FILE_NAME.match(block["text"])):
                 (folder / name[1]).write_text(block["text"], "utf-8")
             return block[0]
 
         text = BLOCK.sub(run_block, page.read_text("utf-8"))
-        if python_blocks:
-            _run([sys.executable, "-c", "\n".join(python_blocks)], folder, exit_codes=(0,))
+        return _with_cell_outputs(text, folder, page.resolve().parent if saves_figures else None)
+
+
+def _with_cell_outputs(text: str, folder: Path, page_folder: Path | None) -> str:
+    """Run the Python cells of *text* in *folder*. Their figures are saved relative to *page_folder*, or discarded."""
+    cells = []
+    for cell in CELL.finditer(text):
+        image = ""
+        if cell["image"]:
+            image = str(page_folder / cell["image"] if page_folder else folder / Path(cell["image"]).name)
+        cells.append((cell["source"], image))
+    if not cells:
         return text
+    process = subprocess.run(
+        [sys.executable, str(DOCS / "cells.py")],
+        input=json.dumps(cells),
+        cwd=folder,
+        env=os.environ | ENVIRONMENT,
+        capture_output=True,
+        encoding="utf-8",
+        check=False,
+    )
+    if process.returncode:
+        raise RuntimeError(f"a Python example failed:\n{process.stderr}")
+    outputs = iter(json.loads(process.stdout))
+
+    def fill_in(cell: re.Match[str]) -> str:
+        output = next(outputs)
+        if cell["output"] is None:
+            return cell[0]
+        return f"```python\n{cell['source']}```\n\n```text\n{output}```\n"
+
+    return CELL.sub(fill_in, text)
 
 
 def _transcript(command: str, folder: Path) -> str:
-    return f"$ {command}\n{_run(['bash', '-c', command], folder, exit_codes=(0, 1))}"
-
-
-def _run(arguments: list[str], folder: Path, exit_codes: tuple[int, ...]) -> str:
+    """Run *command* in *folder*. Exit code 1 is an answer, such as an outage, and any other failure is an error."""
     process = subprocess.run(
-        arguments,
+        ["bash", "-c", command],
         cwd=folder,
         env=os.environ | ENVIRONMENT,
         stdout=subprocess.PIPE,
@@ -76,11 +111,11 @@ def _run(arguments: list[str], folder: Path, exit_codes: tuple[int, ...]) -> str
         encoding="utf-8",
         check=False,
     )
-    if process.returncode not in exit_codes:
-        raise RuntimeError(f"{arguments[-1]} exited with {process.returncode}:\n{process.stdout}")
-    return process.stdout
+    if process.returncode not in (0, 1):
+        raise RuntimeError(f"{command} exited with {process.returncode}:\n{process.stdout}")
+    return f"$ {command}\n{process.stdout}"
 
 
 if __name__ == "__main__":
     for path in [Path(name) for name in sys.argv[1:]] or pages_with_examples():
-        path.write_text(with_current_output(path), "utf-8")
+        path.write_text(with_current_output(path, saves_figures=True), "utf-8")

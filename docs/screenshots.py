@@ -1,4 +1,4 @@
-"""Recreate the pictures in docs/images (``make screenshots``). Needs Chromium on PATH."""
+"""Recreate the screenshots in docs/images (``make screenshots``). Needs Chromium on PATH."""
 
 import os
 import shutil
@@ -6,8 +6,6 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-
-import gxsim
 
 DOCS = Path(__file__).resolve().parent
 IMAGES = DOCS / "images"
@@ -35,4 +33,3 @@ def screenshot(arguments: list[str], image: Path) -> None:
 if __name__ == "__main__":
     for name, command in PAGES.items():
         screenshot(command, IMAGES / name)
-    gxsim.cluster(SHOP).plot().savefig(IMAGES / "nodes.png", dpi=100)

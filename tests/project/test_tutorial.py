@@ -1,0 +1,53 @@
+"""The tutorial's text agrees with its examples, whose output ``test_docs.py`` keeps current."""
+
+import re
+import shlex
+
+import pytest
+from typer.testing import CliRunner
+
+from gxsim.cli import app
+from tests.support.paths import ROOT
+
+TUTORIAL = ROOT / "docs" / "tutorial"
+BLOCK = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
+
+
+def read_examples(page):
+    return "\n".join(BLOCK.findall((TUTORIAL / f"{page}.md").read_text("utf-8")))
+
+
+@pytest.mark.parametrize(
+    ("page", "claim", "evidence"),
+    [
+        ("failures", "spread over only three nodes", r"OK  \d+ pods in fabric are placed on 3 nodes"),
+        ("failures", "survive any single node failure, and no more", r"orderers +5/5 +2 .* 2 failed nodes"),
+        ("failures", "locked out for the whole time", r"users in emea .* ~6h"),
+        ("failures", "The other two expectations fail", r"2 of 3 expectations failed: unavailable\(users:emea\)"),
+        ("failures", "the first drain never finishes", r"\(node 1 of 4\): its drain is blocked"),
+        ("capacity", "The ResourceQuota of the namespace runs out", r" 4 +backend-mainnet +limits\.cpu"),
+        ("capacity", "1.43 times today's load", r"carries 1\.43x today's load, limited by CPU; 0\.\d+x with a node"),
+        ("capacity", "480 requests per second, or 320", r"svc-identity > postgres-primary +480 +320"),
+        ("capacity", "Four nodes of half the size", r"scheduler +4 +8000"),
+        ("capacity", "full in 2 months", r"The disk of srv1089618 is full in 2 months"),
+        ("ci", "The test passes", r"(?s)\nOK  No regression[^`]*cpu requested[^`]*exit code 0\n"),
+        ("ci", "The test fails", r"(?s)\nFAILED [^\n]*quorum of orderers[^`]*exit code 1\n"),
+    ],
+)
+def test_the_output_supports_the_text(page, claim, evidence):
+    assert claim in (TUTORIAL / f"{page}.md").read_text("utf-8")
+    assert re.search(evidence, read_examples(page))
+
+
+@pytest.mark.slow
+def test_the_index_of_questions_uses_existing_options():
+    commands = re.findall(r"`gxsim ([^`]+)`", (TUTORIAL / "questions.md").read_text("utf-8"))
+    assert commands
+    for name, *arguments in map(shlex.split, commands):
+        usage = CliRunner().invoke(app, [name, "--help"]).stdout
+        options = [argument for argument in arguments if argument.startswith("-")]
+        assert [option for option in options if not re.search(rf" {option}[ ,\n]", usage)] == [], name
+
+
+def test_the_readme_stays_short():
+    assert len((ROOT / "README.md").read_text("utf-8").split()) < 800
