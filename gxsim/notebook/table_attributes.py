@@ -133,6 +133,7 @@ class TableAttributes:
     mixes: DataFrame
     months: DataFrame
     moves: DataFrame
+    named_downtimes: DataFrame
     nearest: DataFrame
     new_nodes: DataFrame
     new_nodes_by_loss: DataFrame
@@ -189,6 +190,7 @@ class TableAttributes:
     restart_unknown: DataFrame
     retentions: DataFrame
     returns: DataFrame
+    root_causes: DataFrame
     round_trips: DataFrame
     rows: DataFrame
     rule_checks: DataFrame
