@@ -196,7 +196,7 @@ def _find_unmatched_expectations(case: Case, state: ClusterState, incomplete: Se
     if "consensusGroups" not in incomplete:
         subjects.append(("group", GROUP_METRICS, [group.name for group in case.model.consensus_groups]))
     for position, expectation in enumerate(case.scenario.expect):
-        if expectation.measure == UNAVAILABLE and _may_name_other_objects(expectation.argument, workloads):
+        if expectation.measure == UNAVAILABLE and _may_name_other_objects(expectation.argument, case, workloads):
             continue
         for noun, metrics, names in subjects:
             if expectation.measure in metrics and not any(fnmatchcase(name, expectation.argument) for name in names):
@@ -204,11 +204,14 @@ def _find_unmatched_expectations(case: Case, state: ClusterState, incomplete: Se
                 yield ScenarioError(f"expect[{position}]", f"{expectation.text}: no {noun} matches; {hint}")
 
 
-def _may_name_other_objects(pattern: str, workloads: Sequence[str]) -> bool:
+def _may_name_other_objects(pattern: str, case: Case, workloads: Sequence[str]) -> bool:
     """Return True if *pattern* matches one of *workloads*, or may be a host or a name such as ``app:shop``."""
     namespace, slash, _ = pattern.partition("/")
-    if not slash or "." in namespace or ":" in namespace:
+    if "." in namespace or ":" in namespace:
         return True
+    if not slash:  # a consensus group or a host, unless it is a Service without its namespace
+        is_group = any(group.name == pattern for group in case.model.consensus_groups)
+        return is_group or all(service.name != pattern for service in case.cluster.services)
     return any(fnmatchcase(workload, pattern) for workload in workloads)
 
 
