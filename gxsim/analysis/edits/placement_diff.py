@@ -17,6 +17,7 @@ from gxsim.analysis.edits.rollouts import (
     DRIFTED_NODES,
     HELD_ROLLOUTS,
     INTERRUPTED,
+    NO_READINESS_PROBE,
     PREEMPTED,
     REFUSED_UPDATES,
     STILL_WAITING,
@@ -151,7 +152,7 @@ class Difference(CommandResult):
     @property
     def unprobed_services(self) -> list[str]:
         """The Services whose requests may reach a new pod before it listens."""
-        return [row["service"] for row in self.interrupted_services.rows() if row["effect"] == Effect.AT_RISK]
+        return [row["service"] for row in self.interrupted_services.rows() if row["risk"] == NO_READINESS_PROBE]
 
     @property
     def newly_pending(self) -> int:

@@ -61,6 +61,7 @@ class RolloutResult:
     interruptions: tuple[Interruption, ...] = ()
     baseline_interruptions: tuple[Interruption, ...] = ()  # these also occur without the change
     unprobed: tuple[str, ...] = ()  # the Services whose requests may reach a new pod before it listens
+    possible_interruptions: tuple[Interruption, ...] = ()  # of Services that may call an interrupted one
     removals: tuple[NodeRemoval, ...] = ()
     race_finders: tuple[Callable[..., Table], ...] = ()  # ``find_races`` for each simulation
     overload_finders: tuple[Callable[[], list[Overload]], ...] = ()  # ``find_overloads`` for each simulation

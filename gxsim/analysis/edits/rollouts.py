@@ -102,15 +102,17 @@ PREEMPTED = TableSchema(
     ),
     GIVEN_BY,
 )
+POSSIBLE_DEPENDENCY, NO_READINESS_PROBE = "possible_dependency", "no_readiness_probe"
 INTERRUPTED = TableSchema(
     "interrupted_services",
     "Services that are down during or after the change: they have no ready endpoint, or a dependency is down. "
-    "Those at risk may send requests to pods that do not listen yet",
+    "Those at risk may depend on one that is down, or send requests to pods that do not listen yet",
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
         Column("none_s", float, "Time without a ready endpoint; empty: permanent, or until a later change", "Downtime"),
         Column("for_good", bool, "Whether the outage is permanent"),
-        Column("effect", str, "down, or at_risk for new pods without a readiness probe; none_s is then assumed"),
+        Column("effect", str, "down or at_risk"),
+        Column("risk", str, "possible_dependency, or no_readiness_probe with an assumed none_s; empty if it is down"),
     ),
     GIVEN_BY,
 )
@@ -176,10 +178,12 @@ def summarise_rollout(
     already due, are reported separately.
     """
     caused, baseline, unprobed = list[Interruption](), list[Interruption](), list[Impact]()
+    possible = list[Interruption]()
     if run and unchanged:
         health = Health(run.timeline, run.case.model)
         caused, baseline = _simulated_interruptions(run, health, unchanged)
-        unprobed = [] if run.drains.turns else find_unprobed_starts(health, APPLY_AT_S)
+        if not run.drains.turns:
+            unprobed, possible = find_unprobed_starts(health, APPLY_AT_S), _find_possible_interruptions(health, caused)
     gaps = {gap.vertex: gap for gap in caused}
     old_services = {service.key for service in before.state.cluster.services}
     down = old_services.intersection(find_unready_services(placed.state))
@@ -217,6 +221,7 @@ def summarise_rollout(
         interruptions=tuple(sorted(gaps.values(), key=lambda gap: gap.name)),
         baseline_interruptions=tuple(baseline),
         unprobed=tuple(sorted(impact.name for impact in unprobed)),
+        possible_interruptions=tuple(possible),
         race_finders=(partial(_find_races, run.case, run.start, run.removed_nodes, run.timeline),) if run else (),
         overload_finders=(partial(_find_overloads, run.case, run.timeline),) if run else (),
         impact_finders=(partial(_observe_impacts, run, unchanged),)
@@ -226,13 +231,27 @@ def summarise_rollout(
 
 
 def build_interrupted_rows(change: RolloutResult) -> Iterator[dict[str, Any]]:
-    """Yield the rows of ``INTERRUPTED``. A Service that is down and also at risk has two."""
+    """Yield the rows of ``INTERRUPTED``. A Service has one for its outage, and one for each risk."""
+    down, at_risk = Effect.DOWN.value, Effect.AT_RISK.value
     for gap in change.interrupted:
-        yield {"service": gap.name, "none_s": gap.observed_s, "for_good": gap.is_permanent, "effect": Effect.DOWN.value}
+        yield {"service": gap.name, "none_s": gap.observed_s, "for_good": gap.is_permanent, "effect": down, "risk": ""}
     permanent = {gap.name for gap in change.interrupted if gap.is_permanent}
-    for name in change.unprobed:
+    risks = [(gap.name, gap.observed_s, POSSIBLE_DEPENDENCY) for gap in change.possible_interruptions]
+    risks += ((name, ASSUMED_START_S, NO_READINESS_PROBE) for name in change.unprobed)
+    for name, downtime_s, risk in risks:
         if name not in permanent:
-            yield {"service": name, "none_s": ASSUMED_START_S, "for_good": False, "effect": Effect.AT_RISK.value}
+            yield {"service": name, "none_s": downtime_s, "for_good": False, "effect": at_risk, "risk": risk}
+
+
+def _find_possible_interruptions(health: Health, caused: Sequence[Interruption]) -> list[Interruption]:
+    """Return the temporary outages of the Services that may depend on those whose interruption is *caused*."""
+    if not caused:
+        return []
+    dependents = health.graph.with_dependents([gap.vertex for gap in caused])
+    services = sorted(vertex for vertex in dependents if vertex.kind == SERVICE)
+    outages = find_outages(health, from_s=APPLY_AT_S, vertices=services, include_at_risk=True)
+    risks = (outage.risk if outage.is_certain else outage for outage in outages)
+    return [_as_interruption(risk, ()) for risk in risks if risk and not risk.is_permanent]
 
 
 def _observe_impacts(run: Rollout, unchanged: Callable[[], SimulationStart]) -> list[Impact]:
@@ -333,6 +352,7 @@ def combine_steps(steps: Sequence[RolloutResult]) -> RolloutResult:
         interruptions=tuple(interruptions),
         baseline_interruptions=tuple(baseline),
         unprobed=tuple(sorted({name for step in steps for name in step.unprobed})),
+        possible_interruptions=tuple(gap for step in steps for gap in step.possible_interruptions),
         removals=tuple(removal for step in steps for removal in step.removals),
         race_finders=tuple(finder for step in steps for finder in step.race_finders),
         overload_finders=tuple(finder for step in steps for finder in step.overload_finders),

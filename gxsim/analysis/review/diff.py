@@ -47,7 +47,7 @@ from gxsim.analysis.review.diff_rules.failure_domains import ChangeScope
 from gxsim.analysis.review.diff_rules.failures import failure_findings
 from gxsim.analysis.review.diff_rules.ignored_edits import demote_unedited_hooks, duplicate_findings, schema_findings
 from gxsim.analysis.review.diff_rules.image_availability import lost_image_findings
-from gxsim.analysis.review.diff_rules.measured import measured_findings
+from gxsim.analysis.review.diff_rules.measured import list_unmeasured_limits, measured_findings
 from gxsim.analysis.review.diff_rules.overload import overload_findings
 from gxsim.analysis.review.diff_rules.pdbs_and_quotas import pdb_and_quota_findings
 from gxsim.analysis.review.diff_rules.placement import placement_findings
@@ -119,7 +119,7 @@ class DiffResult(Difference):
     ``exceptions`` come from ``suite``. ``unrendered`` are the releases whose pods are unknown, and
     ``changed_unrendered`` those of them that the change touches. With ``has_assumed_nodes``, the input has no nodes,
     and the tables on capacity and cost are empty. ``allowed_downtime`` names what the rollout takes down within its
-    rollout target.
+    rollout target. ``unmeasured_limits`` names the workloads without usage whose memory limit falls.
     """
 
     findings: Table = field(default_factory=lambda: FINDINGS.table(()))
@@ -132,6 +132,7 @@ class DiffResult(Difference):
     gain: str = ""  # a sentence on increased headroom
     unjudged: tuple[str, ...] = ()
     lacking: tuple[str, ...] = ()
+    unmeasured_limits: tuple[str, ...] = ()
     expected: Table = field(default_factory=lambda: EXPECTED.table(()))
     exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
     unrendered: tuple[Unrendered, ...] = ()
@@ -226,6 +227,7 @@ class DiffResult(Difference):
             changed_unrendered=changed_unrendered,
             downtime_fixes=tuple(fix for fix in self.downtime_fixes if namespace_in(fix.name) in namespaces),
             replaced=tuple(name for name in self.replaced if namespace_in(name) in namespaces),
+            unmeasured_limits=tuple(name for name in self.unmeasured_limits if namespace_in(name) in namespaces),
         )
 
 
@@ -498,6 +500,7 @@ def _review(
         changed_unrendered=tuple(unseen),
         has_assumed_nodes=change.has_assumed_nodes,
         lacking=tuple(dict.fromkeys(describe_missing_input(change, [*references.missing_objects(findings)]))),
+        unmeasured_limits=tuple(list_unmeasured_limits(change)),
         findings=findings_table(located),
         all_findings=tuple(located),
         object_changes=tuple(list_object_changes(change.edits)),

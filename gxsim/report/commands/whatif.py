@@ -310,6 +310,8 @@ def _caveats(review: DiffResult, difference: Difference) -> Iterator[str]:
         yield f"Not simulated: {join_names(review.unjudged, 80)}."
     if review.lacking:
         yield f"Not in the input: {join_names(review.lacking, 80)}."
+    if review.unmeasured_limits:
+        yield f"Not checked (no usage): the lower memory limit of {join_names(review.unmeasured_limits, 40)}."
     if held := difference.held_rollouts.columns["workload"]:
         yield f"{join_names(held, 50)} {plural(len(held), 'does', 'do')} not roll out to all pods."
 

@@ -4,6 +4,7 @@ import pytest
 
 import gxsim
 from tests.support import builders as b
+from tests.support.answers import screen
 from tests.support.cases.load import cpu_hpa, load_cluster, memory_metric, started, web
 
 PEAKY = "time,workload,cpu,memory\n0,web,10m,400Mi\n300,web,10m,1500Mi\n600,web,10m,400Mi\n"
@@ -41,6 +42,17 @@ def test_diff_judges_a_limit_by_the_peak(tmp_path, old, new, expected):
         for name, containers in (("old.yaml", old), ("new.yaml", new))
     ]
     assert severities(gxsim.diff(*sides), "memory-limit") == expected
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("old", "is_named"), [(sized("2Gi"), True), (b.container("main"), True), (sized("512Mi"), False)]
+)
+def test_a_lower_limit_without_usage_is_a_caveat(old, is_named):
+    result = gxsim.diff(*([b.deployment("shop/web", 2, containers=[spec])] for spec in (old, sized("1Gi"))))
+    assert result.unmeasured_limits == (("shop/web",) if is_named else ())
+    assert ("lower memory limit of shop/web" in screen(result)) == is_named
+    assert not severities(result, "memory-limit")
 
 
 @pytest.mark.slow

@@ -141,7 +141,13 @@ def test_an_unprobed_rollout_is_listed_and_fails_only_a_tight_target(container, 
     old, new = ([*NODES, manifest(tag=tag, **container), b.service("shop/web")] for tag in (1, 2))
     targets = suite(f"unavailable(*, rollout) < {target}") if target else None
     result, fails = gxsim.diff(old, new, suite=targets), verdict is Verdict.UNKNOWN
-    at_risk = {"service": "shop/web", "none_s": 60, "for_good": False, "effect": "at_risk"}
+    at_risk = {
+        "service": "shop/web",
+        "none_s": 60,
+        "for_good": False,
+        "effect": "at_risk",
+        "risk": "no_readiness_probe",
+    }
     assert (list(result.interrupted_services.rows()), result.verdict, result.fails) == (
         [at_risk] * rows,
         verdict,

@@ -16,7 +16,7 @@ RECORDINGS = TESTS / "truth" / "clients"
 SCORES = {
     "blind-drain": ([], 12),
     "blind-power-off": ([], 0),
-    "blind-rollout": (["app-19"], 14),  # its backend is recreated, and no Model declares the dependency
+    "blind-rollout": ([], 16),
     "drain": ([], 4),
     "kubelet": ([], 2),
     "planned": ([], 0),

@@ -44,6 +44,25 @@ def measured_findings(change: Change) -> Iterator[Finding]:
             yield replace(finding, cause=None, path=())  # The edit may be in the HPA or in the workload.
 
 
+def list_unmeasured_limits(change: Change) -> Iterator[str]:
+    """Name the workloads without any usage in which a container gets a lower memory limit, or its first one."""
+    table, configured = change.old.state.cluster.measured.table, change.new.placed.case.model.usage
+    for key, owner in change.new.workloads.items():
+        old_key = change.old_key(key)
+        if old_key not in change.old.workloads:
+            continue
+        old, new = change.old.workloads[old_key].workload.template, owner.workload.template
+        if old is new or table.get(qualified_name(old_key)) or find_usage(configured, *key[1:]):
+            continue
+        old_limits = _list_memory_limits(old)
+        if any(limit_bytes < old_limits.get(name, 0) for name, limit_bytes in _list_memory_limits(new).items()):
+            yield qualified_name(key)
+
+
+def _list_memory_limits(template: PodTemplate) -> dict[str, float]:
+    return {spec.name: spec.limits.get("memory") or math.inf for spec in long_running_containers(template)}
+
+
 def _is_stricter(old: PodTemplate, new: PodTemplate) -> bool:
     """Return True if a starting pod gets less time than before, or must respond on another endpoint."""
     before, after = find_start_deadline(old), find_start_deadline(new)
@@ -58,7 +77,7 @@ def _memory_limit_findings(key: Key, usage: WorkloadUsage, old: PodTemplate, new
         old_bytes = before[name].limit_bytes if name in before else math.inf
         if peak.limit_bytes < old_bytes and peak.peak_bytes >= NEAR_LIMIT * peak.limit_bytes:
             yield _limit_finding(key, new, peak, old_bytes)
-    old_limits = {spec.name: spec.limits.get("memory", math.inf) for spec in long_running_containers(old)}
+    old_limits = _list_memory_limits(old)
     for spec in long_running_containers(new):
         limit_bytes, pod_bytes = spec.limits.get("memory") or math.inf, usage.pod.peak_memory_bytes or math.inf
         if spec.name not in after and limit_bytes < min(old_limits.get(spec.name, 0), pod_bytes):
