@@ -16,7 +16,7 @@ from gxsim.analysis.targets.judge import Status
 from tests.support import sampling
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.builders import container, deployment, document, hpa, live, node, pdb, snapshot
-from tests.support.cases.load import NODES, cpu_hpa, daily_usage, load_cluster, web, write_cluster
+from tests.support.cases.load import NODES, cpu_hpa, daily_usage, limited, load_cluster, web, write_cluster
 from tests.support.replays import START_UNIX_S, STEP_S
 from tests.support.suites import suite
 
@@ -124,7 +124,8 @@ def test_a_zone_target_is_unknown_without_zones():
     ("max_unavailable", "count", "verdict"), [(0, 1, Verdict.UNKNOWN), (1, 2, Verdict.OK), (2, 1, Verdict.OK)]
 )
 def test_a_drain_target_keeps_a_third_node_unless_a_pdb_protects_the_pods(tmp_path, max_unavailable, count, verdict):
-    objects = [*web(100, on=NODES[:2]), live(pdb("shop/web", maxUnavailable=max_unavailable))]
+    probed = limited("1", "1") | {"readinessProbe": {"tcpSocket": {"port": 80}}}  # or the target is undecided
+    objects = [*web(100, on=NODES[:2], containers=[probed]), live(pdb("shop/web", maxUnavailable=max_unavailable))]
     case = load_cluster(tmp_path, *objects, nodes=NODES[:4])
     result = gxsim.size(case, suite=suite("unavailable(shop/web, drain) <= 0s"))
     assert (len(removed(result)), result.verdict) == (count, verdict)
