@@ -26,6 +26,7 @@ from gxsim.simulation.dependencies.error_series import ErrorSeries
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage
+from gxsim.simulation.results.connection_errors import connection_error_table
 from gxsim.simulation.results.node_pools import uncertain_workloads
 from gxsim.simulation.results.ranges import (
     ALL,
@@ -295,6 +296,7 @@ class LossAnswer(CommandResult):
     def tables(self) -> Mapping[str, Table]:
         """The tables by name. ``advice`` and ``recovery_actions`` are computed on first access."""
         tables = {**super(LossAnswer, self).tables, **tables_by_name(impacts_table(self.impacts))}
+        tables |= tables_by_name(connection_error_table(self.errors))
         losses = (DataLoss(impact.payload_as(StoreLoss).recovery) for impact in self.disk_losses)
         tables |= tables_by_name(data_recovery_table(losses), root_causes_table(self.root_causes))
         tables |= tables_by_name(*(self.assessment.tables() if self.assessment else ()))

@@ -26,7 +26,7 @@ from gxsim.simulation.dependencies.connection_errors import ConnectionErrors, Er
 from gxsim.simulation.dependencies.detection import find_margin_s, list_detections, slowest_detection_s
 from gxsim.simulation.dependencies.entry_nodes import active_populations, max_cached_s
 from gxsim.simulation.dependencies.error_series import ErrorSeries, total_s
-from gxsim.simulation.dependencies.graph import DNS, ENTRY, SERVICE, Vertex
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, ENTRY, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import HealthInterval
 from gxsim.simulation.dependencies.propagation import WORKING
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -36,6 +36,7 @@ MIN_ADDED_S = 1.0  # assumed: endpoints reach kube-proxy within a second, so les
 REASONS = {
     ErrorCause.DEAD_ENDPOINTS: ReasonCode.DEAD_ENDPOINTS,
     ErrorCause.KEPT_ENDPOINTS: ReasonCode.KEPT_ENDPOINTS,
+    ErrorCause.NO_CONTROL_PLANE: ReasonCode.STALE_ENDPOINTS,
     ErrorCause.CLUSTER_DNS: ReasonCode.DEAD_DNS_ENDPOINTS,
     ErrorCause.DNS_CACHE: ReasonCode.STALE_DNS_ANSWERS,
     ErrorCause.HEALTH_CHECKS: ReasonCode.NODE_STILL_BALANCED,
@@ -75,7 +76,7 @@ class RunErrors:
     def __init__(
         self,
         run: ObservedRun,
-        detected: Iterable[Impact],
+        detected: Sequence[Impact],
         classifier: ImpactClassifier,
         tolerance: ErrorTolerance = NO_TARGETS,
     ):
@@ -86,6 +87,8 @@ class RunErrors:
         observed_s = (detection.noticed_s - detection.failed_s for detection in self._detections)
         self._detection_s = max([slowest_detection_s(self._model.control_plane), *observed_s])
         self._outages = {outage.vertex: outage for outage in run.outages}
+        roots = (impact.root_object for impact in detected if impact.vertex == CONTROL_PLANE and impact.is_down)
+        self._control_plane_root = next(roots, ObjectRef(*CONTROL_PLANE))
 
     def collect_series(self, namespace: str = "") -> dict[ObjectRef, ErrorSeries]:
         """Return the series of the users, hosts and Services that have errors, in this order and then worst first.
@@ -157,7 +160,7 @@ class RunErrors:
                     impact,
                     object=name,
                     dependency=sources[0] if is_of_proxy else ObjectRef(*route.backend),
-                    origin=impact.dependency,
+                    origin=impact.origin or impact.dependency,
                     impact_class=route.impact_class,
                     is_entry_point=True,
                 )
@@ -218,7 +221,8 @@ class RunErrors:
         if not len(dead):
             return ErrorCause.HEALTH_CHECKS
         if self._is_lasting(dead):
-            return ErrorCause.KEPT_ENDPOINTS
+            unmanaged = intersect_windows(dead, self._find_downtime([CONTROL_PLANE], is_possible=False))
+            return ErrorCause.NO_CONTROL_PLANE if len(unmanaged) else ErrorCause.KEPT_ENDPOINTS
         is_dns = ref.kind != SERVICE or Vertex(SERVICE, ref.namespace, ref.name) not in self._dns_services
         return ErrorCause.CLUSTER_DNS if is_dns and errors.sources <= self._dns_services else ErrorCause.DEAD_ENDPOINTS
 
@@ -252,6 +256,7 @@ class RunErrors:
             payload,
             downtime_s=payload.duration_s(self._tolerance.share),
             dependency=sources[0] if sources and ref not in sources else None,
+            origin=self._control_plane_root if cause is ErrorCause.NO_CONTROL_PLANE else None,
             is_inferred=is_possible,
         )
 

@@ -251,6 +251,7 @@ class ErrorCause(Enum):
 
     DEAD_ENDPOINTS = auto()  # until the failure is detected
     KEPT_ENDPOINTS = auto()  # nothing removes them at the detection, or nothing detects the failure
+    NO_CONTROL_PLANE = auto()  # it would have to remove them
     CLUSTER_DNS = auto()  # only cluster DNS has dead endpoints
     DNS_CACHE = auto()  # users still resolve the public name to a failed node
     HEALTH_CHECKS = auto()  # a load balancer has not noticed the failed node yet

@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import cached_property
 from math import inf
 
+from gxsim.analysis.core.failures import FailureKind
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.outages import QUORUM, RunSubjects
 from gxsim.analysis.remediation.apply import ROLLOUT_FIELDS
@@ -28,7 +29,7 @@ from gxsim.analysis.remediation.fixes import (
     replicated_workloads,
 )
 from gxsim.analysis.remediation.patches import build_patches, has_unsafe_surge
-from gxsim.analysis.remediation.plan import Advice, Decision, FixCell, Plan, Step, Verification
+from gxsim.analysis.remediation.plan import Advice, Decision, FixCell, Plan, RemainingErrors, Step, Verification
 from gxsim.analysis.remediation.problems import Problem
 from gxsim.analysis.remediation.scopes import OneRun, Scope
 from gxsim.analysis.remediation.second_replica import (
@@ -39,11 +40,15 @@ from gxsim.analysis.remediation.second_replica import (
     list_software_objections,
 )
 from gxsim.analysis.remediation.trial import Trial
+from gxsim.kube.kubelet.pod_timing import PodLifecycles
+from gxsim.kube.kubelet.start_evidence import is_unprobed
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import ObjectTarget, node_location
 from gxsim.loader.write_back.origins import Origins
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.origin import OwningRelease
+from gxsim.model.spec.fault import FaultEffect
+from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.util.units import human_duration, listed
 
 WITHOUT_PATCH = (FixKind.MOVE_VOLUME, *CONTROL_PLANE_FIXES)
@@ -116,7 +121,8 @@ class FixDescriber:
         shown = tuple(fix._replace(kind=FixKind.STANDBY) if self.is_standby(fix) else fix for fix in advice.fixes)
         labels, changes = tuple(map(self._label, advice.fixes)), self._list_changes(advice.target, shown)
         grounds = self._find_grounds(problem) if any(fix.kind == FixKind.STANDBY for fix in shown) else None
-        advice.change = FixCell(shown, labels, self.shared_names, changes, grounds)
+        errors = self._find_remaining_errors(problem)
+        advice.change = FixCell(shown, labels, self.shared_names, changes, grounds, remaining_errors=errors)
         nodes = (fix for fix in trial.fixes[len(self.base.fixes) :] if fix.kind == FixKind.ADD_NODE)
         advice.options = format_options(dict.fromkeys((*nodes, *advice.fixes)), self._ambiguous) if advice.fixes else ""
         advice.tried = "; ".join(f"{self.phrase(fixes)} ({objection})" for fixes, objection in advice.rejected.items())
@@ -127,6 +133,20 @@ class FixDescriber:
             advice.caveats = tuple(self._workload_caveats(problem, advice.target, after))
         elif advice.is_tried:
             advice.caveats = tuple(self._control_plane_caveats(problem, trial, after))
+
+    def _find_remaining_errors(self, problem: Problem) -> RemainingErrors:
+        """Return the errors that no replica or spread rule prevents in the failure of *problem*."""
+        advice, run, model = problem.advice, problem.candidates.run, self.base.case.model
+        if advice.subject.kind != SERVICE:
+            return RemainingErrors.NONE
+        is_node_failure = advice.failure.kind in (FailureKind.NODE, FailureKind.ZONE)
+        is_upgrade = problem.candidates.is_upgrade  # it stops only nodes that are drained
+        if is_node_failure or (run.faulted_nodes(FaultEffect.STOPS_NODES, FaultEffect.CUTS_OFF) and not is_upgrade):
+            return RemainingErrors.DEAD_ENDPOINTS
+        workload = self.workloads.get(advice.target) if advice.target else None
+        if workload and is_unprobed(PodLifecycles(model.kubelet, model.pod_timings), workload.template):
+            return RemainingErrors.UNPROBED_START
+        return RemainingErrors.NONE
 
     def _list_changes(self, target: ObjectTarget | None, fixes: Fixes) -> tuple[Change, ...]:
         return list_changes(self.cluster, self.workloads[target], fixes) if target in self.workloads else ()

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from enum import IntEnum, auto
 from typing import NamedTuple
 
 from gxsim.analysis.core.edit import Patch
@@ -19,6 +20,14 @@ from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node import Node
 
 
+class RemainingErrors(IntEnum):
+    """The errors that clients can still see after a fix has ended the outage. Larger is more certain."""
+
+    NONE = auto()
+    UNPROBED_START = auto()  # replacement pods get requests before they listen
+    DEAD_ENDPOINTS = auto()  # the pods of a failed node get connections until it is NotReady
+
+
 @dataclass(frozen=True, slots=True)
 class FixCell(TypedCell):
     """The cell ``change``: the advised *fixes*, each with its label. A replica that is a standby counts as one.
@@ -32,6 +41,7 @@ class FixCell(TypedCell):
     changes: tuple[Change, ...] = ()
     grounds: Grounds | None = None
     is_needed: bool = True  # False if the outage is left alone
+    remaining_errors: RemainingErrors = RemainingErrors.NONE
 
     def short_name(self, key: str) -> str:
         """Return the *key* of a workload or Service without its namespace, unless that is needed to identify it."""

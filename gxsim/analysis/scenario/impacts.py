@@ -29,6 +29,7 @@ from gxsim.simulation.dependencies.graph import ENTRY, PATH, SERVICE, Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
+from gxsim.simulation.results.connection_errors import connection_error_table
 from gxsim.simulation.results.uptime import services_without_pods
 from gxsim.simulation.results.workloads import summarize_ready_pods
 
@@ -40,8 +41,9 @@ def with_impacts(result: Result) -> Result:
     classifier = ImpactClassifier(result.case, result.state)
     observed, errors = _observe(result, classifier, NO_TARGETS)
     impacts = find_impacts(observed, classifier, result.namespace)
-    tables = {**result.tables, **tables_by_name(impacts_table(impacts))}
-    return replace(result, impacts=impacts, errors=errors.collect_series(result.namespace), tables=tables)
+    series = errors.collect_series(result.namespace)
+    tables = {**result.tables, **tables_by_name(impacts_table(impacts), connection_error_table(series))}
+    return replace(result, impacts=impacts, errors=series, tables=tables)
 
 
 def measure_downtimes(result: Result) -> Table:

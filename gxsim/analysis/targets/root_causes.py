@@ -8,7 +8,7 @@ from enum import IntEnum, StrEnum
 from typing import Any, NamedTuple
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect, Meaning
+from gxsim.analysis.outage.effects import Effect, FailedConnections, Meaning
 from gxsim.analysis.outage.impact import Impact, ImpactClass, is_route
 from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
@@ -220,7 +220,7 @@ def root_causes_table(causes: Iterable[RootCause]) -> Table:
 
 def rank_duration(judgement: Judgement) -> float:
     """Return the downtime in whole seconds. An unknown one ranks below all others."""
-    return 0.5 if judgement.downtime_s is None else math.ceil(min(judgement.downtime_s, 1e9))
+    return 0.5 if judgement.downtime_s is None else math.ceil(round(min(judgement.downtime_s, 1e9), 6))
 
 
 def rank_judgement(judgement: Judgement) -> tuple[float, ...]:
@@ -236,6 +236,7 @@ def rank_judgement(judgement: Judgement) -> tuple[float, ...]:
         not is_route(impact),
         impact.object.kind == GROUP,
         impact.impact_class,
+        impact.payload.series.peak if isinstance(impact.payload, FailedConnections) else 1.0,
     )
 
 

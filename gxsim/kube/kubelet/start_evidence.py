@@ -30,11 +30,16 @@ def find_start_evidence(
     state: ClusterState, timings: PodLifecycles, owner: int, template: PodTemplate
 ) -> StartEvidence:
     """Return what is known about the start time of the pods of *template*, whose top-level *owner* is a row."""
+    if is_unprobed(timings, template):
+        return StartEvidence.UNPROBED
     if timings.has_ready_time(template):
         return StartEvidence.CONFIGURED
-    if not has_start_probe(template):
-        return StartEvidence.UNPROBED
     return StartEvidence.OBSERVED if is_start_observed(state, owner) else StartEvidence.UNMEASURED
+
+
+def is_unprobed(timings: PodLifecycles, template: PodTemplate) -> bool:
+    """Return True if neither a probe nor the Model says when pods of *template* respond."""
+    return not (timings.has_ready_time(template) or has_start_probe(template))
 
 
 def is_start_observed(state: ClusterState, owner: int) -> bool:

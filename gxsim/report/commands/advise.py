@@ -11,7 +11,7 @@ from gxsim.analysis.advise.trials import GAINS, HEADROOM, NO_ADVICE, NOT_TRIED, 
 from gxsim.analysis.remediation.second_replica import STANDBY_CONDITION
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
-from gxsim.report.common.advice import as_sentence, instruction, short_instruction
+from gxsim.report.common.advice import WITHOUT_OUTAGE, as_sentence, instruction, short_instruction
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.lose import ABOUT_LOSSES
@@ -114,8 +114,9 @@ def _benefit(gain: Row) -> str:
     if gain["goal"] == HEADROOM:
         more, with_node_down = gain["room_with_change"] - gain["room"], gain["room_n1_with_change"] - gain["room_n1"]
         return f"{more:+d} pods ({with_node_down:+d} at N-1)"
-    downtimes_s = (math.inf if gain[name] is None else gain[name] for name in ("none_s", "none_with_change_s"))
-    return " → ".join(map(approximate_duration, downtimes_s))
+    before_s, after_s = (math.inf if gain[name] is None else gain[name] for name in ("none_s", "none_with_change_s"))
+    after = approximate_duration(after_s) if after_s else WITHOUT_OUTAGE[gain["change"].remaining_errors]
+    return f"{approximate_duration(before_s)} → {after}"
 
 
 def _monthly(amount: float, gain: Row) -> str:

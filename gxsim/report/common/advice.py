@@ -17,7 +17,7 @@ from gxsim.analysis.remediation.advice_tables import ADVICE
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.describe import TOLERATION_CAVEAT
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED, FixKind
-from gxsim.analysis.remediation.plan import FixCell
+from gxsim.analysis.remediation.plan import FixCell, RemainingErrors
 from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT, Risks
 from gxsim.analysis.remediation.scopes import LONG_OUTAGE_S
 from gxsim.analysis.remediation.second_replica import CONFIRM_HINT, STANDBY_CONDITION, STATELESS_CONDITION
@@ -52,6 +52,11 @@ RECOVERY_INSTRUCTIONS = {
     TAINT: "power off and taint {nodes} out-of-service",
     FORCE: "power off {nodes} and force-delete the pods",
     RESTORE: "restore from backup",
+}
+WITHOUT_OUTAGE = {  # in place of a downtime of 0
+    RemainingErrors.NONE: "none",
+    RemainingErrors.UNPROBED_START: "none, if it also gets a readiness probe",
+    RemainingErrors.DEAD_ENDPOINTS: "brief errors",
 }
 
 
@@ -292,7 +297,8 @@ def _change_fix(group: Sequence[Row], command: Sequence[str], endless: str) -> F
     change = group[0]["change"]
     workloads = list(dict.fromkeys(change.short_name(advice["workload"] or advice["object"]) for advice in group))
     downtimes_s = [(_seconds(advice["none_s"]), _seconds(advice["none_with_change_s"])) for advice in group]
-    effect = _effect(downtimes_s, endless)
+    errors = max(advice["change"].remaining_errors for advice in group)
+    effect = _effect(downtimes_s, endless, "the failover time" if change.grounds else WITHOUT_OUTAGE[errors])
     names_workloads = bool(change.changes or change.grounds)
 
     def describe(names: str) -> str:
@@ -352,10 +358,13 @@ def _fit(describe: Callable[[str], str], names: Sequence[str]) -> str:
     return next((text for text in texts if len(text) <= MAX_FIX_LENGTH), min(texts, key=len))
 
 
-def _effect(downtimes_s: Sequence[tuple[float, float]], endless: str) -> str:
-    """Summarise pairs of downtimes before and after a fix."""
+def _effect(downtimes_s: Sequence[tuple[float, float]], endless: str, without_outage: str = "none") -> str:
+    """Summarise pairs of downtimes before and after a fix. *without_outage* is what remains if it ends them all."""
     before, after = (approximate_range(values, endless) for values in zip(*downtimes_s, strict=True))
-    return f"still {before}" if before == after else f"{before} → {after}"
+    if before == after:
+        return f"still {before}"
+    has_outage = any(after_s for _, after_s in downtimes_s)
+    return f"{before} → {after if has_outage else without_outage}"
 
 
 def _seconds(downtime_s: float | None) -> float:

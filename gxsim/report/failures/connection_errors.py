@@ -10,7 +10,10 @@ from gxsim.model.k8s.names import name_in
 from gxsim.report.common.answer import Fix
 from gxsim.report.text.formatting import approximate_duration, listed
 
-RETRY = "Have clients retry, and set errorShare: 100% in the Suite. Or lower node-monitor-grace-period."
+RETRY = (
+    "Have clients retry failed connections, and only then set errorShare: 100% in the Suite. "
+    "A lower node-monitor-grace-period shortens the errors, but can mark busy nodes NotReady."
+)
 FIXES = {
     ErrorCause.DEAD_ENDPOINTS: RETRY,
     ErrorCause.CLUSTER_DNS: RETRY,
@@ -62,7 +65,9 @@ def propose_for_errors(impact: Impact) -> str:
 
 def error_fixes(assessment: Assessment | None) -> list[Fix]:
     """Return one fix for each cause of the errors that miss a target, or may."""
-    missed = (judgement.impact for judgement in assessment.judgements if judgement.fails) if assessment else ()
+    judgements = assessment.judgements if assessment else ()
+    # With an unknown start, the errors themselves are within the target.
+    missed = (judgement.impact for judgement in judgements if judgement.fails and not judgement.unknown_start)
     return [Fix(text) for text in _list_proposals(missed)]
 
 

@@ -1,7 +1,7 @@
 """Fold what a root cause takes down into one line below its row, for ``survive``, ``lose`` and ``drain``."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, is_route
@@ -22,25 +22,33 @@ VERBS = {
     Consequence.MAY_BE_DOWN: "may take down",
     Consequence.DEGRADED: "degrades",
 }
+ERROR_VERBS = VERBS | {Consequence.DOWN: "causes errors in", Consequence.MAY_BE_DOWN: "may cause errors in"}
+
+
+def choose_verbs(dependants: Iterable[Judgement]) -> Mapping[Consequence, str]:
+    """Return the verb for each consequence. *dependants* that only lose some connections are not taken down."""
+    is_down = any(item.impact.is_downtime and item.impact.effect is not Effect.CONNECTIONS_FAIL for item in dependants)
+    return VERBS if is_down else ERROR_VERBS
 
 
 def describe_dependants(judge: Judge, dependants: Iterable[Judgement], cause_s: float | None) -> RowNote | None:
     """Say what a cause that lasts *cause_s* takes down. Users and hosts come first. Return None if that is nothing."""
-    by_consequence = name_dependants(judge, sorted(dependants, key=Consequence.of, reverse=True), cause_s)
+    worst_first = sorted(dependants, key=Consequence.of, reverse=True)
+    by_consequence, verbs = name_dependants(judge, worst_first, cause_s), choose_verbs(worst_first)
     if not by_consequence:
         return None
     first = next(iter(by_consequence))
-    brief = _fit_clauses({first: by_consequence[first]}, MAX_BRIEF_WIDTH)
+    brief = _fit_clauses({first: by_consequence[first]}, verbs, MAX_BRIEF_WIDTH)
     if len(brief) > MAX_BRIEF_WIDTH:
-        brief = f"{VERBS[first]} {counted(len(by_consequence[first]), 'other')}"
-    return RowNote(_fit_clauses(by_consequence, MAX_NOTE_WIDTH), brief)
+        brief = f"{verbs[first]} {counted(len(by_consequence[first]), 'other')}"
+    return RowNote(_fit_clauses(by_consequence, verbs, MAX_NOTE_WIDTH), brief)
 
 
-def _fit_clauses(by_consequence: dict[Consequence, list[str]], width: int) -> str:
+def _fit_clauses(by_consequence: dict[Consequence, list[str]], verbs: Mapping[Consequence, str], width: int) -> str:
     """Join a clause for each consequence, with as many names as fit *width*. Later clauses give up theirs first."""
     limits = {consequence: min(len(names), width) for consequence, names in by_consequence.items()}
     while True:
-        text = "; ".join(f"{VERBS[key]} {listed(names, limits[key])}" for key, names in by_consequence.items())
+        text = "; ".join(f"{verbs[key]} {listed(names, limits[key])}" for key, names in by_consequence.items())
         shortenable = [consequence for consequence, limit in limits.items() if limit > 1]
         if len(text) <= width or not shortenable:
             return text
@@ -59,13 +67,15 @@ def name_dependants(
         else:
             worst.setdefault(_name_affected(judge, judgement.impact), judgement)
 
-    names = defaultdict[Consequence, list[str]](list)
+    names, is_taking_down = defaultdict[Consequence, list[str]](list), choose_verbs(dependants) is VERBS
     for consequence, path_names in paths.items():
         share = sum(path.share for path in judge.classifier.model.paths if path.name in path_names)
         names[consequence].append(f"{100 * share:.2g}% of requests" if share < 0.995 else "all requests")
     for name, judgement in sorted(worst.items(), key=lambda pair: _rank_visibility(pair[1].impact)):
         is_longer = cause_s and judgement.downtime_s and judgement.downtime_s > MIN_LONGER_RATIO * cause_s
         remark = f" ({approximate_duration(judgement.downtime_s or 0.0)})" if is_longer else ""
+        if judgement.impact.effect is Effect.CONNECTIONS_FAIL and is_taking_down:
+            remark = " (errors)"
         names[Consequence.of(judgement)].append(name + remark)
     return dict(sorted(names.items(), reverse=True))
 

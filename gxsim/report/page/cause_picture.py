@@ -17,7 +17,7 @@ from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.analysis.targets.root_causes import Consequence, Harm, RootCause
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption
 from gxsim.report.failures.applications import describe_cause, describe_harm
-from gxsim.report.failures.dependants import VERBS, name_dependants, name_object
+from gxsim.report.failures.dependants import choose_verbs, name_dependants, name_object
 from gxsim.report.text.formatting import counted, duration
 from gxsim.simulation.dependencies.graph import ENTRY
 from gxsim.simulation.reasons import brief_text
@@ -194,8 +194,9 @@ def _reaches_users(judgement: Judgement) -> bool:
 
 
 def _list_clauses(assessment: Assessment, dependants: Iterable[Judgement]) -> list[Clause]:
-    names = name_dependants(assessment.judge, sorted(dependants, key=Consequence.of, reverse=True), None)
-    return [Clause(VERBS[effect], names[effect], effect is Consequence.DOWN) for effect in names]
+    worst_first = sorted(dependants, key=Consequence.of, reverse=True)
+    names, verbs = name_dependants(assessment.judge, worst_first, None), choose_verbs(worst_first)
+    return [Clause(verbs[effect], names[effect], effect is Consequence.DOWN) for effect in names]
 
 
 def _merge_alike(boxes: Iterable[Box]) -> list[Box]:

@@ -17,6 +17,8 @@ from gxsim.simulation.dependencies.root_cause import CausalStep
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.results.health import is_policy
 
+MIN_DOWN_SHARE = 0.95  # users who lose fewer of their connections are shown with that share
+
 
 class OutageWording:
     """Words the impacts of a run that come from an outage."""
@@ -33,11 +35,20 @@ class OutageWording:
         wording = Wording(f"down {lasts}", self._cause(impact, outage), fix=_fix_by_rule(impact.root_cause))
         if impact.is_preexisting:
             return replace(wording, effect="already down" if outage.is_certain else "may be down already")
+        if impact.effect is Effect.DOWN and (share := self._find_failed_share(impact, outage)) < MIN_DOWN_SHARE:
+            return replace(wording, effect=f"{share:.0%} errors {lasts}")
         if impact.effect is Effect.DOWN or not describe_effect(impact).is_timed:
             return wording
         lesser = describe_effect(impact)
         cause = lesser.cause if impact.effect is Effect.CUT_OFF else wording.cause
         return replace(wording, effect=f"{lesser.effect} {lasts}", cause=cause, clause=lesser.clause)
+
+    def _find_failed_share(self, impact: Impact, outage: Outage) -> float:
+        """Return the share of connections that fail in *outage*. A node that is cut off may serve some of its users."""
+        errors, root = self.result.errors.get(impact.object), impact.root_cause
+        if not (errors and impact.object.kind == graph.ENTRY and root and root.vertex.kind == graph.LINK):
+            return 1.0
+        return max(errors.mean(interval.from_s, interval.to_s) for interval in outage.intervals)
 
     def needs(self, impact: Impact) -> str:
         """Name the dependency whose outage causes *impact*, or return an empty string."""

@@ -69,12 +69,20 @@ class DeadEndpoints:
         vertex, service = service_vertex(series.name), self._services[series.name]
         is_node_local = service.internal_traffic_policy == "Local" and service.type == "ClusterIP"
         is_scraped = bool(service.ports) and all("metrics" in port.name for port in service.ports)  # pod by pod
-        if is_node_local or is_scraped or vertex in self._graph.internal or self.picks_member(vertex):
+        if is_node_local or is_scraped or self._lists_node_agents(vertex, service):
+            return NEVER
+        if vertex in self._graph.internal or self.picks_member(vertex):
             return NEVER
         edges_s = np.append(series.times_s, self._horizon_s).clip(min=self._from_s)
         windows = edges_s[np.column_stack(runs(is_mixed))]
         windows = windows[windows[:, 0] < windows[:, 1]]
         return intersect_windows(windows, self._undetected) if self._is_for_peers(vertex, service) else windows
+
+    def _lists_node_agents(self, vertex: Vertex, service: Service) -> bool:
+        """Return True if *service* only lists the pods of a DaemonSet, for clients that contact each of them."""
+        if not service.headless or vertex in self._routed or self._has_declared_caller(vertex):
+            return False
+        return {workload.kind for workload in self._graph.backends.get(vertex, ())} == {"DaemonSet"}
 
     def _is_for_peers(self, vertex: Vertex, service: Service) -> bool:
         """Return True if *service* lists unready pods only so that its members can find each other.

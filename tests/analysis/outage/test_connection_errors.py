@@ -9,6 +9,7 @@ from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.outage.connection_errors import ErrorTolerance
 from gxsim.analysis.outage.effects import Effect, ErrorCause
 from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.remediation.plan import RemainingErrors
 from gxsim.errors import ScenarioError
 from gxsim.report.page import files
 from gxsim.simulation.dependencies.error_series import ErrorSegment, ErrorSeries
@@ -211,6 +212,8 @@ def test_run_names_the_users_that_a_partition_cuts_off():
     assert (impact.downtime_s, impact.payload.cause) == (pytest.approx(180, abs=15), ErrorCause.PARTITION)
     at_cut_off_node = next(series for ref, series in result.errors.items() if ref.name == "at-a")
     assert at_cut_off_node.mean(60, 240) == pytest.approx(2 / 3)  # its kube-proxy keeps all three pods of api
+    assert "67% errors" in screen(result)
+    assert "at-a" in result.tables["connection_errors"].columns["object"]
 
 
 @pytest.mark.slow
@@ -251,3 +254,75 @@ def test_the_plot_and_the_page_draw_the_series(tmp_path):
     assert "new connections fail (height: share)" in bars
     files.write_loss(result, tmp_path)
     assert "shop/front: peak 88%" in (tmp_path / "report.html").read_text()
+
+
+@pytest.mark.slow
+def test_a_table_holds_the_series():
+    result = lose(chain())
+    rows = list(result.tables["connection_errors"].rows())
+    shares = {row["object"]: (row["first_percent"], row["last_percent"]) for row in rows}
+    assert shares == {"shop/front": (87.5, 87.5), "shop/basket": (75, 75), "shop/prices": (50, 50)}
+    assert all(40 <= row["to_s"] - row["from_s"] <= DETECTION_S for row in rows)
+
+
+@pytest.mark.slow
+def test_errors_do_not_take_down_a_caller():
+    text = screen(
+        survive([*NODES, *tier("web", "bc"), *tier("api", "ad"), b.node("d", ready=True), needs(("web", "api"))], "30s")
+    )
+    assert "causes errors in web" in text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("command", "has_probe", "errors"),
+    [
+        (gxsim.lose, True, RemainingErrors.DEAD_ENDPOINTS),
+        (gxsim.drain, True, RemainingErrors.NONE),
+        (gxsim.drain, False, RemainingErrors.UNPROBED_START),
+    ],
+)
+def test_a_fix_promises_no_downtime_only_if_no_errors_remain(command, has_probe, errors):
+    unprobed = [*b.running(b.deployment("shop/web", 1), ["a"]), b.live(b.service("shop/web"))]
+    result = command(as_input([*NODES, *(tier("web", "a") if has_probe else unprobed)]), "a")
+    (advice,) = result.tables["advice"].typed_rows()
+    assert (advice["none_with_change_s"], advice["change"].remaining_errors) == (0, errors)
+    assert ("→ none)" in " ".join(screen(result).split())) == (errors is RemainingErrors.NONE)
+
+
+@pytest.mark.slow
+def test_dead_endpoints_without_a_control_plane_have_its_root_cause():
+    nodes = [b.node("a", ready=True, control_plane=True), *NODES[1:]]
+    exporter = tier("node-exporter", "abc", "DaemonSet", clusterIP="None")
+    result = lose([*nodes, *tier("web", "ab"), *exporter], "2m")
+    impact = error_impacts(result)["web"]
+    assert (impact.downtime_s, impact.payload.cause) == (math.inf, ErrorCause.NO_CONTROL_PLANE)
+    assert (statuses(result)["web"], statuses(result)["node-exporter"]) == ("violated", "met")
+    assert "shop/web" not in result.tables["root_causes"].columns["object"]
+    assert "publishNotReadyAddresses" not in screen(result)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("nodes", ["aab", "abb"])
+def test_survive_shows_the_node_with_the_highest_share(nodes):
+    result = survive([*NODES, *tier("web", nodes)], "30s")
+    assert result.tables["root_causes"].columns["failed"][0][0] == nodes[1]
+    assert "67% errors" in screen(result)
+
+
+@pytest.mark.slow
+def test_a_possible_caller_of_a_recreated_backend_is_at_risk():
+    caller = b.deployment("shop/web", 1, containers=[b.container(env=[{"name": "API_URL", "value": "http://api:80"}])])
+
+    def side(image):
+        probe = {"tcpSocket": {"port": 80}, "initialDelaySeconds": 40}
+        api = b.deployment("shop/api", 1, containers=[b.container(image=image, readinessProbe=probe)])
+        api["spec"]["strategy"] = {"type": "Recreate"}
+        return [*NODES, caller, api, b.service("shop/web"), b.service("shop/api")]
+
+    result = gxsim.diff(side("a:1"), side("a:2"), suite=suite("unavailable(shop/web, rollout) < 10s"))
+    down, at_risk = result.interrupted_services.rows()
+    assert (down["service"], at_risk["service"], at_risk["risk"]) == ("shop/api", "shop/web", "possible_dependency")
+    assert at_risk["none_s"] == pytest.approx(down["none_s"])
+    assert result.misses_target
+    assert not result.unprobed_services
