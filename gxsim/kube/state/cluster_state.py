@@ -609,6 +609,11 @@ class ClusterState(PodColumns):
         controller.template = template
         controller.revision += 1
 
+    def complete_update(self, owner: int) -> None:
+        """Forget the previous template of *owner*. This status change needs no sync, so it is not logged."""
+        if self.owners[owner].current_template is not None:
+            self.owners[owner] = dataclasses.replace(self.owners[owner], current_template=None)
+
     def apply(self, owner: int, workload: Workload) -> None:
         """Update *owner* to match *workload*. A changed pod template creates a new revision."""
         if self.owners[owner].template != workload.template:

@@ -12,6 +12,7 @@ from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.survive.measures import measure_failure
 from gxsim.kube.controllers.common.informer import Informer
+from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.hpa.controller import KnownHPAs
 from gxsim.kube.demand.supply import InitialCpuColumns, build_cpu_model
 from gxsim.kube.state import NO_OWNER
@@ -146,3 +147,21 @@ def test_a_run_changes_neither_the_owners_nor_the_pod_index_of_its_start(tmp_pat
     end = run(start, (scale, node_stop_fault(["node0"], 20.0, None))).state
     assert desired_replicas(end).tolist() != desired_replicas(start.settled).tolist()
     assert describe_start() == before
+
+
+def test_a_run_that_completes_a_stateful_set_update_leaves_it_unfinished_for_the_next(tmp_path):
+    stateful_set, *pods = b.running(b.stateful_set("shop/db", 4), "abcd")
+    stateful_set["spec"]["updateStrategy"] = {"type": "RollingUpdate"}
+    stateful_set["status"] |= {"currentRevision": "old", "updateRevision": "new"}
+    for pod, revision in zip(pods, ["old", "old", "old", "new"], strict=True):
+        pod["metadata"]["labels"] = {**pod["metadata"]["labels"], REVISION_LABEL: revision}
+    objects = [*b.snapshot(*map(b.node, "abcd")), stateful_set, *pods]
+    case = resolve_case([b.write_list(tmp_path / "snapshot.json", objects)])
+    start = SimulationStart(case)
+    kill = Fault(kind="PodChaos", action="pod-kill", selector=FaultSelector(pods={"shop": ("db-0",)}), at_s=1.0)
+
+    def list_revisions():
+        end = run(start, (kill,)).state
+        return [end.templates[end.pod_template[pod]].labels[REVISION_LABEL] for pod in find_pods_named(end, {"db-0"})]
+
+    assert list_revisions() == list_revisions() == ["old", "old", "new"]

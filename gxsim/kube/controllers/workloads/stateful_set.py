@@ -139,7 +139,7 @@ class StatefulSet:
             if not self._is_healthy(state, owner, pod, now):
                 return False
         if not stateful_set.workload.partition:  # completeRollingUpdate
-            stateful_set.current_template = None
+            state.complete_update(owner)
         return False
 
     def _update_with_max_unavailable(
@@ -168,7 +168,7 @@ class StatefulSet:
         available = [pod for pod in old if pod not in unavailable]
         to_delete = [pod for pod in old if pod in unavailable] + available[: max(0, max_unavailable - len(unavailable))]
         if not (old or unavailable or stateful_set.workload.partition):  # completeRollingUpdate
-            stateful_set.current_template = None
+            state.complete_update(owner)
         return self._delete_all(state, to_delete, now)
 
     def _delete_all(self, state: ClusterState, pods: list[int], now: float) -> bool:
