@@ -34,6 +34,7 @@ class TableAttributes:
     commit_latency: DataFrame
     compared_pods: DataFrame
     connection_changes: DataFrame
+    connection_errors: DataFrame
     connections: DataFrame
     consensus_groups: DataFrame
     contradictions: DataFrame

@@ -22,7 +22,7 @@ CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # Processe
 Record = TypeVar("Record")
 Entry = TypeVar("Entry")
 Key = TypeVar("Key")
-Group = TypeVar("Group", list[Any], dict[Any, Any])
+Group = TypeVar("Group", bound=list[Any] | dict[Any, Any])
 IMMUTABLE_TYPES = frozenset({int, float, bool, str, tuple, type(None)})
 
 

@@ -38,8 +38,7 @@ def find_fields(document: Document, steps: FieldPath) -> list[Path]:
         parents, matches = matches, []
         for path, parent in parents:
             for key in _resolve_step(document, parent, field, subscript, path):
-                child = parent[key] if isinstance(parent, list) else parent.get(key, {})
-                matches.append(((*path, key), child))
+                matches.append(((*path, key), _child(parent, key)))
     return [path for path, _ in matches]
 
 
@@ -47,13 +46,16 @@ def _with_value_at(parent: Any, path: Path, value: Any) -> Any:
     """Copy each container along *path*, because equal parts, such as two containers' resources, may be one object."""
     key, changed = path[0], copy.copy(parent)
     if len(path) > 1:
-        child = parent[key] if isinstance(parent, list) else parent.get(key, {})
-        changed[key] = _with_value_at(child, path[1:], value)
+        changed[key] = _with_value_at(_child(parent, key), path[1:], value)
         return changed
     changed[key] = value
     if value is REMOVED:
         del changed[key]
     return changed
+
+
+def _child(parent: Any, key: str | int) -> Any:
+    return parent.get(key, {}) if isinstance(parent, dict) else parent[key]
 
 
 def _resolve_step(

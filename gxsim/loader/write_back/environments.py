@@ -121,7 +121,7 @@ class OtherEnvironments:
 
     def __init__(self, case: Case):
         self._case = case
-        self._inputs = [real_path(path) for path in (*case.paths, *case.render_options.values)]
+        self._inputs = [*map(real_path, case.paths), *map(real_path, case.render_options.values)]
         self._files = {real_path(file) for file in case.file_names}
         self._users = dict[Path, list[Environment]]()
 

@@ -74,7 +74,7 @@ def render(result: Result, loss: LossAnswer | None = None) -> str:
     answer = replace(answer, table=summary.grid(names_width=MAX_NAMES_LENGTH), facts=recorded_lines(scenario))
     answer = explain_gaps(answer) if loss is None else _as_loss(answer, loss, command)
     picture = draw_causes(loss.judged) if loss is not None and loss.judged else None
-    context = page_context(answer) | {"picture": picture}
+    context: dict[str, Any] = page_context(answer) | {"picture": picture}
     if picture:  # it replaces the table, and the fixes move up below it
         context["details"] = [*filter(None, [answer.table]), *context["details"]]
         context |= {"first_fixes": answer.fixes, "answer": replace(context["answer"], table=None, fixes=())}

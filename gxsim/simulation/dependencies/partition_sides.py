@@ -32,9 +32,8 @@ class PartitionSides:
         pod = np.concatenate([np.full(node_count, OUTSIDE), np.arange(len(state.pod_names))])
         is_cut_off = cut_off_nodes(timeline, times_s)
         traits = [targets.has(node, pod) for cut in cuts for targets in (cut.near, cut.far) if targets]
-        _, samples, sides = np.unique(
-            np.vstack([*traits, is_cut_off.any(axis=0)[node]]), axis=1, return_index=True, return_inverse=True
-        )
+        traits.append(np.asarray(is_cut_off.any(axis=0))[node])
+        _, samples, sides = np.unique(np.vstack(traits), axis=1, return_index=True, return_inverse=True)
         self.count, sides = len(samples), sides.ravel()
         self.of_node, self.of_pod = sides[:node_count], sides[node_count:]
 

@@ -76,7 +76,7 @@ def _load_unvalidated(documents: Sequence[Document]) -> Cluster:
         raise ScenarioError(documents[index].source, f"cannot be read: {error}")
 
     return objects.assemble_cluster(
-        [(convert_to_current_version(document.value), document.source) for document in documents], raise_error
+        [(convert_to_current_version(document.value), document) for document in documents], raise_error
     )
 
 
