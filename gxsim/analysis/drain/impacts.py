@@ -28,7 +28,7 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons import Cause
-from gxsim.simulation.upgrade import NodeUpgrade
+from gxsim.simulation.upgrade import NodeUpgrade, blocked_s
 
 TRAFFIC_KINDS = (PATH, CHANNEL, DNS.kind)
 # Obstacles with any other cause leave a pod without a running replacement.
@@ -128,7 +128,8 @@ def observe_drains(
     unselected = _workload_outages(start.state, health, [outage for outage in outages if outage.name not in deleted])
     unselected = (_without_blocked_time(impact, health, turns or ()) for impact in unselected)
     down = with_channel_stalls(outage_impacts(judged, health), health, run.from_s, start.seed)
-    return Observations((*down, *unselected), tuple(pods), tuple(find_unprobed_starts(health, run.from_s)))
+    impacts = (_with_blocked_waits(impact, turns or ()) for impact in (*down, *unselected))
+    return Observations(tuple(impacts), tuple(pods), tuple(find_unprobed_starts(health, run.from_s)))
 
 
 def _workload_outages(start: ClusterState, health: Health, outages: Iterable[Outage]) -> Iterator[Impact]:
@@ -148,6 +149,25 @@ def _without_blocked_time(impact: Impact, health: Health, turns: Sequence[NodeUp
         return impact
     payload = impact.payload_as(UnselectedPods)._replace(blocked_nodes=row["blocked_nodes"])
     return replace(impact, downtime_s=row["away_s"], targeted_s=row["targeted_away_s"], payload=payload)
+
+
+def _with_blocked_waits(impact: Impact, turns: Sequence[NodeUpgrade]) -> Impact:
+    """Note the waits for blocked drains in each part of the outage of *impact*, since its root causes judge those."""
+    given_up = [turn for turn in turns if turn.given_up_s is not None]
+    if not (given_up and impact.outage):
+        return impact
+
+    def note_waits(outage: Outage) -> Outage:
+        waits_s = (blocked_s(given_up, interval.from_s, interval.to_s) for interval in outage.intervals)
+        return replace(outage, blocked_s=sum(waits_s))
+
+    extensions = []
+    for extension in impact.extensions:
+        assert extension.outage is not None
+        outage = note_waits(extension.outage)
+        extensions.append(replace(extension, outage=outage, downtime_s=outage.downtime_s))
+    own_outage = note_waits(impact.own_outage) if impact.own_outage else None
+    return replace(impact, outage=note_waits(impact.outage), own_outage=own_outage, extensions=tuple(extensions))
 
 
 def is_workload_outage(impact: Impact) -> bool:

@@ -59,6 +59,7 @@ class Outage:
     risk: "Outage | None" = None  # the further time in which it may be down, if that was asked for
     detection_margin_s: float = 0.0  # how much longer it lasts if the failed node is noticed as late as possible
     crash_backoff_s: float = 0.0  # how much longer an object at risk may stay down, if liveness probes restart its pods
+    blocked_s: float = 0.0  # the part in which an upgrade only waits for a blocked drain to time out
 
     @property
     def kind(self) -> OutageKind:
@@ -90,8 +91,8 @@ class Outage:
 
     @property
     def downtime_s(self) -> float:
-        """Downtime; inf if the outage is permanent."""
-        return math.inf if self.is_permanent else self.observed_s
+        """Downtime without ``blocked_s``; inf if the outage is permanent."""
+        return math.inf if self.is_permanent else self.observed_s - self.blocked_s
 
 
 def find_outages(

@@ -72,6 +72,16 @@ def test_the_downtime_of_a_workload_without_a_service_omits_the_wait_for_a_block
     assert len(outage.payload.blocked_nodes) == 1
 
 
+@pytest.mark.slow
+def test_the_root_causes_of_an_upgrade_omit_the_waits_for_blocked_drains(tmp_path: Path) -> None:
+    client = workload("client", 1, env=[{"name": "DB_HOST", "value": "db"}])
+    objects = (*workload("web", 2), pdb("web", minAvailable=2), *workload("db", 1, local=True), *client)
+    path = written(tmp_path, *workers(2), *objects)
+    plan = upgrade(path, timeout_s="30m", advise=False)
+    downtimes_s = [item.downtime_s for cause in plan.judged.root_causes for item in cause.judgements]
+    assert max(filter(None, downtimes_s)) == pytest.approx(300, abs=60)
+
+
 def test_a_surge_gives_the_room_that_a_budget_waits_for(tmp_path: Path) -> None:
     path = written(tmp_path, *workers(4), *workload("web", 4), pdb("web", maxUnavailable=1))
     plan = upgrade(path, surge=2)
