@@ -176,9 +176,13 @@ class ValueSearch:
     def _keys(self) -> list[ValueKey]:
         """The keys that the values have, and those that only the chart's templates mention."""
         keys = [*_walk_keys(self._values, ())]
+        subcharts = _dependency_values(self.rendering.folder, ())
         for name, text in read_templates(self.rendering.files, self.rendering.folder):
+            references = [tuple(reference.split(".")) for reference in _REFERENCE.findall(text)]
             if name.startswith("/templates/"):
-                keys += (tuple(reference.split(".")) for reference in _REFERENCE.findall(text))
+                keys += references
+            if Path(name).name.startswith("_"):  # any subchart can include a named template, with its own values
+                keys += ((subchart, *key) for subchart in subcharts for key in references if len(key) == 1)
         for key in [
             key[:-1] for key in keys if key[-1] == "containers"
         ]:  # generic charts have no defaults per workload

@@ -12,6 +12,7 @@ from gxsim.analysis.edits.at_source import Omission, write_at_source
 from gxsim.loader.write_back.changes import Obstacle
 from gxsim.report.common.patch_files import source_files
 from tests.support import builders as b
+from tests.support.suites import tolerating
 
 pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is not on PATH")
 needs_helm = [pytest.mark.slow, pytest.mark.usefixtures("helm")]
@@ -114,6 +115,23 @@ def test_an_overlay_is_patched_and_its_base_stays(settings):
 
 class TestHelm:
     pytestmark = needs_helm
+
+    def test_a_subchart_gets_a_value_that_only_a_shared_template_mentions(self):
+        manifest = MANIFEST.replace("web", "{{ .Chart.Name }}").partition("\n")[2]
+        tolerations = "      tolerations: {{ toJson (.Values.tolerations | default .Values.global.tolerations) }}\n"
+        files = {
+            "umbrella/Chart.yaml": "apiVersion: v2\nname: umbrella\nversion: 1.0.0\n",
+            "umbrella/values.yaml": "global: {tolerations: []}\n",
+            "umbrella/templates/_base.tpl": '{{ define "base" }}\n' + manifest + tolerations + "{{ end }}\n",
+        }
+        for name in ("web", "db"):
+            files[f"umbrella/charts/{name}/Chart.yaml"] = f"apiVersion: v2\nname: {name}\nversion: 1.0.0\n"
+            files[f"umbrella/charts/{name}/values.yaml"] = f"name: {name}\n"
+            files[f"umbrella/charts/{name}/templates/app.yaml"] = '{{ include "base" . }}\n'
+        b.write_files(files)
+        patch = Patch("Deployment", "shop", "web", {"template": {"spec": {"tolerations": tolerating(30)}}})
+        change = write_at_source(gxsim.load(["nodes.yaml", "umbrella"]), [patch])
+        assert [*change.chart_values.values()] == [{"web": {"tolerations": tolerating(30)}}]
 
     def test_the_values_file_of_the_input_is_edited(self):
         b.write_text("prod.yaml", "web:\n  replicaCount: 1  # one\n")
