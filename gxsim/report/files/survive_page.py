@@ -1,5 +1,6 @@
 """The page of ``survive --out``: what goes down, why, and the plan."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -48,7 +49,7 @@ from gxsim.report.failures.plan import (
 )
 from gxsim.report.failures.source import describe_place, describe_previews, source_caveats
 from gxsim.report.failures.written_plan import with_written_plan
-from gxsim.report.page.cause_picture import draw_causes
+from gxsim.report.page.cause_picture import draw_causes, list_open_causes
 from gxsim.report.page.cluster_map import map_context
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report, report_files
 from gxsim.report.page.tiles import Tile
@@ -255,20 +256,40 @@ def _compare(title: str, before: Sequence[str], after: Sequence[str], undecided:
 def _first_steps(
     survival: Survival, answer: Answer, written: WrittenPlan | None, steps: Sequence[PlanRow]
 ) -> Iterator[str]:
-    """Yield what to do, in order: end ongoing outages, complete the input, apply the plan, and decide the rest."""
+    """Yield what to do: end ongoing outages and complete the input, then fix or decide in the picture's order."""
     if down := [*survival.already_down]:
         yield f"Restore {listed(down, 3)}. {down[0]} is down now: {survival.already_down[down[0]]}."
     yield from (fix.text for fix in answer.fixes if not fix.is_contingency)
     if written is None:
         return
-    plan = written.plan
+    plan, positions = written.plan, _index_causes(survival.assessment)
+
+    def position(name: str) -> float:
+        return positions.get(name, math.inf)
+
+    changes, choices = [], []
+    steps = sorted(steps, key=lambda row: position(row.step.target.key))
+    decisions = sorted(plan.decisions, key=lambda decision: position(decision.name))
     if plan.new_nodes:
-        yield _describe_node_step(plan)
+        changes.append(_describe_node_step(plan))
     if steps:
         first = steps[0]
-        yield " ".join([f"Change {first.step.target.name}: {describe_step(first.step)}.", *first.conditions])
+        changes.append(" ".join([f"Change {first.step.target.name}: {describe_step(first.step)}.", *first.conditions]))
     if steps[1:]:
-        yield f"Apply the plan's changes to {counted(len(steps) - 1, 'more workload')}."
-    if plan.decisions:
-        names = [name_in(decision.name) for decision in plan.decisions]
-        yield f"Decide on {listed(names, 3)}, which no safe patch fixes."
+        changes.append(f"Apply the plan's changes to {counted(len(steps) - 1, 'more workload')}.")
+    if decisions:
+        names = [name_in(decision.name) for decision in decisions]
+        choices.append(f"Decide on {listed(names, 3)}, which no safe patch fixes.")
+    first_step = position(steps[0].step.target.key) if steps else math.inf
+    if decisions and position(decisions[0].name) < first_step:
+        yield from (*choices, *changes)
+    else:
+        yield from (*changes, *choices)
+
+
+def _index_causes(assessment: Assessment) -> dict[str, int]:
+    """Return the position in the picture of each open cause, by the name of its object."""
+    positions: dict[str, int] = {}
+    for position, cause in enumerate(list_open_causes(assessment)):
+        positions.setdefault(API.name if cause.object.kind == CONTROL_PLANE.kind else str(cause.object), position)
+    return positions

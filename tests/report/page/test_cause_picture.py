@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.survive.written_plan import write_plan
 from gxsim.report.files.drain_page import drain_files
 from gxsim.report.files.survive_page import application_rows, survive_files
 from gxsim.report.page import files
@@ -69,6 +70,14 @@ def test_an_accepted_cause_is_not_drawn():
     accepted = survive([*NODES, *pinned("db")], exception("shop/db"))
     assert draw_causes(accepted.assessment) is None
     assert 'id="causes"' not in survive_files(accepted)["report.html"]
+
+
+@pytest.mark.slow
+def test_what_to_do_first_begins_with_the_first_cause_of_the_picture(tmp_path):
+    path = b.write_yaml(tmp_path / "shop.yaml", [*shop(), *component("shop/cart", "cart", 1)])
+    survival = gxsim.survive(path, suite=suite("unavailable(*) < 2m"), sizes=1, zones=False, score=False)
+    first_steps = survive_files(survival, write_plan(survival))["report.html"].partition("<h2>Do first")[2]
+    assert first_steps.index("Decide on db") < first_steps.index("Change cart")
 
 
 @pytest.mark.slow
