@@ -349,8 +349,8 @@ class ReasonCode(Enum):
     STALE_DNS_ANSWERS = "DNS caches still name the failed node"
     NODE_STILL_BALANCED = "the load balancer still uses the failed node"
     CALLS_CROSS_PARTITION = "calls cannot cross the partition"
-    PROXY_AT_RISK = "its proxy {object} <is|was> at risk"
-    BACKEND_AT_RISK = "its backend {object} <is|was> at risk"
+    PROXY_AT_RISK = "its proxy {object} <may be|may have been> down"
+    BACKEND_AT_RISK = "its backend {object} <may be|may have been> down"
     SCHEDULING_ORDER = "it depends on the order in which pods are scheduled"
     AT_FIRST = "initially {reason:past}"
 
