@@ -15,6 +15,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Meaning, OtherRuns, Overloaded
 from gxsim.analysis.outage.impact import HOST, WORKLOAD, Impact, ImpactClass, is_route, object_ref, sort_impacts
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
+from gxsim.analysis.outage.startup_waits import StartupWaits
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Cluster
@@ -82,14 +83,14 @@ def filter_impacts(impacts: Iterable[Impact], namespace: str, model: Model) -> t
 
 def outage_impacts(outages: Iterable[Outage], health: Health) -> Iterator[Impact]:
     """Yield an impact, with its root cause, for each of the *outages* in *health*. Paths without requests have none."""
-    causes = RootCauseFinder(health)
+    causes, waits = RootCauseFinder(health), StartupWaits(health)
     idle_paths = {path.name for path in health.model.paths if not path.share}
     for outage in outages:
         if outage.vertex.kind != PATH or outage.name not in idle_paths:
-            yield _outage_impact(outage, health, causes)
+            yield _outage_impact(outage, health, causes, waits)
 
 
-def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder) -> Impact:
+def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder, waits: StartupWaits) -> Impact:
     longest = max(outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
     # A dependent may lose several dependencies at once. The one that it still lacks halfway is the main cause.
     time_s = longest.from_s if outage.is_direct else (longest.from_s + longest.to_s) / 2
@@ -104,6 +105,11 @@ def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder) -> I
         waits_from_s = max(own.intervals[-1].to_s, longest.from_s)
         origin = _find_origin(causes.chain(outage.vertex, (waits_from_s + longest.to_s) / 2), health)
         own_outage = own if origin else None
+    if outage.is_permanent and not outage.is_preexisting:
+        if origin is None and outage.is_direct and (own := _find_outage_until_bound(outage, waits)):
+            origin, own_outage = ObjectRef(*outage.vertex), own
+        if origin:
+            origin = _follow_startup_waits(origin, causes, waits)
     return Impact(
         ObjectRef(*outage.vertex),
         Effect.DOWN if outage.is_certain else Effect.AT_RISK,
@@ -116,7 +122,7 @@ def _outage_impact(outage: Outage, health: Health, causes: RootCauseFinder) -> I
         is_preexisting=outage.is_preexisting,
         outage=outage,
         root_cause=chain[-1] if chain else None,
-        extensions=(_outage_impact(outage.risk, health, causes),) if outage.risk else (),
+        extensions=(_outage_impact(outage.risk, health, causes, waits),) if outage.risk else (),
     )
 
 
@@ -146,6 +152,28 @@ def _find_own_outage(outage: Outage, longest: HealthInterval, health: Health) ->
     if not own or own[-1].to_s + MIN_PROLONGATION_S > longest.to_s:
         return None
     return replace(outage, intervals=own, is_permanent=False, risk=None)
+
+
+def _find_outage_until_bound(outage: Outage, waits: StartupWaits) -> Outage | None:
+    """Return the part of a permanent *outage* before its replacement pod begins to wait for a dependency."""
+    wait, last = waits.find(outage.vertex), outage.intervals[-1]
+    if wait is None or not outage.is_certain or wait.bound_s <= last.from_s:
+        return None
+    intervals = (*outage.intervals[:-1], last._replace(to_s=wait.bound_s))
+    return replace(outage, intervals=intervals, is_permanent=False, risk=None)
+
+
+def _follow_startup_waits(origin: ObjectRef, causes: RootCauseFinder, waits: StartupWaits) -> ObjectRef:
+    """Return the object that keeps the pods of *origin* from starting, through any number of waiting clients."""
+    seen = {origin}
+    while wait := waits.find(Vertex(origin.kind, origin.namespace, origin.name)):
+        chain = causes.chain(wait.target, causes.timeline.horizon_s)
+        following = _find_origin(chain, causes.health) or ObjectRef(*wait.target)
+        if following in seen:
+            break
+        seen.add(following)
+        origin = following
+    return origin
 
 
 def judge_preexisting(

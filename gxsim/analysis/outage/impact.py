@@ -134,6 +134,7 @@ class Impact:
             return None
         return replace(
             self,
+            reason=_without_startup_wait(self.reason),
             origin=None,
             own_outage=None,
             outage=self.own_outage,
@@ -254,6 +255,15 @@ class Impact:
         """The verdict regardless of class and cause."""
         verdict = self.effect.kind.verdict if self.severity is None else self.severity
         return Verdict.PERMANENT_OUTAGE if verdict is Verdict.OUTAGE and self.is_permanent else verdict
+
+
+def _without_startup_wait(reason: Reason | str) -> Reason | str:
+    """Return only where the pods ran, if *reason* goes on to say that their replacements wait for a dependency."""
+    if not (isinstance(reason, Reason) and reason.code is ReasonCode.BECAUSE):
+        return reason
+    other = reason.details["other"]
+    is_waiting = isinstance(other, Reason) and other.code is ReasonCode.STARTUP_DEPENDENCY_DOWN
+    return reason.details["reason"] if is_waiting else reason
 
 
 def object_ref(key: str, kind: str = WORKLOAD) -> ObjectRef:

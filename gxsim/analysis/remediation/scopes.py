@@ -118,6 +118,11 @@ class OneRun:
     def downtime_s(self, trial: Trial, advice: Advice, *, is_direct: bool) -> float:
         after = self.simulate(trial)
         downtime_s = _downtime_s(after, advice.subject, is_direct=is_direct)
+        if is_direct and advice.goal and not advice.is_met_by(downtime_s):
+            vertex = after.vertex(advice.subject)
+            prolonged = next((item for item in after.impacts if item.vertex == vertex and item.own_outage), None)
+            if prolonged:
+                return _judged_downtime_s(advice, prolonged, is_direct=True) or downtime_s
         return downtime_s and downtime_s + _margin_s(advice, after.by_subject.get(advice.subject))
 
     def list_harm(self, trial: Trial, fixed: Collection[str]) -> list[Objection]:

@@ -137,8 +137,8 @@ def _describe_lucky(assessment: Assessment, application: Application) -> Doubt:
         else:
             cells.append(outcome_cell(assessment, assessment.outcomes.get(application, {}).get(kind)))
     worst = assessment.lucky_applications[application][0]
-    component = worst.workload.name.rpartition(f"{application.name}-")[2]
-    prefix = "" if component == application.name else f"{component}: "
+    component = _shorten_component(assessment, application, worst.workload.name)
+    prefix = f"{component}: " if component else ""
     return Doubt(cells, Cell("met by luck", "warn"), f"{prefix}{describe_luck(worst)}")
 
 
@@ -258,15 +258,24 @@ def _describe_limit(judgement: Judgement) -> str:
 
 def name_component(assessment: Assessment, judgement: Judgement) -> str:
     """Name the affected part without the prefix that it shares with its application; "" if it is the whole."""
-    impact, application = judgement.impact, judgement.application.name
+    impact = judgement.impact
     if is_route(impact):
         return entry_point_name(impact)
     if impact.vertex in (DNS, CONTROL_PLANE):
         return ""
     workloads = assessment.judge.applications.workloads(impact.object)
     name = assessment.judge.applications.name_without_node(workloads[0] if len(workloads) == 1 else impact.vertex)
-    component = name.rpartition(f"{application}-")[2]
-    return "" if component == application else component
+    return _shorten_component(assessment, judgement.application, name)
+
+
+def _shorten_component(assessment: Assessment, application: Application, name: str) -> str:
+    """Drop the name of *application* from *name*, with what precedes it unless that tells the parts apart."""
+    before, separator, component = name.rpartition(f"{application.name}-")
+    if before:
+        names = (part.name for part in assessment.judge.applications.parts.get(application, ()))
+        if any(other != name and other.endswith(separator + component) for other in names):
+            return before.removesuffix("-")
+    return "" if component == application.name else component
 
 
 def describe_cause(judgement: Judgement, place: str = "") -> str:

@@ -211,7 +211,7 @@ def _merge_alike(rows: Sequence[_Row]) -> list[_Row]:
     merged = []
     for first, *others in groups.values():
         names = [item.title if item.harm == first.harm else f"{item.title} ({item.harm})" for item in others]
-        names = [name for name in dict.fromkeys(names) if name != first.title]
+        names = [name.removeprefix(f"{first.cells[0].text} ") for name in dict.fromkeys(names) if name != first.title]
         cause = first.cells[-1] if all(item.place == first.place for item in others) else Cell(first.general_cause)
         notes = (RowNote(f"the same for {listed(names, MAX_MERGED_NAMES)}"),) if names else first.notes
         merged.append(first._replace(cells=(*first.cells[:-1], cause), notes=notes))

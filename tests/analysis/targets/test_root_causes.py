@@ -7,12 +7,15 @@ import pytest
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.survive.proposed_exceptions import with_exceptions
+from gxsim.analysis.survive.written_plan import write_plan
 from gxsim.analysis.targets.judge import Status
 from gxsim.analysis.targets.proposals import propose_exceptions
 from gxsim.analysis.targets.root_causes import Consequence, Harm
 from gxsim.model.spec.suite import Accepted
 from gxsim.report.common.exception_entries import exception_fields
+from gxsim.report.failures.applications import name_component
 from gxsim.report.render import render
+from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders as b
 from tests.support.answers import assert_fits_screen, grid_rows, row_notes, screen
 from tests.support.suites import component, exception, ingress, suite
@@ -103,6 +106,38 @@ def test_a_client_of_two_stores_is_under_both():
     for store in ("db", "cache"):
         assert "store" in [application.name for application in causes[store].applications]
         assert causes[store].hosts
+
+
+def waiting_clients():
+    """Build a pinned db, and beside it api, which waits for it at startup, and front, which waits for api."""
+    waits = [
+        {"from": f"shop/Deployment/{client}", "to": service, "kind": "start", "source": "test"}
+        for client, service in (("api", "db"), ("front", "api"))
+    ]
+    clients = [obj for name in ("api", "front") for obj in component(f"shop/{name}", name, 1, affinity=PREFERS_A)]
+    return [*NODES, *pinned("db"), *clients, b.document("Model", needs=waits)]
+
+
+def test_clients_that_wait_at_startup_are_under_what_they_wait_for():
+    result = survive(waiting_clients())
+    causes = causes_by_name(result)
+    assert {application.name for application in causes["db"].applications} == {"api", "front"}
+    assert causes["api"].lead.downtime_s == pytest.approx(350, abs=30)
+    assert causes["api"].lead.impact.reason.code is ReasonCode.ONLY_POD_AFFECTED
+    assert [item.object for item in propose(result) if item.max_downtime_s is None] == ["shop/db"]
+
+
+def test_a_client_that_waits_at_startup_gets_a_fix_and_no_exception_of_its_own(tmp_path):
+    path, policy = b.write_yaml(tmp_path / "shop.yaml", waiting_clients()), suite("unavailable(*) < 2m")
+    written = write_plan(gxsim.survive(path, suite=policy, sizes=1, zones=False, score=False))
+    assert {step.target.name for step in written.plan.steps} == {"api", "front"}
+    assert ([item.object for item in written.exceptions], written.verdict) == (["shop/db"], Verdict.OK)
+
+
+def test_components_that_differ_only_before_the_name_of_their_release_have_a_row_each():
+    objects = [*NODES, *pinned("geo-hotel-app", "hotel"), *pinned("rate-hotel-app", "hotel")]
+    result = survive(objects)
+    assert {name_component(result.assessment, cause.lead) for cause in result.root_causes} == {"geo", "rate"}
 
 
 def test_a_possible_client_is_not_said_to_go_down():
