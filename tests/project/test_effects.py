@@ -35,9 +35,10 @@ from tests.support.small_world import small_world
 
 SOURCE = Path(gxsim.__file__).parent
 PROBES = {"startup_probe", "readiness_probe", "liveness_probe"}  # the kubelet reads them by a variable name
+FROM_DOCUMENT = {"extends"}  # the loader follows it before it decodes the Model
 OF_NODES = {"kubelet_version", "addresses"}  # the loader reads them, and finds the version and the servers by them
 # The latter in simulation/bootstrap; ``source`` tells readers of a file where a value comes from.
-BY_VARIABLE = PROBES | {"init_s", "pull_s", "source"}
+BY_VARIABLE = PROBES | FROM_DOCUMENT | {"init_s", "pull_s", "source"}
 
 DOCUMENTS = [Scenario, Model, Placement, Cluster, *dict.fromkeys(kind.parameters for kind in list_fault_kinds())]
 BUCKET = {"rate": "1mbit", "limit": 20971520, "buffer": 10000}
@@ -50,7 +51,7 @@ def names_read() -> set[str]:
     A field that shares its name with one that is read counts as read, too.
     """
     api = {name for value in vars(kubernetes).values() for name in getattr(value, "__struct_fields__", ())}
-    found = PROBES | OF_NODES
+    found = PROBES | OF_NODES | FROM_DOCUMENT
     for path in SOURCE.rglob("*.py"):
         nodes = ast.walk(ast.parse(path.read_text(encoding="utf-8")))
         names = {node.attr for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Load)}

@@ -291,7 +291,8 @@ class _CaseBuilder:
             pod_top_owner(state, row), ObservedStartup()
         )
         started_s, ready_s = float(state.pod_started_s[row]), float(state.pod_ready_since_s[row])
-        is_measured = is_start_observed(state, pod_top_owner(state, row))  # a simulated start is no evidence
+        # A simulated start is no evidence, unless it repeats what the snapshot showed.
+        is_measured = bool(start_up.ready_s) or is_start_observed(state, pod_top_owner(state, row))
         if labels:
             template = replace(template, labels={**labels, **template.labels})
         reference = None if owner is None else OwnerReference(kind=owner.kind, name=owner.name)

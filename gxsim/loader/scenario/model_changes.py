@@ -43,8 +43,8 @@ def choose_layers(named: Sequence[Document], others: Sequence[Document], digests
 
 def is_extension(document: Document) -> bool:
     """Return True if the Model in *document* declares that it extends another."""
-    spec = document.value.get("spec")
-    return document.kind == "Model" and isinstance(spec, dict) and bool(spec.get("extends"))
+    spec = document.value.get("spec") if document.kind == "Model" else None
+    return isinstance(spec, dict) and bool(spec.get("extends"))
 
 
 def _find_base(extension: Document, models: Sequence[Document]) -> Document | None:
@@ -98,7 +98,7 @@ def _location_of(model: Document) -> tuple[str, int]:
 
 
 def _name_of(model: Document) -> str:
-    metadata = model.value.get("metadata")
+    metadata = model.value.get("metadata") if model.kind else None
     name = metadata.get("name") if isinstance(metadata, dict) else None
     return str(name or Path(model.file).stem)
 
