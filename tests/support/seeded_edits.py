@@ -144,7 +144,9 @@ def edit_suite(shop: Shop, rng: random.Random) -> bool:
     elif choice == 6:
         exception["reason"] = "Still one licence"
     elif choice == 7:
-        expect[0] = f"unavailable(*) < {rng.choice(['30s', '10m'])}"
+        limit = rng.choice(["30s", "10m"])
+        expect[0] = f"unavailable(*) < {limit}"
+        return limit == "10m"  # connections fail for over 30 s until a dead node is detected
     else:
         expect.append("unavailable(shop/web, zone) < 5m")
     return choice >= 6
