@@ -263,6 +263,13 @@ def renamed(value, names):
     return re.sub(r"[\w.-]+", lambda word: names.get(word[0], word[0]), value) if isinstance(value, str) else value
 
 
+def without_hosts(rows):
+    """The *rows* without the names of hosts, for which an anonymised snapshot has only their Ingress."""
+    for row in rows:
+        row = {**row, "hosts": len(row.get("hosts", ()))}
+        yield {**row, "object": "", "kind": ""} if row["kind"] in ("Host", "Ingress") else row
+
+
 def replacements(before, after):
     """The names and namespaces of objects, and what stands for them."""
     metadata = {obj["metadata"]["uid"]: obj["metadata"] for obj in after}
@@ -300,6 +307,8 @@ def test_the_answers_are_the_same(file, tmp_path):
                     [{**row, "object": "", "kind": ""} if row["entry_point"] else row for row in side]
                     for side in (rows, others)
                 )
+            if name in ("connection_errors", "root_causes"):
+                rows, others = (list(without_hosts(side)) for side in (rows, others))
             assert sorted(map(str, rows)) == sorted(map(str, others))
 
 
