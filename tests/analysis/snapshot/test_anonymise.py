@@ -264,9 +264,9 @@ def renamed(value, names):
 
 
 def without_hosts(rows):
-    """The *rows* without the names of hosts, for which an anonymised snapshot has only their Ingress."""
+    """The *rows* with lists counted and hosts unnamed, since an anonymised snapshot has only their Ingress."""
     for row in rows:
-        row = {**row, "hosts": len(row.get("hosts", ()))}
+        row = {column: len(value) if isinstance(value, tuple) else value for column, value in row.items()}
         yield {**row, "object": "", "kind": ""} if row["kind"] in ("Host", "Ingress") else row
 
 
@@ -293,6 +293,7 @@ def test_the_answers_are_the_same(file, tmp_path):
         assert set(before.tables) == set(after.tables)
         for name, table in before.tables.items():
             skipped = {"successor", "why"} if "needs" in table.columns else {"successor"}  # a reason names a variable
+            skipped |= {"application"} if name == "root_causes" else set()  # app:dns is no name from the cluster
             skipped |= {"message"} if name == "impacts" else set()
             skipped |= {"job", "why"} if "cron_job" in table.columns else set()  # the CronJob is called report
             rows = [
