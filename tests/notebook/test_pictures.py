@@ -183,9 +183,12 @@ def test_after_a_loss_each_pod_is_drawn_once_and_moved_ones_are_marked(shop: Any
 def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any) -> None:
     answer = shop.lose("n0", hours=1, advise=False).answer
     lines = drawn(answer)
-    assert {"shop/cart", f"down for {human_duration(answer.lost[0]['none_s'])}", "2 of 3 at worst", "repaired 1h"} <= {
-        *lines
-    }
+    assert {
+        "shop/cart",
+        f"down for {human_duration(answer.lost[0]['none_s'])}",
+        "2 of 3 at worst, 33% errors",
+        "repaired 1h",
+    } <= {*lines}
     assert {"detected", "evicted"} <= {line.split()[0] for line in lines}
 
 
