@@ -72,7 +72,7 @@ def _first_use(name: str, command: str, nodes: int = 0, requires: Path | None = 
 
 
 PRODUCTION_SIZES, TWO_CORE_NODES = (20, 200, 1_000), 200
-MAX_DEFAULT_NODES = 200  # so that the default rows take under 30 minutes; only the first command runs on more
+MAX_DEFAULT_NODES = 200  # keeps the default run short; only the first command runs on more
 DEFAULT_COMMANDS = {
     "`lose` a node": "lose node-00005",
     "`lose` a zone": "lose zone/eu-west-1a",

@@ -206,7 +206,7 @@ class LazyRun(Mapping[str, Table]):
 
     @cached_property
     def _downtimes(self) -> Table:
-        """The table ``named_downtimes``. It needs a whole result, whose data plane takes the random streams anew."""
+        """The table ``named_downtimes``. It needs a full result, which is built with fresh random streams."""
         run = replace(self.run, streams=Streams(self.start.seed))
         return measure_downtimes(_build_result(self.start, run, namespace=""))
 

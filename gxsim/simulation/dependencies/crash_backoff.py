@@ -1,4 +1,4 @@
-"""How much later than its backend a caller may recover, if its liveness probe checks that backend.
+"""Estimate the crash back-off of a caller whose liveness probe may check a failed backend.
 
 Manifests do not show what a probe checks, so this applies to inferred dependencies. The kubelet simulates the restarts
 for a dependency that a Model declares as ``alive``.

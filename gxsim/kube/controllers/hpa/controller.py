@@ -81,7 +81,7 @@ class TrackedHPA(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class RestingHPAs:
-    """What the controller knew when it last found that no HPA needs a sync. *revised* is its position in that log."""
+    """The inputs of the last check that found no HPA to sync. *revised* is the position in the revision log."""
 
     model: Model
     cluster: Cluster
