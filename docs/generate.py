@@ -273,7 +273,7 @@ def measures() -> str:
         "An expectation has the form `MEASURE(NAME) COMPARISON VALUE`. NAME may be a shell pattern, and the worst "
         "match counts.\n",
         "An expectation fails if its measure is unknown, such as `commit` without a network in the Model or `p99` "
-        "without an answered request. `unavailable` does not count time in which a Service is only at risk.\n",
+        "without an answered request. `unavailable` does not count time in which a Service only may be down.\n",
     ]
     rows += ["| Measure | Value | Meaning |", "|---|---|---|"]
     for name, (takes_argument, unit, text) in MEASURES.items():

@@ -12,7 +12,7 @@ from PIL import Image
 
 ROOT = Path(__file__).resolve().parent.parent
 CELL_TIMEOUT_S = 600
-PALETTE_SIZE = 128  # ample for charts, at a third of the file size
+PALETTE_SIZE = 48  # enough for the flat colours of charts, at a fraction of the file size
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"
 
 

@@ -193,6 +193,12 @@ def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any)
 
 
 @pytest.mark.slow
+def test_a_loss_over_time_lists_users_with_an_outage_before_users_with_errors() -> None:
+    lines = drawn(gxsim.cluster("gx").lose("srv1089624", hours=1, advise=False).answer)
+    assert lines.index("americas (users)") < lines.index("asia (users)") < lines.index("backend-mainnet/api-gateway")
+
+
+@pytest.mark.slow
 def test_headroom_names_the_worst_loss_and_does_not_draw_unknown_usage(shop: Any) -> None:
     texts = drawn(shop.headroom("shop/web"))
     assert {"8, limited by CPU", "4 (any failure), limited by CPU", "by usage", "unknown"} <= {*texts}

@@ -101,7 +101,7 @@ class DrainPlan(MaintenancePlan):
     services : Table
         Services that have no ready endpoint at some time.
     failing : Table
-        These Services, and everything that is down or at risk because of them.
+        These Services, and everything that goes down or may go down because of them.
     still_refused : frozenset of Vertex
         Objects of ``failing`` that a NetworkPolicy keeps down after uncordon, because uncordon moves no pod back.
     helped_s : float or None

@@ -48,13 +48,13 @@ OUTAGE_COLUMNS = (
 )
 SERVICES_AWAY = TableSchema(
     "services_away",
-    "Services that are down or at risk during the drain or upgrade, directly or through a dependency",
+    "Services that go down or may go down during the drain or upgrade, directly or through a dependency",
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
         Column("state", str, "Its worst state: may fail or fails", "State"),
         *OUTAGE_COLUMNS,
         *(FAILING[name] for name in ("needs", "why", "first_cause")),
-        Column("may_fail_s", float, "Maximum time at risk, beyond its downtime; empty: it stays at risk"),
+        Column("may_fail_s", float, "Maximum further time for which it may be down; empty: without end"),
     ),
     given_by=GIVEN_BY,
 )

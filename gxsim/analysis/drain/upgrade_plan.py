@@ -62,7 +62,7 @@ class UpgradePlan(MaintenancePlan):
     nodes : Table
         One row per node, in upgrade order.
     services : Table
-        Services that are down or at risk at some time.
+        Services that go down or may go down at some time.
     quorums : Table
         Every known consensus group, with its time without quorum.
     surge : int

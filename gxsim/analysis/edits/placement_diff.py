@@ -101,7 +101,7 @@ class Difference(CommandResult):
     preempted : Table
         Pods that the new pods preempt.
     interrupted_services : Table
-        Services that are down during or after the change, or at risk because their new pods have no readiness probe.
+        Services that are down during or after the change, or may be since their new pods have no readiness probe.
         Only the former count for ``fails``.
     drain_obstacles, drain_gaps : Table
         Blockers and temporary outages of draining the removed nodes. They do not count for ``fails``.

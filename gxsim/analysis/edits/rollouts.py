@@ -106,7 +106,7 @@ POSSIBLE_DEPENDENCY, NO_READINESS_PROBE = "possible_dependency", "no_readiness_p
 INTERRUPTED = TableSchema(
     "interrupted_services",
     "Services that are down during or after the change: they have no ready endpoint, or a dependency is down. "
-    "Those at risk may depend on one that is down, or send requests to pods that do not listen yet",
+    "Others may go down, because they may call one that is down, or have pods that do not listen yet",
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
         Column("none_s", float, "Time without a ready endpoint; empty: permanent, or until a later change", "Downtime"),

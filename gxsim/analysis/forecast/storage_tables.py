@@ -158,7 +158,7 @@ SECOND_LOSSES = TableSchema(
 )
 FAILING_SERVICES = TableSchema(
     "failing_services",
-    "Services that are down or at risk when a disk or a group of PVCs is full",
+    "Services that go down or may go down when a disk or a group of PVCs is full",
     (
         Column("name", str, "Name of the disk or volume", "Disk or PVC"),
         Column("service", str, "Namespace and name of the Service"),

@@ -100,7 +100,7 @@ class LossAnswer(CommandResult):
     workloads
         Ready pods and downtime of each workload that no Service selects.
     failing_objects
-        Everything that is down or at risk, with its root cause.
+        Everything that goes down or may go down, with its root cause.
     callers_of_groups
         Non-members that the Model declares dependent on a consensus group.
     afterwards

@@ -60,7 +60,7 @@ SURVIVAL = TableSchema(
             "services_lost", int, "Services that are down at the end, directly or through a dependency", "Services lost"
         ),
         Column("services_interrupted", int, "Services that are down at any time, including before the failure"),
-        Column("services_may_fail", int, "Further Services at risk through an uncertain dependency"),
+        Column("services_may_fail", int, "Further Services that may go down through an uncertain dependency"),
         Column("longest_outage_s", float, "Longest downtime of any Service", "Outage"),
         Column("longest_outage_service", str, "Namespace and name of that Service"),
         Column("back_earlier", tuple, "Services that recover sooner if their role label moves to another pod"),
@@ -93,7 +93,7 @@ SURVIVAL = TableSchema(
 FAILING_BY_LOSS = replace(
     FAILING,
     name="failing_by_loss",
-    about="What each failure takes down or puts at risk, with the root cause",
+    about="What each failure takes down or may take down, with the root cause",
     columns=(SURVIVAL["lost"], *FAILING.columns, OWNER),
     given_by=("gxsim survive",),
 )

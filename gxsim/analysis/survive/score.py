@@ -19,7 +19,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 ALL = "all"
 GIVEN_BY = ("gxsim survive",)
 PERCENT = Column("score_percent", float, "Share of the standard failures that a Service survives", "Score")
-AT_WORST = Column("at_worst_percent", float, "The score if every Service at risk also goes down", "At worst")
+AT_WORST = Column("at_worst_percent", float, "The score if every Service that may go down does", "At worst")
 OUTAGES = Column("outages", int, "Pairs of a failure and a Service that it takes down", "Outages")
 SCORE = TableSchema(
     "score",
@@ -46,7 +46,7 @@ SERVICE_SCORES = TableSchema(
         Column(
             "stopped_by", tuple, "The failures that take it down; empty if it is down without any failure", "Stopped by"
         ),
-        Column("may_be_stopped_by", tuple, "Further failures that put it at risk"),
+        Column("may_be_stopped_by", tuple, "Further failures that may take it down"),
     ),
     GIVEN_BY,
 )

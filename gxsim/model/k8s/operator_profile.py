@@ -193,7 +193,7 @@ class StoredData:
     full_disk: str = spec("", doc="Why it exits on a full disk, in the words of an answer")
     votes: bool = spec(False, doc="Whether a majority of the pods is needed")
     without_quorum: str = spec("", doc="What happens without that majority. By default, reads and writes fail")
-    serves_without_quorum: bool = spec(False, doc="Some requests still succeed then, so it is at risk and not down")
+    serves_without_quorum: bool = spec(False, doc="Some requests still succeed then, so it only may go down")
     quorum_name: str = spec("", doc="Name of the quorum, if each member is a Deployment of its own")
 
 

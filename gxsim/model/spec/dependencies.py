@@ -42,7 +42,7 @@ class Need:
     group: str = spec("", doc="Name shared by entries of one workload that are alternatives to each other")
     enough: int = spec(1, doc="Number of entries in the group that must be available", ge=1)
     label: str = spec(
-        "", doc="Origin of the entry. With inferred or observed, a failure only puts the workload at risk"
+        "", doc="Origin of the entry. With inferred or observed, the workload only may go down with its dependency"
     )
     named: bool = spec(False, doc="Whether the manifests reference the Service", no_effect=INFORMATIONAL)
     source: str = spec("", doc="Where the dependency is documented")

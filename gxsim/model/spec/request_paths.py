@@ -95,7 +95,7 @@ class Path:
     )
     parallel: tuple[Parallel, ...] = spec((), doc="Steps that are called in parallel")
     inferred: tuple[str, ...] = spec(
-        (), doc="Steps whose calls are only inferred. They are simulated, but failures there only put a request at risk"
+        (), doc="Steps whose calls are only inferred. They are simulated, but a request only may fail there"
     )
     indirect: tuple[str, ...] = spec(
         (), doc="Steps that are really called through an intermediary. Network policies are not checked for these calls"

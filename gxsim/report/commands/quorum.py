@@ -104,7 +104,7 @@ def _summary_grid(groups: Sequence[Group], critical_nodes: Mapping[str, Sequence
     columns = (
         Heading("Group"),
         Heading("Up", numeric=True),
-        Heading("Tolerates", numeric=True),
+        Heading("Spare members", numeric=True),
         Heading("Commit", numeric=True, min_terminal_width=110),
         Heading("Failover", numeric=True, min_terminal_width=104),
         Heading("Loses quorum with"),

@@ -83,9 +83,9 @@ def draw_course(course: Course, canvas: Canvas) -> None:
     )
     felt = (impact for impact in course.impacts if impact.is_felt or impact.is_incident)
     outages = {_label(impact.object): impact.outage for impact in felt if impact.outage}
-    all_rows = [_build_outage_row(name, outage, course) for name, outage in outages.items()]
-    all_rows += [_build_row(service, course) for service in affected if service.name not in outages]
-    all_rows = _add_errors(all_rows, course)
+    outage_rows = [_build_outage_row(name, outage, course) for name, outage in outages.items()]
+    other_rows = [_build_row(service, course) for service in affected if service.name not in outages]
+    all_rows = _add_errors(outage_rows, other_rows, course)
     if not all_rows:
         canvas.notes.append("No Service or workload loses an endpoint or pod.")
         return
@@ -127,10 +127,10 @@ def _label(ref: ObjectRef) -> str:
     return f"{ref.name} ({noun})" if noun else str(ref)
 
 
-def _add_errors(rows: Sequence[BarRow], course: Course) -> list[BarRow]:
-    """Draw the failed connections over *rows*. Users and hosts without a row come first, and other callers last."""
-    by_label = {row.label: row for row in rows}
-    leading = []
+def _add_errors(outage_rows: Sequence[BarRow], other_rows: Sequence[BarRow], course: Course) -> list[BarRow]:
+    """Draw the failed connections over the rows. Users and hosts follow the outages, and other callers come last."""
+    by_label = {row.label: row for row in (*outage_rows, *other_rows)}
+    leading = [row.label for row in outage_rows]
     for ref, errors in course.errors.items():
         label = _label(ref)
         if label not in by_label and ref.kind in NOUNS:

@@ -92,7 +92,7 @@ def _data_at_risk(result: Result) -> Grid:
     )
     columns: Columns = {"Volumes of": "workloads", **{title: itemgetter(title) for title in titles}}
     legend = "Worst-case data loss and recovery time by kind of failure, whether or not this scenario has it."
-    return table_grid(result, "data_at_risk", "Data at risk", columns, rows=rows, legend=legend)
+    return table_grid(result, "data_at_risk", "Possible data loss", columns, rows=rows, legend=legend)
 
 
 def _worst_loss_first(volume: Row) -> tuple[float | str, ...]:

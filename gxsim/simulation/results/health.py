@@ -22,7 +22,7 @@ CAUSE_COLUMNS = (
 )
 HEALTH = TableSchema(
     "health",
-    "Intervals in which an object in the dependency graph is degraded, at risk or down",
+    "Intervals in which an object in the dependency graph is degraded, is down or may be down",
     (
         Column("object", str, "Namespace and name of the object", "Object"),
         Column("kind", str, "Kind of the object, such as Service, Deployment, Volume, Path or Channel", "Kind"),
@@ -35,13 +35,13 @@ HEALTH = TableSchema(
 )
 FAILING = TableSchema(
     "failing",
-    "Request paths, channels, DNS, Services and workloads without a Service that go down or are put at risk",
+    "Request paths, channels, DNS, Services and workloads without a Service that go down or may go down",
     (
         Column("object", str, "Namespace and name of the object", "Object"),
         Column("kind", str, "Kind of the object", "Kind"),
         Column("state", str, "Worst state: may fail or fails", "State"),
         Column("failing_s", float, "Total time in that state; empty if a drain makes it permanent", "For"),
-        Column("may_fail_s", float, "Total time at risk, excluding downtime"),
+        Column("may_fail_s", float, "Total further time for which it may be down"),
         Column("from_s", float, "Time when that state first began", "From"),
         Column("to_s", float, "Time when that state last ended; empty if it did not end"),
         Column(

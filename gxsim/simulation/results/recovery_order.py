@@ -24,7 +24,7 @@ RETURNS = TableSchema(
         Column("kind", str, "Kind of the object; workloads appear only if no Service selects them", "Kind"),
         Column("back_s", float, "Recovery time; empty if the run ends or other nodes fail first", "Recovered"),
         Column("after_s", float, "Recovery time relative to the last node's; negative if earlier", "After"),
-        Column("may_fail_until_s", float, "Time until which an uncertain dependency keeps it at risk, if any"),
+        Column("may_fail_until_s", float, "Time until which an uncertain dependency may keep it down, if any"),
         Column("waited_for", str, "Last dependency that it waited for, if any, as namespace/Kind/name"),
         Column("why", str, "What it waited for last, or why it did not recover", "Waited for"),
     ),
