@@ -13,6 +13,7 @@ from gxsim.kube.state import NO_OWNER, pod_top_owners
 from gxsim.kube.state.service_table import get_service_table
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.dependencies import ANSWER
+from gxsim.simulation.dependencies.dead_endpoints import DeadEndpoints
 from gxsim.simulation.dependencies.graph import DNS, SERVICE, Graph, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.util.graph_search import reachable
@@ -26,13 +27,15 @@ def find_unprobed_starts(health: Health, from_s: float) -> list[Impact]:
     graph, started_s = health.graph, health.timeline.state.pod_started_s
     unprobed = {pod for pods in pods_by_workload.values() for pod in pods}
     selecting = {service for workload in pods_by_workload for service in graph.services_selecting(workload)}
-    direct: dict[Vertex, Impact] = {}
+    endpoints, direct = DeadEndpoints(health, from_s), dict[Vertex, Impact]()
     for definition in get_service_table(health.timeline.state).find(service.key for service in selecting):
         service, series = service_vertex(definition.key), health.intrinsic.series.get(definition.key)
         if series is None or not series.answering_at_start:
             continue
         if pods := [pod for pod in health.intrinsic.pods(service) if pod in unprobed]:
             share = min(1.0, _count_most_starting(started_s[pods].tolist()) / series.answering_at_start)
+            if share < 1 and endpoints.picks_member(service):
+                continue
             direct[service] = Impact(
                 ObjectRef(*service), Effect.STARTS_UNPROBED, "", UnprobedPods(share), downtime_s=0.0
             )

@@ -4,6 +4,7 @@ from collections import ChainMap
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.core.case import Input, load, with_settled_hpas
 from gxsim.analysis.core.races import RACES, find_races, races_in_namespace
 from gxsim.analysis.core.replay_case import prepare_replay
@@ -70,7 +71,7 @@ def run(
     >>> {row["service"]: row["answering_at_start"] for row in result.tables["services"].rows()}["shop/cart"]
     2
     """
-    case = load(case, autoscaling=autoscaling)
+    case = with_nodes_assumed(load(case, autoscaling=autoscaling))
     case = (prepare_replay(case) if case.scenario.replay else with_settled_hpas(case)).with_seed(seed)
     fixes = parse_fixes(changes, case.cluster, namespace)
     result = simulate(apply_fixes(case, fixes), runs=runs, progress=progress, namespace=namespace)

@@ -14,6 +14,7 @@ from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.util.units import approximate_duration, time_of_day
 
 MAX_CONFLICT_SHARE = 0.01  # assumed: fewer read conflicts are only a warning
+MAX_PROJECTOR_LAG_S = 60.0  # assumed: users notice if a read does not show their write after this long
 
 
 class ChannelProblem(NamedTuple):
@@ -31,7 +32,7 @@ def channel_row(result: Result, table: str, channel: str) -> Row:
 
 
 def find_channel_problems(result: Result, series: LedgerSeries) -> Iterator[ChannelProblem]:
-    """Yield the problems of the channel in *series*: lost or duplicate writes, outages, overload, or no commits."""
+    """Yield the problems of the channel in *series*: lost or duplicate writes, outages, overload, lag, no commits."""
     name = series.name
     if series.lost and series.ledger.resubmission == LOST:
         text = f"Channel {name} loses {series.lost:,} acknowledged writes when its leader fails."
@@ -49,6 +50,10 @@ def find_channel_problems(result: Result, series: LedgerSeries) -> Iterator[Chan
         yield _conflicts(name, series.void / max(int(series.committed.sum()), series.void), rate)
     if series.timed_out and not series.longest_pause(STALLED):
         text = f"Channel {name} commits {series.timed_out:,} writes after their clients have timed out."
+        yield ChannelProblem(Verdict.DEGRADED, text)
+    lag_s = float(series.projector_lag_s.max())
+    if lag_s > MAX_PROJECTOR_LAG_S and not series.longest_pause(STALLED):
+        text = f"The projector of channel {name} falls {approximate_duration(lag_s)} behind, so reads miss new writes."
         yield ChannelProblem(Verdict.DEGRADED, text)
     if not series.committed.sum() and not series.longest_pause(STALLED):
         yield ChannelProblem(Verdict.UNKNOWN, f"Channel {name} commits no writes in this run.")

@@ -108,7 +108,8 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
     health = Health(timeline, case.model)
     detected = list(_detect_groups(health))
     if not groups and not detected:
-        raise ScenarioError("model.consensusGroups", "none matches a pod or node of this cluster; check the selectors")
+        problem = "no node runs etcd, and no known store has a quorum; select other groups' pods in a Model"
+        raise ScenarioError("model.consensusGroups", problem)
     scope = resolve_scope(case, namespace)
     scope.check_has_any(GROUP, [*(group.group.name for group in groups), *(group.name for group in detected)])
     with case.located():

@@ -20,6 +20,7 @@ LOAD_RISES = {BURST: "a burst from {}", PROFILE: "a peak in the profile of {}", 
 NEAR_SATURATION_PERCENT = 80.0  # at this load, requests to a single server wait four times their service time
 MIN_AMPLIFICATION = 1.5  # calls per request, relative to the baseline
 SLEEP_STEP_S = 5  # the suggested preStop sleep is the next multiple of this above the endpoint delay
+MORE_REPLICAS = "or add replicas if it is stateless"  # a second replica of a database would be a separate store
 POOL_SEPARATOR = " > "  # in step names: `caller > database` is a connection pool
 
 
@@ -141,10 +142,10 @@ def _capacity_fix(step: Row) -> str:
     needed = step["pod_servers"] * step["offered_rate"] / (step["saturation_rate"] or 1.0)
     name = step_name(step["step"])
     if step["limit"] == CPU:
-        return f"Give each pod of {name} more than {needed:.3g} CPU, or add replicas."
+        return f"Give each pod of {name} more than {needed:.3g} CPU, {MORE_REPLICAS}."
     if step["limit"] == POOL:
         return f"Raise the {name} above {counted(math.floor(needed + 1e-9), 'connection')}."
-    return f"Raise the concurrency (servers) of {name} above {math.floor(needed + 1e-9)} per pod, or add replicas."
+    return f"Raise the concurrency (servers) of {name} above {math.floor(needed + 1e-9)} per pod, {MORE_REPLICAS}."
 
 
 def _connections_fix(step: str) -> str:

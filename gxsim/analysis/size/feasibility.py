@@ -102,9 +102,7 @@ def find_shortage(
 
 
 def find_overload(state: ClusterState, case: Case, survive: FailureTolerance) -> LoadOverload | None:
-    """Return a lasting overload in *state*, or after a failure that it must *survive*, if *case* has a changed load."""
-    if not case.cluster.load:
-        return None
+    """Return a lasting overload in *state*, or after a failure that it must *survive*."""
     failures = (
         Failure(FailureKind.ZONE, zone, nodes) if zone else fail_nodes(state, nodes)
         for nodes, zone in enumerate_failures(state, survive)

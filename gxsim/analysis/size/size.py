@@ -246,8 +246,10 @@ def _size_requests_only(case: Case, changed: ChangedInput) -> Sizing:
 
 
 def _with_overload(answer: Sizing, case: Case) -> Sizing:
-    """Check the plan against a changed load. Nodes are chosen by requests, which do not rise with it."""
-    return replace(answer, overload=find_overload(answer.state, case, answer.survive)) if answer.state else answer
+    """Check a changed load, or a cluster of new nodes, for overloads. Nodes are chosen by requests, not by usage."""
+    if answer.state is None or (answer.present and not case.cluster.load):
+        return answer
+    return replace(answer, overload=find_overload(answer.state, case, answer.survive))
 
 
 def _add_targeted_failures(tolerance: FailureTolerance, targets: Suite) -> FailureTolerance:

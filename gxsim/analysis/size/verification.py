@@ -118,12 +118,17 @@ class Check(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verification:
-    """The ``checks`` of a saving. They end at the first violation that it has ``added``, if any."""
+    """The ``checks`` of a saving. They end at the first that finds ``new_violations``, which are sorted worst first."""
 
     checks: Sequence[Check]
-    added: Violation | None
+    new_violations: Sequence[Violation]
     period: ReplayPeriod | None
     has_targets: bool
+
+    @property
+    def added(self) -> Violation | None:
+        """The worst violation that the saving adds, if any."""
+        return self.new_violations[0] if self.new_violations else None
 
     @property
     def unknown(self) -> int:
@@ -312,7 +317,7 @@ class SavingsVerifier:
 
     def verify(self, changed: CheckedCluster, survive: FailureTolerance) -> Verification:
         """Check *changed* under the failures that *survive* or the targets name, and then in a replay."""
-        checks, added = [], None
+        checks, added = [], list[Violation]()
         for situation in self._list_situations(survive):
             try:
                 check = changed.check(situation, survive, most=1)  # Most proposals that fail do so here.
@@ -325,7 +330,8 @@ class SavingsVerifier:
             checks.append(check)
             if added:
                 break
-        return Verification(checks=checks, added=added, period=self._period, has_targets=self._suite.has_targets)
+        has_targets = self._suite.has_targets
+        return Verification(checks=checks, new_violations=added, period=self._period, has_targets=has_targets)
 
     def _list_situations(self, survive: FailureTolerance) -> list[Situation]:
         applies = {
@@ -338,9 +344,7 @@ class SavingsVerifier:
         }
         return [situation for situation in Situation if applies[situation]]
 
-    def _find_lack_of_memory(
-        self, changed: CheckedCluster, check: Check, survive: FailureTolerance
-    ) -> Violation | None:
+    def _find_lack_of_memory(self, changed: CheckedCluster, check: Check, survive: FailureTolerance) -> list[Violation]:
         """Return a lack of memory that rules out giving up nodes, although the same workload lacks it today.
 
         No node may exceed its memory at the peak, and no more failures than today may exhaust it.
@@ -348,23 +352,23 @@ class SavingsVerifier:
         violations = _select_out_of_memory(check)
         remaining = {node.name for node in changed.case.cluster.nodes}
         if not violations or remaining.issuperset(node.name for node in self.today.case.cluster.nodes):
-            return None
+            return []
         if check.situation is Situation.PEAK:
             overuse = find_worst_overuse(changed.peak.state, changed.case.model.usage)
-            return violations[0] if overuse and overuse.resource == "memory" else None
+            return violations[:1] if overuse and overuse.resource == "memory" else []
         before = {violation.failure for violation in _select_out_of_memory(self.today.check(check.situation, survive))}
         if len({violation.failure for violation in violations}) <= len(before):
-            return None
-        return next(violation for violation in violations if violation.failure not in before)
+            return []
+        return [violation for violation in violations if violation.failure not in before]
 
-    def _find_added(self, check: Check, survive: FailureTolerance) -> Violation | None:
-        """Return the worst violation of *check* that is new or worse than today."""
+    def _find_added(self, check: Check, survive: FailureTolerance) -> list[Violation]:
+        """Return the violations of *check* that are new or worse than today, worst first."""
         if not check.violations:
-            return None
+            return []
         permanent = {violation.impact.object for violation in check.violations if violation.impact.is_permanent}
         before = [
             violation.impact for violation in self.today.check(check.situation, survive, timed=permanent).violations
         ]
         regressions = find_regressions(before, (violation.impact for violation in check.violations), NOISE_S)
-        worst = max((regression.after for regression in regressions), key=lambda impact: impact.verdict, default=None)
-        return next((violation for violation in check.violations if violation.impact is worst), None)
+        worse = sorted((regression.after for regression in regressions), key=lambda impact: -impact.verdict)
+        return [violation for impact in worse for violation in check.violations if violation.impact is impact]

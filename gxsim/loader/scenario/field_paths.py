@@ -8,16 +8,21 @@ from typing import Any
 
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import Path, nearest_name
+from gxsim.util.units import listed
 
 FieldPath = Sequence[tuple[str | None, str | None]]  # each step is (mapping key, None) or (None, text in brackets)
 REMOVED = object()  # pass as a value to delete the field
 NAME_FIELDS = ("name", "step", "workload", "node", "target", "alert", "job", "image")  # the first one names an entry
-_STEP = re.compile(r"([^.\[\]]+)|\[([^\]]+)\]")
+MAX_LISTED_NAMES = 12
+_STEP = re.compile(r"((?:\\\.|[^.\[\]])+)|\[([^\]]+)\]")
 
 
 def parse_field_path(path: str) -> FieldPath:
-    """Parse a field path such as ``spec.containers[web].image``. A key that contains dots also goes in brackets."""
-    return [(field or None, subscript or None) for field, subscript in _STEP.findall(path)]
+    """Parse a field path such as ``spec.containers[web].image``.
+
+    A key that contains dots goes in brackets, or has a backslash before each dot, as in Helm's ``--set``.
+    """
+    return [(field.replace("\\.", ".") or None, subscript or None) for field, subscript in _STEP.findall(path)]
 
 
 def with_field(document: Document, steps: FieldPath, value: Any) -> Document:
@@ -85,8 +90,14 @@ def _select_entries(document: Document, entries: list[Any], subscript: str, path
     matching = [index for index, name in enumerate(names) if fnmatchcase(name, subscript)]
     if matching:
         return matching
-    near = nearest_name(subscript, list(filter(None, names)))
-    hint = f"; did you mean [{near}]?" if near else ""
+    known = list(dict.fromkeys(filter(None, names)))
+    near = nearest_name(subscript, known)
+    if near:
+        hint = f"; did you mean [{near}]?"
+    elif known:
+        hint = f"; the list has {listed(known, MAX_LISTED_NAMES)}"
+    else:
+        hint = "; select one by its position, such as [0]"
     raise document.error(path, f"no item [{subscript}] among {len(entries)}{hint}")
 
 

@@ -32,7 +32,7 @@ from gxsim.loader.scenario.kinds import (
     read_kind,
     suggest_scenario,
 )
-from gxsim.model.base.notes import NO_EFFECT, Note
+from gxsim.model.base.notes import NO_EFFECT, Note, NoteCode
 from gxsim.model.base.origin import OwningRelease
 from gxsim.model.k8s.operator_profile import KIND as OPERATOR_PROFILE
 from gxsim.model.spec.suite import SUITE
@@ -291,11 +291,11 @@ class InputDocuments:
 
 def note_on_replaced(kind: str, file: str, chosen: Document, *, is_prominent: bool) -> Note:
     """Return the note that the document of *kind* in *file* is dropped in favour of *chosen*."""
-    reason = f"{chosen.file} is used instead"
+    reason, files = f"{chosen.file} is used instead", (file, chosen.file)
+    note = Note(category=NO_EFFECT, subject=f"{kind} {file}", reason=reason, files=files, first=is_prominent)
     if kind == "Model" and is_prominent:
-        reason += "; use extends to merge them"
-    files = (file, chosen.file)
-    return Note(category=NO_EFFECT, subject=f"{kind} {file}", reason=reason, files=files, first=is_prominent)
+        return replace(note, reason=f"{reason}; use extends to merge them", code=NoteCode.REPLACED_MODEL)
+    return note
 
 
 def read_additions(

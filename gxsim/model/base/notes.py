@@ -49,6 +49,7 @@ class NoteCode(Enum):
     MANIFEST_ADDS = auto()  # a manifest adds a workload to a snapshot
     MANIFEST_CHANGES = auto()  # a manifest changes an object of a snapshot
     PARTIAL_KIND = auto()  # the input has the missing kind, but only for some namespaces
+    REPLACED_MODEL = auto()  # a Model that the user named is dropped in favour of another
     SCALED_UNDER_HPA = auto()  # a workload with an HPA is scaled manually
     SELECTS_NO_POD = auto()  # a route leads to a Service without pods
     UNREAD = auto()  # a file or kustomization in an input folder is encrypted or broken

@@ -1,9 +1,9 @@
 """Report what a saving was verified under."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.size.verification import Check, Doubt, Verification
+from gxsim.analysis.size.verification import Check, Doubt, Verification, Violation
 from gxsim.analysis.targets.judge import Status
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Fix
@@ -16,6 +16,7 @@ def describe_problems(verification: Verification | None) -> Iterator[str]:
         return
     if verification.added:
         yield f"With this plan, {verification.added}."
+        yield from _describe_other_effects(verification.new_violations)
     elif error := verification.checks[-1].error:
         yield "The plan is not verified, because it cannot be simulated."
         yield error
@@ -25,6 +26,15 @@ def describe_problems(verification: Verification | None) -> Iterator[str]:
         yield f"The plan is not verified: {_describe_doubt(verification.doubtful[0])}."
     elif names := verification.names_with(Status.UNDECIDED):
         yield f"The recovery target of {join_names(names, 36)} is undecided."
+
+
+def _describe_other_effects(violations: Sequence[Violation]) -> Iterator[str]:
+    """Yield a sentence on the worst of *violations* that has another effect than the first, and count its like."""
+    others = [violation for violation in violations if violation.impact.effect is not violations[0].impact.effect]
+    if others:
+        alike = {violation.impact.object for violation in others if violation.impact.effect is others[0].impact.effect}
+        more = f" ({len(alike) - 1} more like it)" if len(alike) > 1 else ""
+        yield f"Also, {others[0]}{more}."
 
 
 def _describe_doubt(check: Check) -> str:

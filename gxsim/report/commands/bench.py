@@ -78,7 +78,7 @@ def _headline(result: BenchResult, failures: Sequence[MetricComparison]) -> str:
 def _describe_broken(failures: Sequence[MetricComparison]) -> Iterator[str]:
     """Yield a sentence that names the objects which break an expectation."""
     if details := list(dict.fromkeys(finding.detail for finding in failures if finding.verdict == "broken")):
-        yield f"Broken by {listed(details, 2)}."
+        yield f"Observed for {listed(details, 2)}."
 
 
 def _gap_texts(result: BenchResult) -> list[GapText]:

@@ -28,6 +28,7 @@ from gxsim.report.failures.drain_outages import (
     affected_name,
     has_unknown_recovery,
     impacts_grid,
+    lasts_while_blocked,
     outage_end,
     time_range,
 )
@@ -278,6 +279,9 @@ def _describe_outages(down: Sequence[Impact], where: str, *, may_recover: bool) 
         return f"{clause}, which {stays} down" if is_all else f"{clause}; {permanent} {stays} down"
     if any(impact.is_permanent for impact in down):
         return clause
+    if any(map(lasts_while_blocked, down)):
+        subset = "" if all(map(lasts_while_blocked, down)) else ", some"
+        return f"{clause}{subset} for as long as it is blocked"
     return f"{clause} for {time_range([0, max(time_s for impact in down for time_s in impact.downtimes_s)])}"
 
 

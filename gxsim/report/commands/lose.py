@@ -38,7 +38,7 @@ from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, SERVICE
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, SERVICE, Vertex
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
 from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.simulation.results.ranges import DURATION
@@ -336,6 +336,7 @@ def _facts(result: LossAnswer) -> Iterator[str]:
         pause = approximate_duration(max(impact.downtime_s or 0.0 for impact in stores))
         names = sorted({str(impact.payload_as(Pauses).store) for impact in stores})
         yield f"{listed(names, 2)} may pause for {pause} to elect a new leader."
+        yield from _describe_left_behind(result, stores)
     coming = (lag for lag in result.lags.rows() if lag["to_s"] is None and lag["limit_s"] > result.played_s)
     for lag in islice(sorted(coming, key=lambda lag: lag["limit_s"]), 1):
         after = approximate_duration(lag["limit_s"] - result.lost_s)
@@ -346,6 +347,17 @@ def _facts(result: LossAnswer) -> Iterator[str]:
     services, workloads = _services_and_workloads(down_impacts)
     if len(services) > 1 and (count := len(workloads)):
         yield f"{counted(count, 'workload')} without a Service {plural(count, 'goes', 'go')} down too."
+
+
+def _describe_left_behind(result: LossAnswer, failovers: Sequence[Impact]) -> Iterator[str]:
+    """Yield a sentence on the Services that go down although the store behind them fails over."""
+    selecting = set[Vertex]()
+    for failover in failovers:
+        store = failover.payload_as(Pauses).store
+        selecting.update(result.health.graph.services_selecting(Vertex(store.kind, store.namespace, store.name)))
+    down = (impact for impact in result.impacts if impact.is_felt and not impact.dependency)
+    if names := [name_in(impact.name) for impact in down if impact.vertex in selecting]:
+        yield f"That does not help {listed(names, 2)}, since no selector follows the new leader."
 
 
 def _count_down_elsewhere(result: LossAnswer) -> int:
@@ -369,7 +381,7 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
         yield f"Data loss: {', '.join(lost)}."
     local = ["the cluster state (etcd)"] if result.cluster_state_lost else []
     on_volumes = [impact for impact in result.disk_losses if impact.payload_as(StoreLoss).recovery.members[0].claims]
-    yield from disk_loss_facts(on_volumes, "If the disk is lost too")
+    yield from disk_loss_facts(on_volumes, "If the disk is lost too", result.state)
     if len(result.volumes) and not on_volumes:
         local.append(counted(len(result.volumes), "local volume"))
     if workloads := list(dict.fromkeys(map(name_in, result.host_paths.columns["workload"]))):

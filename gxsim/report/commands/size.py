@@ -68,7 +68,7 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
         *describe_problems(result.verification),
     ]
     headline, facts = _headline(result), list(_facts(result))
-    if result.overload:
+    if result.overload or (result.verification and result.verification.added and not result.is_enough):
         headline, facts = f"By requests: {headline}", [*shortfall_facts(result.overload), *facts]
     if len(result.currencies) > 1 and result.state is not None:
         headline = f"By node count: {headline}"

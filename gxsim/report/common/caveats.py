@@ -58,6 +58,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         beginning = replace(beginning, notes=tuple(notes))
     judges_services = answer.verdict is not None and (ABOUT_SERVICES in answer.about or not answer.reports_baseline)
     caveats = [
+        *_describe_replaced_models(beginning.notes),
         *input_gaps(beginning, answer.about),
         *answer.caveats,
         *note_caveats([note for note in beginning.notes if note.category != LEFT_OUT]),
@@ -66,6 +67,13 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         *_uncertainties(beginning, answer.about),
     ]
     return [caveat for caveat in dict.fromkeys(caveats) if caveat not in answer.facts]
+
+
+def _describe_replaced_models(notes: Sequence[Note]) -> Iterator[str]:
+    """Yield a sentence on each dropped Model. It is never shortened, because any part of the answer may differ."""
+    for note in notes:
+        if note.code is NoteCode.REPLACED_MODEL:
+            yield f"Ignored: {note.subject} ({note.reason})."
 
 
 def describe_planned(beginning: InputSummary) -> Iterator[str]:
@@ -135,7 +143,8 @@ def export_hint(beginning: InputSummary, kinds: Collection[str]) -> str:
 
 def note_caveats(notes: Sequence[Note]) -> Iterator[str]:
     """Yield one sentence per category of the *notes* that belong beside the verdict."""
-    prominent = [note for note in notes if note.first and not note.missing]
+    yield from _describe_replaced_models(notes)
+    prominent = [note for note in notes if note.first and not note.missing and note.code is not NoteCode.REPLACED_MODEL]
     operators = [note for note in prominent if note.reason == OPERATOR_REASON]
     for category in CATEGORIES:
         if others := [note for note in prominent if note.category == category and note not in operators]:

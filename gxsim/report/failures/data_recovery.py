@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact
+from gxsim.kube.state import ClusterState, pod_top_owner, pod_workload_kind
 from gxsim.model.k8s.names import name_in
 from gxsim.report.text.formatting import duration, listed, plural
 from gxsim.simulation.reasons import brief_text
@@ -37,15 +38,25 @@ def describe_copy(impact: Impact) -> str:
     return f"{reason}; {'rebuild' if recovery.is_automatic else 'restore'} takes {duration(recovery.restore_s)}"
 
 
-def disk_loss_facts(impacts: Sequence[Impact], condition: str) -> Iterator[str]:
+def disk_loss_facts(impacts: Sequence[Impact], condition: str, state: ClusterState) -> Iterator[str]:
     """Yield a sentence on the first of *impacts* and those that lose as much, if the disks in *condition* are lost."""
     if not impacts:
         return
     loss = describe_loss(impacts[0].payload_as(StoreLoss).recovery)
     alike = [impact for impact in impacts if describe_loss(impact.payload_as(StoreLoss).recovery) == loss]
-    names = list(dict.fromkeys(name_in(impact.name) for impact in alike))
+    names = list(dict.fromkeys(_name_holder(impact, state) for impact in alike))
     causes = {describe_copy(impact) for impact in alike}
     if len(causes) > 1 and impacts[0].payload_as(StoreLoss).recovery.copy is Copy.NONE:
         causes = {"no copy is on another node"}
     cause = f" ({causes.pop()})" if len(causes) == 1 else ""
     yield f"{condition}, {listed(names, 3)} {plural(len(names), 'loses', 'lose')} {loss}{cause}."
+
+
+def _name_holder(impact: Impact, state: ClusterState) -> str:
+    """Name the workload that loses data, or its pod if its other replicas keep separate data of their own."""
+    recovery = impact.payload_as(StoreLoss).recovery
+    pod = recovery.members[0].pods[0]
+    if recovery.copy is not Copy.NONE or len(recovery.members) > 1 or pod_workload_kind(state, pod) != "StatefulSet":
+        return name_in(impact.name)
+    has_siblings = state.owners[pod_top_owner(state, pod)].workload.replicas > 1
+    return state.pod_names[pod] if has_siblings else name_in(impact.name)

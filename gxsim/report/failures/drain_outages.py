@@ -151,8 +151,12 @@ def describe_drain_effect(plan: Plan, impact: Impact) -> str:
         effect = f"{effect} {_until(plan, impact)}"
         if min(impact.downtimes_s) < math.inf:
             effect += " in some runs"
-    is_prolonged = isinstance(impact.payload, DrainOutage | UnselectedPods) and impact.payload.blocked_nodes
-    return f"{effect} while blocked +" if is_prolonged else effect
+    return f"{effect} while blocked +" if lasts_while_blocked(impact) else effect
+
+
+def lasts_while_blocked(impact: Impact) -> bool:
+    """Return True if the outage of *impact* goes on for as long as the drain is blocked."""
+    return isinstance(impact.payload, DrainOutage | UnselectedPods) and bool(impact.payload.blocked_nodes)
 
 
 def _is_outage(impact: Impact) -> bool:

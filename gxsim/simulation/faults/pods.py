@@ -53,14 +53,19 @@ def begin_pod_failure(context: FaultContext, pod: int) -> None:
 
 
 def end_pod_failure(context: FaultContext, pod: int) -> None:
-    """Restore the image of *pod*, which then starts at once because the new container has no crash back-off.
+    """Restore the image of *pod*, which starts its containers anew. They have no crash back-off, so that is at once.
 
     Source: getStableKey in kubernetes pkg/kubelet/kuberuntime/helpers.go.
     """
     state = context.state
     pod = state.records.get_or_create(FailingReplicas).pods.pop(pod, pod)
     state.unstall(pod, broken=True)
-    if state.pod_exists[pod] and state.details.pod_exits[pod] and not state.pod_running[pod]:
+    if not state.pod_exists[pod]:
+        return
+    if state.pod_running[pod]:
+        state.crash(pod, EXIT_KILLED)
+        state.count_exits(pod, 0, context.now)
+    elif state.details.pod_exits[pod]:
         state.count_exits(pod, 1, context.now)
 
 

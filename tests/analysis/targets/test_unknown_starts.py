@@ -87,6 +87,15 @@ def test_replicas_do_not_hide_an_unprobed_start_unless_its_share_is_small(contai
     assert row_of(drain(running(manifest(replicas=len(on), **container), on), "10s"))["status"] == status
 
 
+@pytest.mark.parametrize(("cluster_ip", "status"), [("None", "met"), ("10.0.0.9", "undecided")])
+def test_clients_of_a_headless_store_pass_over_a_starting_member(cluster_ip, status):
+    members = {"name": "MARIADB_GALERA_CLUSTER_ADDRESS", "value": "gcomm://web-0.web,web-1.web,web-2.web"}
+    containers = [b.container(image="bitnami/mariadb-galera:11.4", env=[members])]
+    galera = b.workload("StatefulSet", "shop/web", 3, containers=containers)
+    objects = [*b.running(galera, "abc"), b.service("shop/web", clusterIP=cluster_ip)]
+    assert row_of(drain(objects, "10s"))["status"] == status
+
+
 def test_clients_that_retry_do_not_notice_one_starting_replica():
     retrying = b.document("Suite", expect=["unavailable(*, drain) < 10s"], errorShare="100%")
     assert row_of(drain(running(manifest(replicas=2), "ab"), None, suite=retrying))["status"] == "met"

@@ -11,6 +11,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.render.options import use_render_options
 from gxsim.model.spec.model import Model
 from tests.support import builders
+from tests.support.answers import screen
 
 CLUSTER = [builders.node("node-1"), builders.workload("Deployment", "shop/web"), builders.service("shop/web")]
 GROWTH = [
@@ -62,6 +63,7 @@ def test_an_assignment_needs_no_model_file():
     ("assignment", "problem"),
     [
         ("model:growth[leger].perDay=[1M, 2M]", r"did you mean \[ledger\]"),
+        ("model:growth[orders].perDay=[1M, 2M]", "the list has ledger and logs"),
         ("model:backups[daily].keep=3", "the list is not set"),
         ("model:kubelet.strat=1s", "unknown field"),
         ("model:growth[logs].perDay=fast", "expected a list"),
@@ -144,3 +146,16 @@ def test_a_policy_is_said_not_to_move_running_pods():
     for file, is_noted in (("snapshot.json", True), ("cluster.yaml", False)):
         notes = gxsim.load(file, scheduler=policy).notes
         assert any(note.subject == "the Policy" and note.first for note in notes) == is_noted
+
+
+def test_the_dropped_model_is_named_before_every_other_caveat():
+    write_model("other.yaml", "other", kubelet={"start": "17s"})
+    builders.write_yaml("unknown.yaml", [builders.resource("Widget", "shop/widget", api_version="example.org/v1")])
+    text = screen(gxsim.place(load("site.yaml", "other.yaml", "unknown.yaml")))
+    assert "\nIgnored: Model model.yaml (other.yaml is used instead; use extends to merge them)." in text
+
+
+@pytest.mark.parametrize("key", [r".example\.org/team", "[example.org/team]"])
+def test_a_key_with_dots_is_escaped_or_in_brackets(key):
+    changed = gxsim.cluster("cluster.yaml").set("node/node-1", f"metadata.labels{key}", "shop")
+    assert changed.case.cluster.nodes[0].labels["example.org/team"] == "shop"

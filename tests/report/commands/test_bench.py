@@ -25,4 +25,11 @@ def test_a_broken_expectation_names_its_object(tmp_path):
     service = builders.dump_yaml([builders.service("default/api")])
     suite = write_suite(tmp_path / "suite", api=f"{SUITE_API.replace('replicas: 2', 'replicas: 1')}---\n{service}")
     suite.write_text(suite.read_text().replace("{name: all,", '{name: all, expect: ["unavailable(*) == 0s"],'))
-    assert "Broken by default/api" in screen(gxsim.bench(suite, speed=False))
+    assert "Observed for default/api" in screen(gxsim.bench(suite, speed=False))
+
+
+def test_a_case_without_nodes_is_rejected_with_its_line(tmp_path):
+    builders.write_yaml(tmp_path / "web.yaml", [builders.workload("Deployment", "shop/web")])
+    suite = builders.document("Suite", "placement", cases=[{"name": "production", "files": ["web.yaml"]}])
+    with pytest.raises(gxsim.ScenarioError, match=r"suite.yaml:\d+: .*has no node; .*nodeShapes"):
+        gxsim.bench(builders.write_yaml(tmp_path / "suite.yaml", [suite]), speed=False)

@@ -8,6 +8,7 @@ import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.report.render import render
 from gxsim.report.traffic.channel_grids import LATENCY_CAVEAT, format_latency_range, latency_caveats
+from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 
 pytestmark = pytest.mark.slow
@@ -52,3 +53,11 @@ def test_the_latency_caveat_applies_unless_all_peers_are_older(monkeypatch, heal
     resources = replace(series.channel.peer_resources(series.ledger.event_peer), version=version)
     monkeypatch.setattr(type(series.channel), "peer_resources", lambda *_: resources)
     assert bool(latency_caveats([series])) == applies
+
+
+def test_a_projector_that_is_down_degrades_the_channel():
+    fault = {"kind": "PodChaos", "action": "pod-failure", "selector": {"workloads": ["deploy/projector"]}}
+    scenario = builders.document("Scenario", base="gx", horizon="10m", faults=[fault | {"at": "1m", "duration": "5m"}])
+    result = gxsim.ledger(scenario)
+    assert result.verdict is Verdict.DEGRADED
+    assert 300 < result.result.ledgers[0].projector_lag_s.max() < 400

@@ -175,3 +175,12 @@ def test_a_useless_forced_deletion_names_its_obstacle(write):
     result = gxsim.lose(write(full + node(1, "a") + store([1])), "node-1")
     actions = next(grid for grid in render(result).details() if grid.name == "recovery_actions")
     assert {"pod" in row["Obstacle"] for row in grid_rows(actions)} == {True}
+
+
+@pytest.mark.slow
+def test_a_failover_that_no_service_follows_is_said_not_to_help():
+    cluster = gxsim.cluster("gx").set("model:stores[Patroni].inForce", True)
+    result = cluster.set("model:stores[independent].inForce", False).lose("srv1089618", advise=False)
+    facts = render(result.answer).facts
+    assert "That does not help postgres-primary, since no selector follows the new leader." in facts
+    assert any("redis-0 loses all data" in fact for fact in facts)

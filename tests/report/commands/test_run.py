@@ -13,6 +13,7 @@ from gxsim.cli import app
 from gxsim.loader.scenario.kinds import scenario_names
 from gxsim.model.spec.expectation import Expectation
 from gxsim.report.render import render
+from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.cases.dependencies import need, scenario, shop, stop
 from tests.support.cases.remediation import store
@@ -116,3 +117,23 @@ def test_an_outage_in_the_snapshot_is_not_ok(tmp_path):
 def test_a_local_volume_is_named_as_the_cause(tmp_path):
     answer = render(run_on(tmp_path, NODES + store([1], volumes="local"), "node-1"))
     assert "volume is on node-1" in grid_rows(answer.table)[0]["Cause"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("nodes", [[], [builders.node("a")]], ids=["assumed nodes", "own node"])
+def test_a_pod_has_to_start_again_after_a_pod_failure(tmp_path, nodes):
+    objects = [*nodes, builders.workload("Deployment", "shop/db"), builders.service("shop/db")]
+    builders.write_yaml(tmp_path / "db.yaml", objects)
+    builders.write_yaml(tmp_path / "model.yaml", [builders.document("Model", podTimings=[{"ready": "5m"}])])
+    fault = {"kind": "PodChaos", "action": "pod-failure", "selector": {"workloads": ["deploy/db"]}}
+    document = builders.document(
+        "Scenario",
+        manifests=["db.yaml"],
+        model="model.yaml",
+        horizon="30m",
+        faults=[fault | {"at": "1m", "duration": "10m"}],
+        expect=["unavailable(shop/db) < 12m"],
+    )
+    result = gxsim.run(builders.write_yaml(tmp_path / "scenario.yaml", [document]), advise=False)
+    assert not result.passed
+    assert result.verdicts[0].observed == pytest.approx(900, abs=5)

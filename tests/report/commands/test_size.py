@@ -4,6 +4,7 @@ import pytest
 
 import gxsim
 from gxsim.report.render import render
+from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.cases.capacity import (
     FOUR,
@@ -56,3 +57,21 @@ def test_no_capacity_for_a_node_failure(request, tmp_path):
 @pytest.mark.parametrize("name", REAL_CLUSTERS)
 def test_default_output_fits_one_screen(name):
     assert_fits_screen(screen(gxsim.size(load_real_cluster(name))))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("usage", "is_overloaded"), [("500m", False), ("1500m", True)])
+def test_new_nodes_must_carry_the_usage_after_a_failure(usage, is_overloaded):
+    web = builders.workload("Deployment", "shop/web", 6, containers=[builders.container(cpu="1", memory="1Gi")])
+    model = builders.document("Model", usage=[{"namespace": "shop", "workload": "web", "cpu": usage, "memory": "1Gi"}])
+    result = gxsim.size([web, model], "cpu=4,memory=16Gi", survive="node")
+    assert result.mixes.columns["nodes"][0] == 3  # two survivors have 8 CPUs, for 3 or 9 that are used
+    assert (result.overload is not None) == is_overloaded
+
+
+@pytest.mark.slow
+def test_an_overload_is_named_beside_the_worst_effect_of_a_plan():
+    answer = render(gxsim.size("gx", "cpu=8,memory=32Gi", new_nodes=True, survive="node"))
+    assert "goes down" in answer.headline
+    assert answer.facts[0].startswith("By requests")
+    assert "is overloaded until repair" in answer.facts[1]

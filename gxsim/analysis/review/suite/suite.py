@@ -75,6 +75,9 @@ def load_case(case: BenchCase, folder: Path) -> Case:
             loaded = _without_nodes(loaded, case.remove_nodes)
         except ScenarioError as error:
             raise BenchCaseError.at(case, "removeNodes", error.problem) from None
+    if not loaded.cluster.nodes:
+        example = 'nodeShapes: ["count=4,cpu=16,memory=64Gi"]'
+        raise BenchCaseError.at(case, "files", f"the case has no node; add the cluster's Nodes, or {example}")
     cluster = sort_cluster(loaded.cluster)
     if case.grow > 1:
         try:
