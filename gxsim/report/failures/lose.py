@@ -145,6 +145,7 @@ def impact_grid(impact_rows: Sequence[ImpactRow], assessment: Assessment | None)
     """
     folding = Folding(assessment, [impact for impact_row in impact_rows for impact in impact_row.impacts])
     impact_rows = [item for item in impact_rows if not all(map(folding.is_folded, item.impacts))]
+    impact_rows = _without_dns_twin(impact_rows)
     impact_rows.sort(key=lambda item: min(map(folding.position, item.impacts)))
     groups = _group_rows(impact_rows)
     namespaces = {impact_row.namespace for impact_row in impact_rows} - {""}
@@ -161,6 +162,12 @@ def impact_grid(impact_rows: Sequence[ImpactRow], assessment: Assessment | None)
         if below := folding.notes(impact for impact_row in group for impact in impact_row.impacts):
             notes[cells] = below
     return Grid(name="services", title="Impact", columns=columns, rows=rows, notes=notes)
+
+
+def _without_dns_twin(rows: Sequence[ImpactRow]) -> list[ImpactRow]:
+    """Drop the row of cluster DNS if its Service has one, which gives the cause."""
+    shown = {impact.object for impact_row in rows for impact in impact_row.impacts}
+    return [item for item in rows if not (item.first.vertex == DNS and item.first.dependency in shown)]
 
 
 def _group_rows(rows: Sequence[ImpactRow]) -> list[list[ImpactRow]]:

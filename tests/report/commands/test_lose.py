@@ -181,6 +181,9 @@ def test_a_useless_forced_deletion_names_its_obstacle(write):
 def test_a_failover_that_no_service_follows_is_said_not_to_help():
     cluster = gxsim.cluster("gx").set("model:stores[Patroni].inForce", True)
     result = cluster.set("model:stores[independent].inForce", False).lose("srv1089618", advise=False)
-    facts = render(result.answer).facts
+    answer = render(result.answer)
+    facts, names = answer.facts, [cells[0] for cells in table(answer)]
+    assert "kube-system/coredns" in names
+    assert "cluster DNS" not in names
     assert "That does not help postgres-primary, since no selector follows the new leader." in facts
     assert any("redis-0 loses all data" in fact for fact in facts)
