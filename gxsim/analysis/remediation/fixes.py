@@ -70,7 +70,7 @@ class ObjectionCode(Enum):
     STILL_TOO_LONG = "it still misses its target"
     FAILS_OVER = "it already fails over to a standby; shorten its failover timeout, or accept the pause"
     ONE_MEMBER = "it is one of several members that hold the same data; let its clients use the others"
-    ONE_PRIMARY = "its Service selects one pod; add a failover that moves the Service to a standby"
+    ONE_PRIMARY = "its Service selects one pod; add a failover"
     FEW_SERVERS = "too few control-plane nodes remain"
     SHORT_OF_CPU = "it gets too little CPU (bottleneck: {})"
     NO_PODS = "it has no pods"

@@ -101,8 +101,15 @@ def find_shortage(
     return None
 
 
-def find_overload(state: ClusterState, case: Case, survive: FailureTolerance) -> LoadOverload | None:
-    """Return a lasting overload in *state*, or after a failure that it must *survive*."""
+def find_overload(
+    state: ClusterState, case: Case, survive: FailureTolerance, *, is_new_cluster: bool = False
+) -> LoadOverload | None:
+    """Return a lasting overload in *state*, or after a failure that it must *survive*.
+
+    Only a changed load in *case* or a new cluster is checked. Today's nodes are verified against today's overloads.
+    """
+    if not (case.cluster.load or is_new_cluster):
+        return None
     failures = (
         Failure(FailureKind.ZONE, zone, nodes) if zone else fail_nodes(state, nodes)
         for nodes, zone in enumerate_failures(state, survive)

@@ -247,9 +247,10 @@ def _size_requests_only(case: Case, changed: ChangedInput) -> Sizing:
 
 def _with_overload(answer: Sizing, case: Case) -> Sizing:
     """Check a changed load, or a cluster of new nodes, for overloads. Nodes are chosen by requests, not by usage."""
-    if answer.state is None or (answer.present and not case.cluster.load):
+    if answer.state is None:
         return answer
-    return replace(answer, overload=find_overload(answer.state, case, answer.survive))
+    overload = find_overload(answer.state, case, answer.survive, is_new_cluster=not answer.present)
+    return replace(answer, overload=overload)
 
 
 def _add_targeted_failures(tolerance: FailureTolerance, targets: Suite) -> FailureTolerance:
