@@ -53,7 +53,7 @@ def begin_pod_failure(context: FaultContext, pod: int) -> None:
 
 
 def end_pod_failure(context: FaultContext, pod: int) -> None:
-    """Restore the image of *pod*, which starts its containers anew. They have no crash back-off, so that is at once.
+    """Restore the image of *pod*, which restarts its containers. They start at once, without a crash back-off.
 
     Source: getStableKey in kubernetes pkg/kubelet/kuberuntime/helpers.go.
     """
