@@ -222,7 +222,7 @@ def yaml_text(value: object, field: dataclasses.Field) -> str:
         return str(value)
     if unit(field) == "duration" and math.isfinite(value):
         return duration_argument(value) if value else "0s"
-    return f"{value:.10g}%" if unit(field) == "percentage" else f"{value:.12g}"
+    return f"{100 * value:.10g}%" if unit(field) == "percentage" else f"{value:.12g}"
 
 
 def unit(field: dataclasses.Field) -> str:
