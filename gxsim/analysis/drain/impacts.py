@@ -187,7 +187,7 @@ def _obstacle_impact(subject: ObjectRef, obstacle: Obstacle, effect: Effect, unt
     severity = Verdict.WARNING if effect is Effect.LOSES_VOTER else None
     payload = MissingPods(1) if effect is Effect.PODS_MISSING else None
     row = PodObstacle(**obstacle.cells, until=until)
-    return Impact(subject, effect, obstacle.why, payload, severity=severity, obstacle=row)
+    return Impact(subject, effect, obstacle.why, payload, severity=severity, obstacle=row, extra_details={"pods": 1})
 
 
 def _obstacle_effect(start: ClusterState, obstacle: Obstacle, *, is_brief: bool) -> Effect:
@@ -222,7 +222,7 @@ def find_plan_impacts(
 
 def _job_impact(job: Mapping[str, Any]) -> Impact:
     interrupted = InterruptedJob(job["kind"], job["fewest_failed"], job["assumed_run_s"])
-    return Impact(object_ref(job["object"], job["kind"]), Effect.JOB_FAILS, payload=interrupted)
+    return Impact(object_ref(job["object"], job["kind"]), Effect.JOB_FAILS, payload=interrupted, extra_details=job)
 
 
 def _without_repeats(impacts: Sequence[Impact]) -> list[Impact]:
@@ -275,6 +275,7 @@ def _quorum_impacts(quorums: Table) -> Iterator[Impact]:
                 Effect.DOWN,
                 "",
                 _outage_payload(row),
+                extra_details=row,
                 is_preexisting=True,
                 is_incident=True,
                 severity=Verdict.WARNING,
@@ -294,6 +295,7 @@ def _with_downtime(impact: Impact, row: Mapping[str, Any]) -> Impact:
         impact,
         effect=Effect.DOWN if row["outages"] else Effect.MAY_GO_DOWN,  # the latter with another seed or slower pods
         payload=_outage_payload(row),
+        extra_details=row,
         downtime_s=row["away_s"] if row["outages"] and slowest_s < math.inf else slowest_s,
         downtime_range_s=(fastest_s, slowest_s),
         targeted_s=math.inf if row["targeted_away_s"] is None else row["targeted_away_s"],

@@ -71,7 +71,14 @@ def detect_denied_connections(run: ObservedRun) -> Iterator[Impact]:
         denial = Denial(
             str(link["caller"]), str(link["target"]), link["port"], link["policy"], link["source"], link["from_s"]
         )
-        yield Impact(object_ref(str(end)), Effect.DENIED, link["why"], denial, is_inferred=not link["is_certain"])
+        yield Impact(
+            object_ref(str(end)),
+            Effect.DENIED,
+            link["why"],
+            denial,
+            is_inferred=not link["is_certain"],
+            extra_details=link,
+        )
 
 
 def find_new_denials(run: ObservedRun) -> Table | None:

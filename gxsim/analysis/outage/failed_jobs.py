@@ -72,9 +72,16 @@ def detect_failed_jobs(run: ObservedRun) -> Iterator[Impact]:
     """Yield the Jobs that fail permanently, and the run-to-completion pods without a Job that fail."""
     for job in run.derive(failed_jobs_table).rows():
         subject = run.derive(_index_cron_jobs).get(job["job"], object_ref(job["job"], "Job"))
-        yield Impact(subject, Effect.JOB_FAILS, job["decided_by"], FailedJob(job["job"], job["still_runs"]))
+        yield Impact(
+            subject, Effect.JOB_FAILS, job["decided_by"], FailedJob(job["job"], job["still_runs"]), extra_details=job
+        )
     for pod in failed_pods_table(run.timeline, float(np.nextafter(run.from_s, 0.0)), run.namespace).rows():
-        yield Impact(object_ref(pod["pod"], "Pod"), Effect.POD_DELETED, payload=FailedPod(pod["controller_kind"]))
+        yield Impact(
+            object_ref(pod["pod"], "Pod"),
+            Effect.POD_DELETED,
+            payload=FailedPod(pod["controller_kind"]),
+            extra_details=pod,
+        )
 
 
 def _index_cron_jobs(run: ObservedRun) -> dict[str, ObjectRef]:

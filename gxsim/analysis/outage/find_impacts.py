@@ -216,6 +216,7 @@ def other_run_impacts(metrics: Table | None, runs: int) -> Iterator[Impact]:
                 Effect.IN_OTHER_RUNS,
                 "",
                 OtherRuns(metric["measure"], runs, metric["runs_above_zero"], metric["high_seed"]),
+                extra_details=metric,
                 downtime_s=downtimes_s.get(verdict),
                 severity=verdict,
             )

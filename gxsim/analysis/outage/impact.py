@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
+from functools import wraps
 from typing import Any, TypeVar
 
 from gxsim.analysis.core.verdict import Verdict
@@ -39,8 +40,37 @@ class ImpactClass(TypedCell, IntEnum):
 _POSITIONS = {effect: position for position, effect in enumerate(Effect)}
 _NEVER_SOFTENED = (Verdict.BLOCKED, Verdict.DATA_LOSS)
 PayloadType = TypeVar("PayloadType")
+# Released keys of ``Impact.details``, each with the field of the payload that holds its value.
+_DETAIL_ALIASES = {
+    Effect.EVICTED: ("pods", "times"),
+    Effect.RESTARTS: ("count", "times"),
+    Effect.FAULT_NOT_RUN: ("horizon_s", "took_s"),
+    Effect.PROJECTION_LAGS: ("lag_s", "took_s"),
+    Effect.ROLLOUT_STALLS: ("stalled_s", "took_s"),
+    Effect.SLOW_WRITES: ("write_s", "took_s"),
+}
 
 
+def _accept_details(cls: type[Any]) -> type[Any]:
+    """Let the constructor take the mapping ``details``, by name or in the position of ``payload``.
+
+    A dataclass cannot have an argument and a property of the same name.
+    """
+    initialise = cls.__init__
+
+    @wraps(initialise)
+    def __init__(self: Any, *args: Any, **kwargs: Any) -> None:
+        if "details" in kwargs:
+            kwargs["extra_details"] = kwargs.pop("details")
+        elif len(args) == 4 and isinstance(args[3], Mapping):
+            args, kwargs["extra_details"] = args[:3], args[3]
+        initialise(self, *args, **kwargs)
+
+    cls.__init__ = __init__
+    return cls
+
+
+@_accept_details
 @dataclass(frozen=True, slots=True)
 class Impact:
     """One effect on one object.
@@ -76,8 +106,11 @@ class Impact:
         Further values, such as a number of pods, in a named tuple whose type depends on ``effect``.
     obstacle
         The evicted or blocking pod, if the impact is a row of a drain's table ``obstacles``.
+    extra_details
+        Values that gxsim itself does not read, such as the table row behind the impact. The argument ``details`` sets
+        them.
     details
-        The values of ``payload`` and ``obstacle`` by name.
+        The values of ``payload``, ``obstacle`` and ``extra_details`` by name.
     outage, root_cause
         The simulated downtime, and the last step of its causal chain.
     extensions
@@ -101,6 +134,7 @@ class Impact:
     severity: Verdict | None = field(default=None, kw_only=True)
     is_inferred: bool = field(default=False, kw_only=True)
     obstacle: PodObstacle | None = field(default=None, kw_only=True, hash=False)
+    extra_details: Mapping[str, Any] | None = field(default=None, kw_only=True, repr=False, compare=False)
     outage: Outage | None = field(default=None, kw_only=True, repr=False, compare=False)
     root_cause: CausalStep | None = field(default=None, kw_only=True, repr=False, compare=False)
     extensions: tuple["Impact", ...] = field(default=(), kw_only=True, repr=False, compare=False)
@@ -114,10 +148,16 @@ class Impact:
 
     @property
     def details(self) -> Mapping[str, Any]:
+        if self.extra_details is not None and self.payload is None and self.obstacle is None:
+            return self.extra_details
         details: dict[str, Any] = {"is_certain": not self.is_inferred}
         for values in (self.payload, self.obstacle):
             if values is not None:
                 details |= values._asdict()
+        if self.payload is not None and self.effect in _DETAIL_ALIASES:
+            alias, name = _DETAIL_ALIASES[self.effect]
+            details[alias] = details[name]
+        details.update(self.extra_details or {})
         return details
 
     @property

@@ -75,7 +75,14 @@ def detect_missing_pods(failure: SimulatedFailure) -> Iterator[Impact]:
     for pods in missing.typed_rows():
         severity = Verdict.UNKNOWN if pods["workload"] in uncertain else None
         payload = MissingPods(*(pods[column] for column in MissingPods._fields))
-        yield Impact(object_ref(pods["workload"]), Effect.PODS_MISSING, pods["why"], payload, severity=severity)
+        yield Impact(
+            object_ref(pods["workload"]),
+            Effect.PODS_MISSING,
+            pods["why"],
+            payload,
+            severity=severity,
+            extra_details=pods,
+        )
     if not failure.nodes:  # pods that are made to fail wait for no node
         return
     replicas = [row for row in failure.unrecovered if row["kind"] in SCALABLE_KINDS and _has_stopped(failure, row)]

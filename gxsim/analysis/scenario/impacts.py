@@ -74,7 +74,9 @@ def _judge_without_baseline(result: Result, detected: Sequence[Impact]) -> Itera
     job_reasons = {job["job"]: job["why"] or job["reason"] for job in optional_rows(result, "jobs")}
     for impact in detected:
         if isinstance(impact.payload, FailedJob):  # without a payload, the Jobs of one CronJob share a row
-            yield replace(impact, reason=job_reasons.get(impact.payload.job) or impact.reason, payload=None)
+            yield replace(
+                impact, reason=job_reasons.get(impact.payload.job) or impact.reason, payload=None, extra_details=None
+            )
         elif impact.effect is Effect.POD_DELETED:  # like any other pod that a Scenario leaves down
             yield replace(impact, severity=Verdict.DEGRADED)
         elif not isinstance(impact.payload, Denial):

@@ -176,7 +176,9 @@ def _rollouts(result: Result) -> Iterator[Impact]:
         if worst > skew["max_skew"]:
             seed = in_all_runs["high_seed"] if in_all_runs and worst > skew["skew"] else None
             payload = Skew(worst, skew["max_skew"], skew["topology_key"], seed)
-            yield Impact(object_ref(skew["workload"]), Effect.SKEWED, payload=payload)
+            yield Impact(
+                object_ref(skew["workload"]), Effect.SKEWED, payload=payload, extra_details=skew | {"skew": worst}
+            )
 
 
 def _autoscalers(result: Result) -> Iterator[Impact]:
@@ -206,9 +208,9 @@ def _jobs(result: Result) -> Iterator[Impact]:
         workload = object_ref(cron_job["cron_job"], "CronJob")
         missed = MissedSchedule(cron_job["due"], cron_job["skipped"], cron_job["most_late_s"])
         if never_ends or cron_job["why_skipped"] not in ON_SCHEDULE:
-            yield Impact(workload, Effect.JOBS_SKIPPED, cron_job["why_skipped"], missed)
+            yield Impact(workload, Effect.JOBS_SKIPPED, cron_job["why_skipped"], missed, extra_details=cron_job)
         elif cron_job["why_late"] not in ON_SCHEDULE:
-            yield Impact(workload, Effect.JOB_LATE, cron_job["why_late"], missed)
+            yield Impact(workload, Effect.JOB_LATE, cron_job["why_late"], missed, extra_details=cron_job)
     for job in optional_rows(result, "jobs"):
         workload = object_ref(job["cron_job"], "CronJob") if job["cron_job"] else object_ref(job["job"], "Job")
         if jobs.has_failed(job):
@@ -228,7 +230,7 @@ def _quorums(result: Result) -> Iterator[Impact]:
     for name, votes in fewest.items():
         if votes["quorum"] and (votes["up"] < votes["voters"] or gaps_s[name]):
             payload = Votes(votes["up"], votes["voters"], gaps_s[name])
-            yield Impact(object_ref(name, GROUP), Effect.QUORUM_KEPT, payload=payload)
+            yield Impact(object_ref(name, GROUP), Effect.QUORUM_KEPT, payload=payload, extra_details=votes)
 
 
 def _etcd(result: Result) -> Iterator[Impact]:
@@ -264,7 +266,14 @@ def _requests(result: Result) -> Iterator[Impact]:
     for problem in find_problems(result.tables, result.case.scenario.clock_s):
         step = object_ref(problem.step.rpartition(POOL_SEPARATOR)[2], SERVICE)
         payload = TrafficProblem(problem.kind, problem.fix)
-        yield Impact(step, Effect.TRAFFIC_PROBLEM, problem.text, payload, severity=problem.verdict)
+        yield Impact(
+            step,
+            Effect.TRAFFIC_PROBLEM,
+            problem.text,
+            payload,
+            severity=problem.verdict,
+            extra_details={"problem": problem},
+        )
     users = all_users(result.tables["paths"])
     phases = [row for row in optional_rows(result, "paths") if row["path"] == ALL and row["population"] in users]
     phases = [phase for phase in phases if phase["sent"]]
@@ -312,7 +321,12 @@ def _connections(result: Result) -> Iterator[Impact]:
             severity = Verdict.AT_RISK if database["by_default"] else None
             shortage = ConnectionShortage(database["accepted"], database["most"])
             yield Impact(
-                object_ref(database["step"], SERVICE), Effect.CONNECTION_LIMIT, "", shortage, severity=severity
+                object_ref(database["step"], SERVICE),
+                Effect.CONNECTION_LIMIT,
+                "",
+                shortage,
+                severity=severity,
+                extra_details=database,
             )
     for split in result.beginning.separate_databases if result.beginning else ():
         if split.is_called and split.without_data:
@@ -331,4 +345,9 @@ def _fewer_endpoints(result: Result) -> Iterator[Impact]:
     for service in optional_rows(result, "services"):
         if service["degraded_s"] and not service["none_s"] and not service["failing_s"]:
             remaining = RemainingEndpoints(*(service[column] for column in RemainingEndpoints._fields))
-            yield Impact(object_ref(service["service"], SERVICE), Effect.FEWER_ENDPOINTS, payload=remaining)
+            yield Impact(
+                object_ref(service["service"], SERVICE),
+                Effect.FEWER_ENDPOINTS,
+                payload=remaining,
+                extra_details=service,
+            )
