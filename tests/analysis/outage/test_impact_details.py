@@ -47,7 +47,7 @@ def test_a_renamed_value_has_both_keys(effect, payload, key):
 
 def test_an_outage_in_a_drain_has_the_row_of_its_service():
     plan = gxsim.drain(cluster_of(Effect.DOWN), "a", advise=False)
-    row = next(plan.tables["interrupted_services"].rows())
+    row = next(plan.away.rows())
     assert row.items() <= details_of(plan, Effect.DOWN).items()
 
 
