@@ -4,22 +4,28 @@ on:
   pull_request:
 permissions: { contents: read }
 jobs:
-  test:
+  stage:
+    name: ${{ matrix.stage }} (${{ matrix.python }})
     runs-on: ubuntu-latest
     strategy:
-      matrix: { python: ["3.11", "3.13"] }
+      fail-fast: false
+      matrix:
+        stage: [check, docs, package, newest-python, hook, released, tests, e2e, bench]
+        python: ["3.11"]
+        include:
+          - { stage: released, python: "3.13" }
+          - { stage: tests, python: "3.13" }
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with: { python-version: "${{ matrix.python }}", cache: pip, cache-dependency-path: .ci/constraints.txt }
       - uses: mamba-org/setup-micromamba@v3
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.stage }}
   smoke:
     strategy:
       fail-fast: false
       matrix:
         include:
-          - { os: ubuntu-latest, python: "3.15" }
           - { os: macos-latest, python: "3.13" }
           - { os: windows-latest, python: "3.13" }
     runs-on: ${{ matrix.os }}

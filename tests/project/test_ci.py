@@ -321,3 +321,10 @@ def test_the_hook_stops_a_harmful_commit(repository: Path) -> None:
     assert "apps/api.yaml:5" in done.stdout
     write_files({"apps/api.yaml": API, "apps/queue.yaml": RELEASE}, repository)
     assert run(f"{hook['entry']} {shlex.join(given['args'])}", repository).returncode == 2
+
+
+def test_the_workflow_has_a_job_for_every_stage() -> None:
+    refusal = run("bash .ci/run no-such-stage", ROOT)
+    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yaml").read_text())
+    assert refusal.returncode == 2
+    assert refusal.stderr.rpartition(":")[2].split() == workflow["jobs"]["stage"]["strategy"]["matrix"]["stage"]
