@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING
 
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import UNKNOWN, Note
@@ -26,14 +28,32 @@ from gxsim.simulation.results.denied_connections import (
     SCRAPE,
     denied_connection_table,
 )
+from gxsim.util.sharing import SharedResults
 
 if TYPE_CHECKING:
     from gxsim.monitoring.base.run import MonitoredRun
 
+DenialsByKind = dict[str, Iterable[DeniedConnection]]
+
+_SETUPS = SharedResults[SimulationStart, MonitoringSetup | None]()
+
 
 def denied_connections_table(case: Case, health: Health) -> tuple[Table, list[Note]]:
     """Build the table ``refused_connections`` for a run, with notes on its assumptions and gaps."""
-    return _collect_denials(case, health, find_denied_calls(health))
+    return _collect_denials(case, health, find_denied_calls(health), lambda: _all_monitoring_denials(case, health))
+
+
+def later_denials_table(run: ObservedRun) -> Table:
+    """Return the rows of ``denied_connections_table`` that begin at or after ``run.from_s``.
+
+    Resolving every scrape is a large share of the cost of a failure, so it is left out where it adds no such row.
+    """
+    calls = list(find_denied_calls(run.health))
+    # A denied dependency has no row if the same connection is denied as a scrape, at whatever time.
+    has_later_calls = any(connection.denial.from_s >= run.from_s for _, connection in calls)
+    since_s = 0.0 if has_later_calls else run.from_s
+    table, _ = _collect_denials(run.case, run.health, calls, lambda: _later_monitoring_denials(run, since_s))
+    return table.where(lambda row: row["from_s"] >= run.from_s)
 
 
 def denied_links_table(case: Case, health: Health) -> Table:
@@ -42,11 +62,15 @@ def denied_links_table(case: Case, health: Health) -> Table:
     Denied dependencies and requests are included only if a ledger has an outbox, which needs them.
     """
     has_outbox = any(ledger.outbox for ledger in health.model.ledgers)
-    return _collect_denials(case, health, find_denied_calls(health) if has_outbox else ())[0]
+    calls = find_denied_calls(health) if has_outbox else ()
+    return _collect_denials(case, health, calls, lambda: _all_monitoring_denials(case, health))[0]
 
 
 def _collect_denials(
-    case: Case, health: Health, denied_calls: Iterable[tuple[Dependency, DeniedConnection]]
+    case: Case,
+    health: Health,
+    denied_calls: Iterable[tuple[Dependency, DeniedConnection]],
+    find_monitoring_denials: Callable[[], DenialsByKind],
 ) -> tuple[Table, list[Note]]:
     """Combine the *denied_calls* with the denials of ledgers, consensus groups and monitoring."""
     calls = [(_row_kind(dependency, health.model), denial) for dependency, denial in denied_calls]
@@ -54,12 +78,10 @@ def _collect_denials(
     calls += [
         (CONSENSUS, denial) for links in health.intrinsic.voter_links.values() for denial in links.denied_connections()
     ]
-    by_kind: dict[str, Iterable[DeniedConnection]] = {
-        kind: [denial for call_kind, denial in calls if call_kind == kind] for kind in KINDS
-    }
+    by_kind: DenialsByKind = {kind: [denial for call_kind, denial in calls if call_kind == kind] for kind in KINDS}
     notes = [note for group, links in health.intrinsic.voter_links.items() for note in links.notes(group.key)]
     try:
-        by_kind |= _in_cluster_monitoring_denials(case, health)
+        by_kind |= find_monitoring_denials()
     except ScenarioError:
         reason = "the monitoring configuration has an error; see gxsim alerts"
         notes.append(Note(category=UNKNOWN, subject="denied scrapes and notifications", reason=reason))
@@ -87,24 +109,41 @@ def _row_kind(dependency: Dependency, model: Model) -> str:
     return "" if dependency.origin == FROM_PATHS or dependency.target.kind == GROUP else NEED
 
 
-def _in_cluster_monitoring_denials(case: Case, health: Health) -> dict[str, Iterable[DeniedConnection]]:
-    """Return the denied scrapes and notifications by kind, if Prometheus or Alertmanager runs in the cluster."""
+def _read_in_cluster_setup(case: Case) -> MonitoringSetup | None:
+    """Read the monitoring configuration, if Prometheus or Alertmanager runs in the cluster."""
     if not any(find_programs(case.cluster, signs) for signs in (PROMETHEUS_SIGNATURE, ALERTMANAGER_SIGNATURE)):
-        return {}
-    from gxsim.monitoring.base.run import MonitoredRun
-    from gxsim.monitoring.config.monitoring_setup import (
-        monitoring_setup,  # deferred: many clusters have no monitoring
-    )
+        return None
+    from gxsim.monitoring.config.monitoring_setup import monitoring_setup  # deferred: many clusters have no monitoring
 
-    return _monitoring_denials(MonitoredRun(case=case, health=health, tables={}), monitoring_setup(case))
+    return monitoring_setup(case)
 
 
-def _monitoring_denials(run: MonitoredRun, setup: MonitoringSetup) -> dict[str, Iterable[DeniedConnection]]:
-    """Return the scrapes and notifications that NetworkPolicies deny in *run*, by kind."""
+def _all_monitoring_denials(case: Case, health: Health) -> DenialsByKind:
+    setup = _read_in_cluster_setup(case)
+    return _monitoring_denials(_build_monitored_run(case, health), setup) if setup else {}
+
+
+def _later_monitoring_denials(run: ObservedRun, since_s: float) -> DenialsByKind:
+    setup = _SETUPS.get(run.start, (), lambda: _read_in_cluster_setup(run.case))
+    return _monitoring_denials(_build_monitored_run(run.case, run.health), setup, since_s) if setup else {}
+
+
+def _build_monitored_run(case: Case, health: Health) -> MonitoredRun:
+    from gxsim.monitoring.base.run import MonitoredRun  # deferred for a faster start-up
+
+    return MonitoredRun(case=case, health=health, tables={})
+
+
+def _monitoring_denials(run: MonitoredRun, setup: MonitoringSetup, since_s: float = 0.0) -> DenialsByKind:
+    """Return the scrapes and notifications that NetworkPolicies deny in *run*, by kind.
+
+    The scrapes may be left out if all their denials begin before *since_s*.
+    """
     # deferred for a faster start-up
-    from gxsim.monitoring.diagnosis.denied_requests import denied_notifications, denied_scrapes
+    from gxsim.monitoring.diagnosis.denied_requests import denied_notifications, denied_scrapes, may_deny_scrapes_since
 
-    return {SCRAPE: denied_scrapes(run, setup), NOTIFICATION: denied_notifications(run, setup)}
+    scrapes = denied_scrapes(run, setup) if may_deny_scrapes_since(run, setup, since_s) else ()
+    return {SCRAPE: scrapes, NOTIFICATION: denied_notifications(run, setup)}
 
 
 def _channel_denials(health: Health) -> Iterator[DeniedConnection]:

@@ -85,8 +85,10 @@ def find_new_denials(run: ObservedRun) -> Table | None:
     """Tabulate the connections that NetworkPolicies deny in *run* but not in its baseline; None without policies."""
     if not run.health.denials:
         return None
+    from gxsim.analysis.outage.denied_connections import later_denials_table  # most runs have no policy
+
     connection_key = itemgetter("kind", "caller", "target", "port", "is_certain")
-    denied = _find_denials(run).where(lambda row: row["from_s"] >= run.from_s)
+    denied = later_denials_table(run)
     denied = denied.where(lambda row: any(is_in_namespace(row[end], run.namespace) for end in ("caller", "target")))
     if not (len(denied) and run.baseline):
         return denied

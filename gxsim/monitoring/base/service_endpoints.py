@@ -1,7 +1,7 @@
 """The manifests, ports and endpoints of Services over the course of a run."""
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -24,6 +24,11 @@ ALL_CONDITIONS = (ENDPOINT_READY, ENDPOINT_NOT_READY, ENDPOINT_TERMINATING, ENDP
 def manifests_by_key(run: MonitoredRun, kind: str) -> Mapping[str, Mapping[str, Any]]:
     """Return the raw input objects of *kind* by ``namespace/name``."""
     return run.cached(_index_manifests, kind)
+
+
+def member_pods(run: MonitoredRun, service: Service) -> Iterable[int]:
+    """Return the rows of the pods that *service* ever selects."""
+    return all_member_pods(run.cached(_membership_periods)[service.key])
 
 
 def endpoint_signals(run: MonitoredRun, service: Service, conditions: tuple[int, ...]) -> dict[int, Signal]:

@@ -1,16 +1,19 @@
 """Find the scrapes and notifications that NetworkPolicies deny during a run."""
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from gxsim.kube.state import pod_workload_key
-from gxsim.model.prometheus.prometheus import KUBE_STATE_METRICS, MonitoringSetup, Prometheus
+from gxsim.model.prometheus.prometheus import API_SERVER, KUBE_STATE_METRICS, MonitoringSetup, Prometheus
 from gxsim.monitoring.alertmanager.connectivity import blocks_to_alertmanager, notification_dependencies
-from gxsim.monitoring.base.exporter import NONE
+from gxsim.monitoring.base.addresses import pod_template
+from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
+from gxsim.monitoring.base.processes import process_endpoints
 from gxsim.monitoring.base.run import MonitoredRun
-from gxsim.monitoring.exporters.exported_databases import blocks_to_database
-from gxsim.monitoring.scrape.policy_blocks import PolicyBlock, blocks_to_api_server, clip_to_offered
+from gxsim.monitoring.exporters.exported_databases import DATABASES, blocks_to_database
+from gxsim.monitoring.scrape.policy_blocks import PolicyBlock, blocks_to_api_server, blocks_to_dns, clip_to_offered
 from gxsim.monitoring.scrape.replicas import workload_pods
-from gxsim.monitoring.scrape.targets import list_targets, resolve_target
+from gxsim.monitoring.scrape.targets import TargetListing, list_targets, may_lead_to_pods, resolve_target
 from gxsim.simulation.dependencies.pod_connections import DeniedConnection, clip_to_scheduled_pods
 
 
@@ -31,17 +34,68 @@ def denied_notifications(run: MonitoredRun, setup: MonitoringSetup) -> Iterator[
     )
 
 
+def may_deny_scrapes_since(run: MonitoredRun, setup: MonitoringSetup, since_s: float) -> bool:
+    """Return False if all ``denied_scrapes`` begin before *since_s*. True is inconclusive.
+
+    Under constant policies, a denial begins when the later of its two pods gets a node. Only the targets that can
+    involve such a new pod are therefore resolved.
+    """
+    if since_s <= 0 or not run.health.denials.is_constant:
+        return True
+    bindings = run.timeline.changes("pod_node")
+    new_pods = set(bindings.rows[(bindings.times_s >= since_s) & (bindings.values >= 0)].tolist())
+    if not new_pods:
+        return False
+    if any(server.pod in new_pods for server in process_endpoints(run, API_SERVER)):
+        return True
+    involved = new_pods | _find_database_exporters(run)  # an old exporter may read a new database pod
+    for prometheus in setup.prometheuses:
+        for pod in workload_pods(run, prometheus.workload):
+            if pod in new_pods or run.cached(blocks_to_dns, pod):
+                return True
+            for listing in _list_all_targets(run, prometheus):
+                blocks = _target_blocks(run, listing, pod) if may_lead_to_pods(run, listing, pod, involved) else ()
+                if any(block.caller in new_pods or block.endpoint.pod in new_pods for block in blocks):
+                    return True
+    return False
+
+
+def _find_database_exporters(run: MonitoredRun) -> set[int]:
+    """Return the rows of the pods in which a container exports the metrics of a database."""
+    pods_by_image = defaultdict[str, list[int]](list)
+    for pod in range(len(run.state.pod_names)):
+        template = pod_template(run, pod)
+        for container in (*template.containers, *template.init_containers):
+            pods_by_image[container.image].append(pod)
+    exporters = set[int]()
+    for image, pods in pods_by_image.items():
+        endpoint = ScrapeEndpoint(pod=pods[0], image=image)
+        if any(engine.is_exported_at(endpoint) for engine in DATABASES):
+            exporters.update(pods)
+    return exporters
+
+
+def _list_all_targets(run: MonitoredRun, prometheus: Prometheus) -> Iterator[TargetListing]:
+    for job in prometheus.jobs:
+        yield from list_targets(run, job)
+
+
 def _scrape_blocks(run: MonitoredRun, prometheus: Prometheus) -> Iterator[PolicyBlock]:
     """Yield the NetworkPolicy denials that affect the discovery, scrapes and exporters of *prometheus*."""
     for pod in workload_pods(run, prometheus.workload):
-        for listing in (listing for job in prometheus.jobs for listing in list_targets(run, job)):
-            destination = resolve_target(run, listing, pod)
-            yield from clip_to_offered(run, destination.blocks, listing.listed)
-            yield from () if listing.is_static else run.cached(blocks_to_api_server, pod)
-            for endpoint, _ in destination.routes:
-                yield from blocks_to_database(run, endpoint)
-                if endpoint.process == KUBE_STATE_METRICS:
-                    yield from run.cached(blocks_to_api_server, endpoint.pod)
+        for listing in _list_all_targets(run, prometheus):
+            yield from _target_blocks(run, listing, pod)
+
+
+def _target_blocks(run: MonitoredRun, listing: TargetListing, pod: int) -> Iterator[PolicyBlock]:
+    """Yield the NetworkPolicy denials that affect one target of the Prometheus in *pod*."""
+    destination = resolve_target(run, listing, pod)
+    yield from clip_to_offered(run, destination.blocks, listing.listed)
+    yield from () if listing.is_static else run.cached(blocks_to_api_server, pod)
+    for endpoint, _ in destination.routes:
+        yield from blocks_to_database(run, endpoint)
+        if endpoint.process == KUBE_STATE_METRICS:
+            yield from run.cached(blocks_to_api_server, endpoint.pod)
 
 
 def _notification_blocks(run: MonitoredRun, prometheus: Prometheus) -> Iterator[PolicyBlock]:

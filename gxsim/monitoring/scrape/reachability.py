@@ -25,6 +25,7 @@ from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.service_endpoints import (
     endpoint_signals,
     manifests_by_key,
+    member_pods,
     service_port_versions,
     target_port,
 )
@@ -140,6 +141,21 @@ def resolve_address(run: MonitoredRun, host: str, port: int, *, from_pod: int) -
         return Destination(assumption="no Service in the input has this name, so it is assumed to be down")
     external = ScrapeEndpoint(port=port, host=host if is_ip_address(host) else "")
     return route_to(run, external, from_pod=from_pod)._replace(assumption=EXTERNAL_HOST_ASSUMPTION)
+
+
+def find_possible_pods(run: MonitoredRun, host: str, from_pod: int) -> Iterable[int]:
+    """Return a superset of the pod rows at which ``resolve_address`` lets requests to *host* arrive, on any port."""
+    hosts, host = run.cached(_HostIndex), host.lower().rstrip(".")
+    if host in LOCALHOST:
+        return [from_pod]
+    if host in hosts.nodes:
+        return hosts.host_port_pods.get(node_ip(run, hosts.nodes[host]), ())
+    if host in hosts.pods:
+        return hosts.pods[host]
+    service = hosts.service(host, "" if from_pod == NONE else pod_template(run, from_pod).namespace)
+    if is_api_server_host(run, host) or (service and service.external_name):
+        return range(len(run.state.pod_names))
+    return member_pods(run, service) if service else ()
 
 
 def service_at(run: MonitoredRun, host: str, namespace: str) -> Service | None:

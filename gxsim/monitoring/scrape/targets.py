@@ -19,6 +19,7 @@ from gxsim.monitoring.scrape.policy_blocks import blocks_to, blocks_to_api_serve
 from gxsim.monitoring.scrape.reachability import (
     Destination,
     EndpointRoute,
+    find_possible_pods,
     is_api_server_host,
     pod_responds,
     reaches,
@@ -95,6 +96,16 @@ def resolve_target(run: MonitoredRun, listing: TargetListing, from_pod: int) -> 
     else:
         destination = resolve_address(run, host, port or _default_port(request), from_pod=from_pod)
     return _with_request(destination, request.path, request.probed, ALWAYS)
+
+
+def may_lead_to_pods(run: MonitoredRun, listing: TargetListing, from_pod: int, pods: set[int]) -> bool:
+    """Return False if ``resolve_target`` would find none of *pods* behind *listing*. This is much cheaper."""
+    if any((origin.endpoint or origin).pod in pods for origin in listing.origins):
+        return True
+    host, _ = split_host_port(listing.request.address)
+    if is_api_server_host(run, host):  # it proxies to any pod
+        return True
+    return not pods.isdisjoint(find_possible_pods(run, host, from_pod))
 
 
 def scrape_interval_s(job: ScrapeConfig, request: ScrapeRequest) -> float:

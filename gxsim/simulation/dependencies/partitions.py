@@ -18,6 +18,7 @@ from gxsim.kube.state.degradation import OUTSIDE, Degradation
 from gxsim.kube.state.selection import service_membership
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.connections import USERS, Connections, find_pod_callers
+from gxsim.simulation.dependencies.denied_dependencies import DependencyPolicyChecker
 from gxsim.simulation.dependencies.graph import DNS, GROUP, NODE, PATH, SERVICE, DeniedDependency, Dependency, Vertex
 from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth, state_during
 from gxsim.simulation.dependencies.policy_denials import PolicyDenials, PolicyPeriod
@@ -44,6 +45,7 @@ from gxsim.simulation.dependencies.reachability import (
     host_processes,
     receives_traffic,
 )
+from gxsim.simulation.dependencies.workloads import index_workloads
 
 
 class BlockedDependency(NamedTuple):
@@ -244,20 +246,27 @@ def find_blocked_by_partitions(
 def find_blocked_by_policies(
     intrinsic: IntrinsicHealth, model: Model, denials: PolicyDenials
 ) -> Iterator[tuple[Dependency, BlockedDependency]]:
-    """Yield the dependencies that the NetworkPolicies of the run block at some time.
-
-    The graph knows which ones can be denied, unless the policies changed during the run.
-    """
+    """Yield the dependencies that the NetworkPolicies of the run block at some time."""
     if not denials:
         return
-    calls, deniable = Connections(intrinsic.state, intrinsic.graph, model), intrinsic.graph.restrictions.deniable
-    if len(intrinsic.timeline.objects.policies) > 1:
-        deniable = frozenset(filter(calls.callers, intrinsic.graph.dependencies))
+    deniable = _find_deniable(intrinsic, model, denials)
     for period in denials.periods if deniable else ():
         if period.policies:
             yield from PolicyReachability(
                 intrinsic, Connections(intrinsic.state, intrinsic.graph, model, period), period, deniable
             ).blocked_dependencies()
+
+
+def _find_deniable(intrinsic: IntrinsicHealth, model: Model, denials: PolicyDenials) -> frozenset[Dependency]:
+    """Return the dependencies that a policy could deny at some time in the run. Only these are evaluated pod by pod."""
+    state, graph, history = intrinsic.state, intrinsic.graph, intrinsic.timeline.objects.policies
+    if len(history) <= 1:
+        return graph.restrictions.deniable
+    calls, (_, initial) = Connections(state, graph, model), history[0]
+    if not denials.is_constant or initial.cluster.nodes != state.cluster.nodes:
+        return frozenset(filter(calls.callers, graph.dependencies))
+    # The graph may be older than some pods of a rollout, whose labels it then has not checked.
+    return frozenset(DependencyPolicyChecker(calls, index_workloads(state)).find_deniable())
 
 
 def inherit_onward_blocks(by_workload: Sequence[Sequence[BlockedDependency]]) -> Iterator[BlockedDependency]:

@@ -87,6 +87,11 @@ class PolicyDenials:
     def __bool__(self) -> bool:
         return any(period.policies for period in self.periods)
 
+    @property
+    def is_constant(self) -> bool:
+        """True if no policy, namespace label, or selector or port of a Service changes during the run."""
+        return len(self.periods) == 1 and not self.periods[0].services
+
     def at(self, time_s: float) -> NetworkPolicies:
         """Return the policies in force at *time_s*."""
         return self.period_at(time_s).policies
