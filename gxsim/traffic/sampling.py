@@ -23,10 +23,10 @@ from gxsim.traffic.vectorized.flow import VectorizedEngine
 from gxsim.traffic.vectorized.tally import ANSWERED, SERVICE, VISITS, WAIT, RequestCounts
 
 # Requests of a steady period that are simulated before any is skipped. A kind of failure that none of them has affects
-# fewer than three in a million, with 95% confidence.
-MIN_REFERENCE_REQUESTS = 1_000_000
-MIN_WINDOW_REQUESTS = 100_000
-MIN_WINDOW_GROUP_REQUESTS = 1_000  # of the rarest path and population, for its p99
+# fewer than six in a million, with 95% confidence.
+MIN_REFERENCE_REQUESTS = 500_000
+MIN_WINDOW_REQUESTS = 50_000
+MIN_WINDOW_GROUP_REQUESTS = 100  # of the rarest path and population; its quantiles pool the windows of a phase
 MIN_WINDOW_FAILURES = 100  # of each cause that occurs; rarer failures are not extrapolated
 # A window lasts at least this many times as long as a call stays in a pod, and as a rate limit remembers a request.
 WINDOW_OVER_VISIT, WINDOW_OVER_LIMIT = 1_000, 100
@@ -136,7 +136,7 @@ def _plan_windows(
     for from_s, to_s in _changes(plan, sources, load):
         if to_s > 0:
             has_change |= (begins_s <= to_s) & (from_s < ends_s)
-    is_near_change = has_change | np.append(False, has_change[:-1]) | np.append(has_change[1:], True)
+    is_near_change = has_change | np.append(False, has_change[:-1]) | np.append(has_change[1:], False)
     rates = load.at(begins_s)
     shares = np.array([route.path.share for route in plan.routes])
     rarest_rate = rates.min(axis=1, where=rates > 0, initial=math.inf) * shares[shares > 0].min() / shares.sum()
