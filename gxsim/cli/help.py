@@ -86,7 +86,12 @@ GROUPS = {
             "Show the dependencies between workloads", ("--live", "-f cluster.json -o yaml > dependencies.yaml")
         ),
         "paths": Entry(
-            "Show request errors, latency and bottlenecks", ("-f cluster.json --rate 200", "scenario.yaml --sweep")
+            "Show request errors, latency and bottlenecks",
+            (
+                "-f cluster.json --rate 200",
+                "scenario.yaml --sweep",
+                "-f cluster.json -f model.yaml --load 2x --remove-node worker-2",
+            ),
         ),
         "ledger": Entry(
             "Show commit latency and stalls of a Hyperledger Fabric ledger",

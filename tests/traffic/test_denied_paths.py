@@ -11,7 +11,7 @@ import yaml
 
 from gxsim.analysis.core.case import load
 from gxsim.analysis.core.initial_state import build_initial_state
-from gxsim.analysis.scenario.paths import PathsAnswer, paths
+from gxsim.analysis.scenario.paths import PathsAnswer
 from gxsim.analysis.scenario.request_model import complete_ignoring_policies, evaluate_path_denials
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
@@ -21,6 +21,7 @@ from gxsim.traffic.vectorized.flow import VectorizedEngine
 from gxsim.traffic.vectorized.tally import DENIED
 from tests.support import builders
 from tests.support.cases.engine import player
+from tests.support.cases.traffic import paths
 from tests.support.small_world import HOST, path
 
 Object = dict[str, Any]

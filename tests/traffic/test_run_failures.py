@@ -7,12 +7,11 @@ import pytest
 import yaml
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.scenario.paths import paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
 from gxsim.report.render import render
 from tests.support.builders import dump_yaml
-from tests.support.cases.traffic import scale
+from tests.support.cases.traffic import paths, scale
 from tests.support.small_world import HOST, path, small_world
 
 FIXED = {"step": "*", "serviceTime": "1ms", "scv": 0, "servers": 50, "source": "chosen"}

@@ -1,5 +1,6 @@
 """Parse ``--load``, apply it to CPU and request rates alike, and note the workloads whose reaction is unknown."""
 
+import math
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,7 +18,7 @@ from gxsim.model.base.notes import NO_EFFECT, UNKNOWN, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
 from gxsim.model.k8s.control_plane import ControlPlane
-from gxsim.model.k8s.metrics import LoadFactors
+from gxsim.model.k8s.metrics import LoadChange, LoadFactors
 from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.rates import scale_paths, visits_by_step, writing_paths
@@ -49,11 +50,12 @@ class LoadScope(NamedTuple):
         """Return the load factors that multiply the load in this scope by *factor*."""
         steps = {step: scale_share(share, factor) for step, share in self.requests.steps.items()}
         workloads = {key: scale_share(share, factor) for key, share in self.requests.workloads.items()}
+        changes = (LoadChange(self.namespace, self.workload, factor),)
         if self.workload:
-            return LoadFactors(workloads={**workloads, self.workload: factor}, steps=steps)
+            return LoadFactors(workloads={**workloads, self.workload: factor}, steps=steps, changes=changes)
         if self.namespace:
-            return LoadFactors(namespaces={self.namespace: factor}, workloads=workloads, steps=steps)
-        return LoadFactors(cluster=factor, steps=steps)
+            return LoadFactors(namespaces={self.namespace: factor}, workloads=workloads, steps=steps, changes=changes)
+        return LoadFactors(cluster=factor, steps=steps, changes=changes)
 
     def has(self, workload: str) -> bool:
         """Return True if the *workload* (``namespace/name``) is in this scope."""
@@ -65,12 +67,8 @@ class LoadScope(NamedTuple):
         """Return this scope with the requests of *model* that pass through it."""
         if not model.populations:
             return self
-        visits, workloads = visits_by_step(model), _top_workloads(cluster)
-        steps_by_workload = defaultdict[str, set[str]](set)
-        for service in cluster.services:
-            for workload in workloads if visits.get(service.key) else ():
-                if service.reaches(workload.template):
-                    steps_by_workload[workload.key].add(service.key)
+        visits = visits_by_step(model)
+        steps_by_workload = _find_steps_by_workload(cluster, visits)
         paths = [path for path in model.paths if path.share > 0]
         if self.namespace or self.workload:
             own_steps = {step for key, steps in steps_by_workload.items() if self.has(key) for step in steps}
@@ -111,6 +109,36 @@ class LoadScope(NamedTuple):
             return [workload for workload in workloads if workload.key == self.workload]
         running = (workload for workload in workloads if workload.kind != "DaemonSet" and workload.replicas)
         return [workload for workload in running if self.namespace in ("", workload.namespace)]
+
+
+def _find_steps_by_workload(cluster: Cluster, visits: Mapping[str, float]) -> dict[str, set[str]]:
+    """Map each workload to the Services that select its pods and have *visits*."""
+    workloads, steps = _top_workloads(cluster), defaultdict[str, set[str]](set)
+    for service in cluster.services:
+        for workload in workloads if visits.get(service.key) else ():
+            if service.reaches(workload.template):
+                steps[workload.key].add(service.key)
+    return steps
+
+
+def find_rate_factors(cluster: Cluster, before: Model, after: Model) -> LoadFactors:
+    """Return the factors by which the calls to each step and workload change between two Models.
+
+    A step that gets no calls in either of them has no factor.
+    """
+    old, new = _find_call_rates(before), _find_call_rates(after)
+    called = {step: rate for step, rate in old.items() if rate and new.get(step)}
+    steps = {step: new[step] / rate for step, rate in called.items() if not math.isclose(new[step], rate)}
+    workloads = {}
+    for key, names in _find_steps_by_workload(cluster, called).items():
+        if not names.isdisjoint(steps):
+            workloads[key] = math.fsum(new[name] for name in names) / math.fsum(old[name] for name in names)
+    return LoadFactors(workloads=workloads, steps=steps)
+
+
+def _find_call_rates(model: Model) -> dict[str, float]:
+    total = sum(population.rate for population in model.populations)
+    return {step: total * visits for step, visits in visits_by_step(model).items()}
 
 
 def scale_share(share: float, factor: float) -> float:

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.analysis.scenario.paths import PathsAnswer, paths
+from gxsim.analysis.scenario.paths import PathsAnswer, simulate_paths
 from gxsim.analysis.scenario.traffic_problems import Row, all_users
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -63,13 +63,13 @@ def try_local_routing(result: PathsAnswer) -> dict[str, Table]:
     scenario, namespace = result.case.scenario, result.scope.namespace
     horizon_s = scenario.horizon_s * min(1.0, TRIAL_REQUESTS / sent)
     case = replace(result.case, model=plan.model, scenario=replace(scenario, horizon_s=horizon_s))
-    before = result if sent <= TRIAL_REQUESTS else paths(case, namespace=namespace)
-    after = paths(_with_local_policy(case, services), namespace=namespace)
+    before = result if sent <= TRIAL_REQUESTS else simulate_paths(case, namespace=namespace)
+    after = simulate_paths(_with_local_policy(case, services), namespace=namespace)
     if harmed := _find_harmed_services(before, after) & services:
         services -= harmed
         if not services:
             return {}
-        after = paths(_with_local_policy(case, services), namespace=namespace)
+        after = simulate_paths(_with_local_policy(case, services), namespace=namespace)
     if _find_harmed_services(before, after) or after.verdict > before.verdict or not _is_faster(before, after):
         return {}
     return {
@@ -145,7 +145,7 @@ def _latency_table(before: PathsAnswer, after: PathsAnswer) -> Table:
 
 def _service_table(before: PathsAnswer, after: PathsAnswer, services: Collection[str]) -> Table:
     plan = after.traffic.plan
-    old_rate, new_rate = (min(result.tables["saturation"].columns["saturation_rate"]) for result in (before, after))
+    old_rate, new_rate = (result.tables["saturation"].columns["saturation_rate"][0] for result in (before, after))
     return LOCAL_SERVICES.table(
         {
             "service": stop.name,

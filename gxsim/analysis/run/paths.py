@@ -8,10 +8,9 @@ from gxsim.analysis.core.case import Input, load
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.run.local_routing import try_local_routing
+from gxsim.analysis.run.request_load import prepare_requests
 from gxsim.analysis.run.run import scenario_advice
-from gxsim.analysis.scenario.paths import PathsAnswer
-from gxsim.analysis.scenario.paths import paths as follow
-from gxsim.analysis.scenario.request_model import complete_request_model
+from gxsim.analysis.scenario.paths import PathsAnswer, simulate_paths
 from gxsim.analysis.scenario.request_rates import Rate
 from gxsim.simulation.dependencies.graph import DNS, GROUP, PATH
 
@@ -33,14 +32,16 @@ def paths(
     """Simulate user requests during a Scenario, and report which fail, their latency and the bottlenecks.
 
     No Model is required. Missing paths, rates and service times are derived or assumed, and listed in the notes.
+    Without a Scenario, the run lasts until all requests together have a p99, for at most a simulated day.
 
     Parameters
     ----------
-    case : Case, str, Path or sequence of paths
-        The cluster, optionally with a Scenario and a Model.
+    case : Case, Cluster, str, Path or sequence of paths
+        The cluster, optionally with a Scenario and a Model. For the steady state after a change, pass a changed
+        cluster, such as ``gxsim.cluster(files).load(2).remove("worker-2")``.
     rate : float, str, mapping or sequence, optional
         Requests per second: ``200`` in total, ``"shop/web=100"`` or ``{"shop/web": 100}`` for one Service, or a list
-        of both kinds. The Model's populations are scaled to match.
+        of both kinds. The Model's populations are scaled to match, and a change of load multiplies the result.
     delays : {"distance", "links", "both"}, optional
         The source of the delays between nodes; ``both`` adds a table that compares them. By default the Model decides.
     load_sweep : bool, default False
@@ -73,20 +74,23 @@ def paths(
     >>> len(result.tables["request_failures"])
     0
     """
-    case = load(case, autoscaling=autoscaling).with_seed(seed)
+    case = prepare_requests(load(case, autoscaling=autoscaling).with_seed(seed), rate)
     fixes = parse_fixes(changes, case.cluster, namespace)
-    result = follow(
+    result = simulate_paths(
         apply_fixes(case, fixes),
-        rate=rate,
         delays=delays,
         load_sweep=load_sweep,
         runs=runs,
         progress=progress,
         namespace=namespace,
+        until_p99=case.document is None,
     )
     is_failing = len(result.tables["request_failures"]) > 0
     advice = scenario_advice(
-        complete_request_model(case, rate) if fixes else result.case, fixes, result.health, advise=is_failing and advise
+        replace(case, scenario=result.case.scenario) if fixes else result.case,
+        fixes,
+        result.health,
+        advise=is_failing and advise,
     )
     advice = replace(advice, left_out=_find_harmless(result))
     routing = {} if advise is False else try_local_routing(result)

@@ -561,6 +561,8 @@ def _p99_latency_s(tables: Tables, expectation: Expectation) -> float:
     if any(row["answered"] and is_endless(row, "p99") for row in rows):
         return float("inf")
     p99_s = max((row["observed_p99_s"] for row in rows if row["observed_p99_s"] is not None), default=None)
+    if p99_s is None and any(row["answered"] for row in rows):
+        raise NotMeasurable("a service time on this path is assumed; set it in the Model")
     return _require_known(p99_s, "no request succeeded, so there is no latency to measure")
 
 
@@ -601,7 +603,7 @@ def _success_percent(tables: Tables, expectation: Expectation) -> float:
         if several and row["population"] != "all":
             continue  # already included in the row "all"
         answered, sent = sums.get(row["path"], (0.0, 0.0))
-        sums[row["path"]] = answered + row["answered"], sent + row["sent"]
+        sums[row["path"]] = answered + min(row["answered"], row["sent"] - row["excess"]), sent + row["sent"]
     shares = (100.0 * answered / sent for answered, sent in sums.values() if sent)
     return _require_known(min(shares, default=None), NOTHING_SENT)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
@@ -12,30 +13,30 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from gxsim.analysis.core.case import Input, load
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.seeds import simulate_with_ranges
 from gxsim.analysis.core.service_status import find_planned_paths
 from gxsim.analysis.core.verdict import Verdict, derive_verdict, qualify_verdict
 from gxsim.analysis.remediation.request_remedies import remedy_table
-from gxsim.analysis.scenario.request_model import complete_request_model
-from gxsim.analysis.scenario.request_rates import Rate
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.analysis.scenario.traffic_problems import Problem, Row, find_problems, table_rows
+from gxsim.analysis.scenario.traffic_problems import Problem, Row, all_users, find_problems, table_rows
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.notes import NoteCode
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.request_paths import DAY_S
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import MAY_FAIL, STATES
 from gxsim.simulation.results.ranges import FAILED_REQUESTS, RunMetrics
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
+from gxsim.traffic.results.placeholders import find_untimed_paths, hide_assumed_latency
 from gxsim.traffic.results.request_failures import RequestFailures
 from gxsim.traffic.results.request_ranges import path_metrics
 from gxsim.traffic.results.retried import bridged_tables
 from gxsim.traffic.results.saturation import measure_capacity
-from gxsim.traffic.results.tables import delay_comparison_table, load_latency_table, traffic_tables
-from gxsim.traffic.run import Traffic, load_curve, run_traffic
+from gxsim.traffic.results.tables import ALL, delay_comparison_table, load_latency_table, traffic_tables
+from gxsim.traffic.run import LEVELS, Traffic, load_curve, run_traffic
+from gxsim.traffic.topology.configured_load import configured_load
 from gxsim.util.rng import Streams
 
 if TYPE_CHECKING:
@@ -49,6 +50,10 @@ DELAYS = ("distance", "links")
 
 OUTAGE_SHARE = 0.5  # a path that fails this share of its requests is down, not degraded
 MIN_OUTAGE_FAILURES = 10  # per path and time slot; fewer do not show that a path is down
+
+# A run without a Scenario that has no p99 is repeated with this many successful requests, three times the minimum.
+P99_REQUESTS = 30_000
+MAX_P99_HORIZON_S, MAX_P99_REQUESTS = DAY_S, 1_000_000  # the budget for that
 
 PLANNED_PATHS = TableSchema(
     "planned_paths",
@@ -72,6 +77,7 @@ class PathConcern(Enum):
     OTHER_RUNS = auto()
     NO_REQUESTS = auto()
     PLANNED_SERVICES = auto()
+    UNKNOWN_CAPACITY = auto()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -107,12 +113,34 @@ class PathsAnswer(CommandResult):
             PathConcern.OTHER_RUNS: derive_verdict(is_degraded=self.failures_in_other_runs is not None),
             PathConcern.NO_REQUESTS: derive_verdict(is_uncertain=not self.traffic.tally.sent.sum()),
             PathConcern.PLANNED_SERVICES: derive_verdict(has_warnings=PLANNED_PATHS.name in self.tables),
+            PathConcern.UNKNOWN_CAPACITY: derive_verdict(is_uncertain=bool(self.assumed_steps_with_more_load)),
         }
 
     @property
     def problems(self) -> list[Problem]:
         """The overloads and other problems of the steps."""
-        return find_problems(self.tables, self.case.scenario.clock_s, has_service_times=not self.assumed_steps)
+        return find_problems(self.tables, self.case.scenario.clock_s, self.health.timeline.state)
+
+    @property
+    def totals(self) -> list[Row]:
+        """The rows of the table ``paths`` for all paths and users together, one for each phase."""
+        table = self.tables["paths"]
+        users = all_users(table)
+        return [phase for phase in table.rows() if phase["path"] == ALL and phase["population"] in users]
+
+    @property
+    def lacks_requests_for_p99(self) -> bool:
+        """True if the total has no p99 in any phase, but would have one in a longer run."""
+        totals = self.totals
+        if find_untimed_paths(self.traffic.plan) or any(phase["excess"] for phase in totals):
+            return False
+        all_fail = any(phase["sent"] for phase in totals) and not any(phase["answered"] for phase in totals)
+        return not all_fail and all(phase["p99_s"] is None for phase in totals)
+
+    @property
+    def assumed_steps_with_more_load(self) -> list[str]:
+        """The ``assumed_steps`` that get more calls than today, so that nothing shows whether they keep up."""
+        return [step for step in self.assumed_steps if self.case.cluster.load.steps.get(step, 1.0) > 1]
 
     @property
     def assumed_steps(self) -> list[str]:
@@ -123,8 +151,7 @@ class PathsAnswer(CommandResult):
     def compares_regions(self) -> bool:
         """True if the Model has several populations, network delays and the service times of all Services."""
         model = self.case.model
-        has_service_times = set(self.assumed_steps) <= {edge.name for edge in model.edges}
-        return len(model.populations) > 1 and model.network is not None and has_service_times
+        return len(model.populations) > 1 and model.network is not None and not find_untimed_paths(self.traffic.plan)
 
     @property
     def is_baseline_up(self) -> bool:
@@ -179,32 +206,62 @@ class PathsAnswer(CommandResult):
         return Verdict.OUTAGE if self.down_paths else Verdict.DEGRADED
 
 
-def paths(
-    case: Input,
+def simulate_paths(
+    case: Case,
     *,
-    rate: Rate = None,
     delays: str = "",
     load_sweep: bool = False,
-    seed: int | None = None,
     runs: int = 1,
     progress: Callable[[float], None] | None = None,
     namespace: str = "",
+    until_p99: bool = False,
 ) -> PathsAnswer:
-    """Simulate every request of *case*, and report success, latency and bottlenecks.
+    """Simulate the requests of *case*, whose request model is complete, and report success, latency and bottlenecks.
 
-    See ``gxsim.paths`` for the parameters.
+    With *until_p99*, a run with too few requests for a p99 is repeated with a longer horizon. See ``gxsim.paths`` for
+    the other parameters.
     """
-    case = complete_request_model(load(case).with_seed(seed), rate)
     case.check_names("traffic")
     scope = resolve_scope(case, namespace)
     scope.check_has_any(PATH, [path.name for path in case.model.paths if path.share])
-    simulate_once = partial(_simulate_seed, case, scope=scope, delays=delays, load_sweep=load_sweep)
+    simulate_once = partial(_simulate_seed, scope=scope, delays=delays)
+    sweeps = []
+    if until_p99:
+        short = simulate_once(case, None, load_sweep=load_sweep, progress=None)
+        horizon_s = _find_horizon_for_p99_s(short)
+        if horizon_s == case.scenario.horizon_s and runs == 1:
+            if progress is not None:
+                progress(1.0)
+            return _with_runs(short, runs)
+        case = dataclasses.replace(case, scenario=dataclasses.replace(case.scenario, horizon_s=horizon_s))
+        sweeps = [short.tables["load_latency"]] if load_sweep else []
+    simulate_case = partial(simulate_once, case, load_sweep=load_sweep and not sweeps)
     first, ranges = simulate_with_ranges(
-        simulate_once, _extract_metrics, seed=case.scenario.seed, runs=runs, progress=progress
+        simulate_case, _extract_metrics, seed=case.scenario.seed, runs=runs, progress=progress
     )
-    tables = first.tables if ranges is None else {**first.tables, **tables_by_name(ranges)}
-    summary = first.beginning and first.beginning.with_run_count(runs, case.scenario.seed, "paths")
-    return dataclasses.replace(first, tables=tables, beginning=summary, runs=runs)
+    added = sweeps if ranges is None else [*sweeps, ranges]
+    return _with_runs(dataclasses.replace(first, tables={**first.tables, **tables_by_name(*added)}), runs)
+
+
+def _find_horizon_for_p99_s(result: PathsAnswer) -> float:
+    """Return how long the run of *result* must last for a p99, in whole minutes and within the budget."""
+    traffic = result.traffic
+    if not result.lacks_requests_for_p99:
+        return traffic.horizon_s
+    answered, attempts = sum(phase["answered"] for phase in result.totals), int(traffic.tally.attempts.sum())
+    factor = min(P99_REQUESTS / max(answered, 1), MAX_P99_REQUESTS / max(attempts, 1))
+    horizon_s = min(60.0 * math.ceil(factor * traffic.horizon_s / 60), MAX_P99_HORIZON_S)
+    # A profile or a trace may send far more later than at the start.
+    later = configured_load(traffic.plan.model.populations, result.case.scenario.clock_s, horizon_s)
+    edges_s = np.append(later.times_s, horizon_s)
+    sent = np.append(0.0, np.cumsum(later.rates.sum(axis=1) * np.diff(edges_s)))
+    affordable_s = 60.0 * (float(np.interp(MAX_P99_REQUESTS, sent, edges_s)) // 60)
+    return max(traffic.horizon_s, affordable_s)
+
+
+def _with_runs(first: PathsAnswer, runs: int) -> PathsAnswer:
+    summary = first.beginning and first.beginning.with_run_count(runs, first.case.scenario.seed, "paths")
+    return dataclasses.replace(first, beginning=summary, runs=runs)
 
 
 def _extract_metrics(result: PathsAnswer) -> RunMetrics:
@@ -260,9 +317,9 @@ def _simulate_seed(
     if len(planned):
         tables.append(planned)
     if len(runs) > 1:
-        tables.append(delay_comparison_table(runs))
+        tables.append(hide_assumed_latency(delay_comparison_table(runs), traffic.plan))
     if load_sweep:
-        tables.append(sweep_load(timeline, result.seed, unscoped))
+        tables.append(sweep_load(timeline, result.seed, unscoped, until_p99=case.document is None))
     return PathsAnswer(
         case=case,
         tables=scope.filter_tables(tables_by_name(*tables)),
@@ -292,12 +349,20 @@ def _select_paths(traffic: Traffic, scope: NamespaceScope, *, left_out: Collecti
     return traffic if len(numbers) == len(traffic.plan.routes) else traffic.select_routes(numbers)
 
 
-def sweep_load(timeline: Timeline, seed: int, traffic: Traffic) -> Table:
-    """Tabulate latency as the load grows to saturation, on the cluster as it is before the first fault."""
+def sweep_load(timeline: Timeline, seed: int, traffic: Traffic, *, until_p99: bool = False) -> Table:
+    """Tabulate latency as the load grows to saturation, on the cluster as it is before the first fault.
+
+    With *until_p99*, a cluster that stays healthy gets requests beyond the horizon, until each load has a p99. The
+    table is empty if a service time is assumed.
+    """
+    if find_untimed_paths(traffic.plan):
+        return load_latency_table([], math.inf)
     capacity = measure_capacity(traffic)
     rate = float(capacity.saturation_rate[capacity.bottleneck])
     later = np.flatnonzero(traffic.slots.phase != traffic.slots.phase[0])
     baseline_s = float(traffic.slots.edges_s[later[0]]) if len(later) else traffic.horizon_s
+    if until_p99 and not len(later) and rate > 0:
+        baseline_s = max(baseline_s, min(P99_REQUESTS / (min(LEVELS) * rate), MAX_P99_HORIZON_S))
     curve = load_curve(
         traffic.plan.model, timeline, seed, rate=capacity.rate, saturation_rate=rate, baseline_s=baseline_s
     )

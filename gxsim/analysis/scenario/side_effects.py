@@ -263,7 +263,7 @@ def _requests(result: Result) -> Iterator[Impact]:
     from gxsim.analysis.scenario.traffic_problems import POOL_SEPARATOR, all_users, find_problems
     from gxsim.traffic.results.tables import ALL
 
-    for problem in find_problems(result.tables, result.case.scenario.clock_s):
+    for problem in find_problems(result.tables, result.case.scenario.clock_s, result.state):
         step = object_ref(problem.step.rpartition(POOL_SEPARATOR)[2], SERVICE)
         payload = TrafficProblem(problem.kind, problem.fix)
         yield Impact(
@@ -279,7 +279,9 @@ def _requests(result: Result) -> Iterator[Impact]:
     phases = [phase for phase in phases if phase["sent"]]
     if phases:
         before = phases[0] if result.has_baseline and phases[0]["phase"] == "before" and phases[1:] else None
-        yield _failed_requests(phases, before)
+        outcome = _failed_requests(phases, before)
+        if outcome.effect is Effect.REQUESTS_FAIL or not any(phase["excess"] for phase in phases):
+            yield outcome
         yield from _slow_requests(phases, before)
 
 

@@ -6,7 +6,12 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.remediation.safety import check_scale_up
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
+from gxsim.kube.state.pod_names import find_pods_named
 from gxsim.model.base.table import Table
+from gxsim.model.catalogue.lookup import find_software, guess_datastore
+from gxsim.model.catalogue.software import Category
 from gxsim.traffic.capacity import CPU, MAX_CONNECTIONS, POOL
 from gxsim.traffic.results.callers import AFFINITY, KEPT, NO_POD_AT_CALLER, NOT_READY, STOPPING
 from gxsim.traffic.results.overloads import BRIEF_S, RETRIES
@@ -20,7 +25,6 @@ LOAD_RISES = {BURST: "a burst from {}", PROFILE: "a peak in the profile of {}", 
 NEAR_SATURATION_PERCENT = 80.0  # at this load, requests to a single server wait four times their service time
 MIN_AMPLIFICATION = 1.5  # calls per request, relative to the baseline
 SLEEP_STEP_S = 5  # the suggested preStop sleep is the next multiple of this above the endpoint delay
-MORE_REPLICAS = "or add replicas if it is stateless"  # a second replica of a database would be a separate store
 POOL_SEPARATOR = " > "  # in step names: `caller > database` is a connection pool
 
 
@@ -51,20 +55,20 @@ class Problem(NamedTuple):
     fix: str = ""
 
 
-def find_problems(tables: Tables, clock_s: float = 0.0, *, has_service_times: bool = True) -> list[Problem]:
+def find_problems(tables: Tables, clock_s: float = 0.0, state: ClusterState | None = None) -> list[Problem]:
     """List the problems in the traffic *tables* of a run, worst first.
 
-    Capacity margins are left out unless the Model *has_service_times*.
+    A fix offers more replicas only if the run's *state* shows that they are safe.
     """
     if "paths" not in tables:
         return []
     overloads = _significant_overloads(tables)
     problems = [
-        *(_overload(overload, clock_s) for overload in overloads),
-        *_growing_queues(tables, {overload["step"] for overload in overloads}, has_service_times=has_service_times),
+        *(_overload(overload, clock_s, state) for overload in overloads),
+        *_growing_queues(tables, {overload["step"] for overload in overloads}),
         *_connection_limits(tables, clock_s),
         *map(_routing_problem, sorted(table_rows(tables, "callers"), key=lambda caller: -caller["requests"])),
-        *(_thin_margins(tables) if has_service_times else ()),
+        *_thin_margins(tables),
         *_cold_caches(tables),
         *_amplified_calls(tables),
     ]
@@ -106,25 +110,27 @@ def _significant_overloads(tables: Tables) -> list[Row]:
         for overload in table_rows(tables, "overloads")
         if _duration_s(overload) >= BRIEF_S or overload["cause"] in LOAD_RISES or not overload["ended_by"]
     ]
-    return sorted(
-        overloads, key=lambda overload: -_duration_s(overload) * (_load(overload) - overload["saturation_rate"])
-    )
+    return sorted(overloads, key=_count_excess, reverse=True)
+
+
+def _count_excess(overload: Row) -> float:
+    return 0.0 if overload["assumed"] else _duration_s(overload) * (_load(overload) - overload["saturation_rate"])
 
 
 def _load(overload: Row) -> float:
     return float(overload["retried_rate" if overload["cause"] == RETRIES else "offered_rate"])
 
 
-def _overload(overload: Row, clock_s: float) -> Problem:
+def _overload(overload: Row, clock_s: float, state: ClusterState | None) -> Problem:
     """Describe an interval in which a step is overloaded. *clock_s* is the time of day at which the run starts."""
     step, name = overload["step"], step_name(overload["step"])
     when = f"from {time_of_day(overload['from_s'], clock_s) if overload['from_s'] else 'the start'}"
     if overload["ended_by"]:
         when = f"for {approximate_duration(_duration_s(overload))} {when}"
-    load = f"load {format_rate(_load(overload))}, capacity {format_rate(overload['saturation_rate'])}"
     if overload["assumed"]:
         text = f"{name} may be overloaded {when}; its service time is assumed."
         return Problem(ProblemKind.OVERLOAD, Verdict.UNKNOWN, step, text)
+    load = f"load {format_rate(_load(overload))}, capacity {format_rate(overload['saturation_rate'])}"
     if overload["cause"] == RETRIES:
         field = "poolTimeout" if POOL_SEPARATOR in step else "places"
         fix = f"Reduce retries to {name}." if overload["bounded"] else f"Reduce retries, or bound the queue ({field})."
@@ -132,20 +138,34 @@ def _overload(overload: Row, clock_s: float) -> Problem:
     if overload["pods"] < overload["pods_at_start"]:
         load += f" with {overload['pods']} of {overload['pods_at_start']} pods"
     text = f"{name} is overloaded {when}: {load}."
-    return Problem(ProblemKind.OVERLOAD, Verdict.DEGRADED, step, text, _capacity_fix(overload))
+    return Problem(ProblemKind.OVERLOAD, Verdict.DEGRADED, step, text, _capacity_fix(overload, state))
 
 
-def _capacity_fix(step: Row) -> str:
+def _can_add_replicas(state: ClusterState, pod_key: str) -> bool:
+    """Return True if more replicas could share the load of a pod. Those of a datastore do not, however many it has."""
+    namesakes = find_pods_named(state, {pod_key.rpartition("/")[2]})
+    pod = next((pod for pod in namesakes if state.pod_key(pod) == pod_key), None)
+    if pod is None or pod_top_owner(state, pod) == NO_OWNER:
+        return False
+    template = state.templates[state.pod_template[pod]]
+    software = find_software(template, state.cluster.software) or guess_datastore(template)
+    is_datastore = software is not None and software.category is Category.DATASTORE
+    return not is_datastore and check_scale_up(state, pod) is None
+
+
+def _capacity_fix(step: Row, state: ClusterState | None) -> str:
     """Say what the busiest pod of *step* needs to serve the offered rate."""
     if step["limit"] == MAX_CONNECTIONS:
         return _connections_fix(step["step"])
     needed = step["pod_servers"] * step["offered_rate"] / (step["saturation_rate"] or 1.0)
     name = step_name(step["step"])
+    can_scale = state is not None and _can_add_replicas(state, step["pod"])
+    or_replicas = ", or add replicas if it is stateless" if can_scale else ""
     if step["limit"] == CPU:
-        return f"Give each pod of {name} more than {needed:.3g} CPU, {MORE_REPLICAS}."
+        return f"Give each pod of {name} more than {needed:.3g} CPU{or_replicas}."
     if step["limit"] == POOL:
         return f"Raise the {name} above {counted(math.floor(needed + 1e-9), 'connection')}."
-    return f"Raise the concurrency (servers) of {name} above {math.floor(needed + 1e-9)} per pod, {MORE_REPLICAS}."
+    return f"Raise the concurrency (servers) of {name} above {math.floor(needed + 1e-9)} per pod{or_replicas}."
 
 
 def _connections_fix(step: str) -> str:
@@ -153,22 +173,21 @@ def _connections_fix(step: str) -> str:
     return f"Raise max_connections of {database}, or {'shrink the' if caller else 'use'} connection pools."
 
 
-def _growing_queues(tables: Tables, overloaded: set[str], *, has_service_times: bool) -> Iterator[Problem]:
-    """Yield the fastest-growing queue of each step that is not already reported as *overloaded*.
-
-    Without *has_service_times*, the verdict is unknown instead of degraded.
-    """
+def _growing_queues(tables: Tables, overloaded: set[str]) -> Iterator[Problem]:
+    """Yield the fastest-growing queue of each step that is not already reported as *overloaded*."""
     reported = set(overloaded)
-    verdict = Verdict.DEGRADED if has_service_times else Verdict.UNKNOWN
     for queue in table_rows(tables, "growing_queues"):
         if queue["step"] in reported or not (queue["endless"] or _duration_s(queue) >= BRIEF_S):
             continue
         reported.add(queue["step"])
+        if queue["served_rate"] is None:
+            text = f"The queue at {queue['pod']} may grow; that depends on an assumed service time."
+            yield Problem(ProblemKind.GROWING_QUEUE, Verdict.UNKNOWN, queue["step"], text)
+            continue
         lasts = "without bound" if queue["endless"] else f"for {approximate_duration(_duration_s(queue))}"
         load = f"load {format_rate(queue['offered_rate'])}, served {format_rate(queue['served_rate'])}"
-        yield Problem(
-            ProblemKind.GROWING_QUEUE, verdict, queue["step"], f"The queue at {queue['pod']} grows {lasts}: {load}."
-        )
+        text = f"The queue at {queue['pod']} grows {lasts}: {load}."
+        yield Problem(ProblemKind.GROWING_QUEUE, Verdict.DEGRADED, queue["step"], text)
 
 
 def _connection_limits(tables: Tables, clock_s: float) -> Iterator[Problem]:

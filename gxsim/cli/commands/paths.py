@@ -9,6 +9,7 @@ from typing import Annotated
 import typer
 
 from gxsim.cli.common.advice import Advise, Changes
+from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
@@ -16,6 +17,7 @@ from gxsim.util.shell_command import command_words
 
 
 @with_view(more_formats=("model",), formats_help="model prints the Model to edit and pass with -f")
+@with_edits
 def paths(
     scenario: ScenarioName = "",
     filename: MoreFiles = None,
@@ -38,23 +40,26 @@ def paths(
     strict: Strict = False,
     no_autoscaling: NoAutoscaling = False,
     *,
+    edits: Edits,
     view: View,
 ) -> None:
     """Find failed or slow requests and the bottleneck.
 
-    Without a Model, request paths are inferred from Ingresses, Services and the dependency graph.
+    Without a Model, request paths are inferred from Ingresses, Services and the dependency graph. With --load,
+    --remove-node or another change, the requests meet the changed cluster once it has settled.
     """
     from gxsim.analysis.run.paths import paths as simulate_paths
-    from gxsim.analysis.scenario.request_model import complete_request_model
+    from gxsim.analysis.run.request_load import complete_before_load
     from gxsim.cli.common.answers import show_answer
-    from gxsim.cli.common.output import case_from, echo
+    from gxsim.cli.common.output import case_from, echo, variables_of
     from gxsim.report.common.advice import in_documents
     from gxsim.report.common.model_file import model_file_lines
     from gxsim.report.render import render
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict, autoscaling=not no_autoscaling)
+    case = edits.made_to(case, view, variables_of(set_var), strict=strict)
     if view.output == "model":
-        echo(*model_file_lines(complete_request_model(case, rate)))
+        echo(*model_file_lines(complete_before_load(case, rate)))
         return
     with step(SIMULATE, "runs" if runs > 1 else "requests") as all_runs:
         progress = all_runs.advance if runs > 1 else None
@@ -81,7 +86,7 @@ def paths(
         "--seed": [seed],
         "-n": [view.namespace],
     }
-    options |= {"--node-shape": node_shape, "--set-var": set_var, "--with": changes}
+    options |= {"--node-shape": node_shape, "--set-var": set_var, **edits.options, "--with": changes}
     words = command_words(["paths"], options)
     command = in_documents(words, case) if view.output == Format.markdown else words
     show_answer(render(answer, command=command), view)

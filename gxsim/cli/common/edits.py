@@ -25,7 +25,7 @@ HELP = {
 MODEL_HELP = "Set a field of the Model, such as model:kubelet.start=10s. Repeatable."
 # The commands that read a Model but have none of the other options. A Study has its own ``set``.
 COMMANDS_WITH_MODEL_ONLY = tuple(
-    "advise alerts availability bench check diff forecast graph ledger optimise paths quorum".split()
+    "advise alerts availability bench check diff forecast graph ledger optimise quorum".split()
 )
 
 

@@ -125,18 +125,27 @@ class CpuSeries:
         return float(self.times_s[means.argmax()]), float(means.max())
 
 
+class LoadChange(NamedTuple):
+    """A ``factor`` on the load of a ``namespace`` or a ``workload``. Neither means the whole cluster."""
+
+    namespace: str
+    workload: str
+    factor: float
+
+
 @dataclass(frozen=True, slots=True)
 class LoadFactors:
     """Factors on the measured load: for the whole ``cluster``, by namespace, and by a workload's ``namespace/name``.
 
     All factors that match a workload are multiplied. ``steps`` has the factors by which the request rate at the steps
-    of the Model's paths was raised along with them.
+    of the Model's paths was raised along with them. ``changes`` lists what the user asked for, in order.
     """
 
     cluster: float = 1.0
     namespaces: Mapping[str, float] = field(default_factory=dict)
     workloads: Mapping[str, float] = field(default_factory=dict)
     steps: Mapping[str, float] = field(default_factory=dict)
+    changes: tuple[LoadChange, ...] = field(default=(), compare=False)
 
     def __bool__(self) -> bool:
         return self.cluster != 1.0 or bool(self.namespaces or self.workloads)
@@ -153,6 +162,7 @@ class LoadFactors:
             namespaces=_multiply(self.namespaces, other.namespaces),
             workloads=_multiply(self.workloads, other.workloads),
             steps=_multiply(self.steps, other.steps),
+            changes=(*self.changes, *other.changes),
         )
 
 

@@ -9,8 +9,8 @@ import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.remediation.request_remedies import REMEDIES, SEE_ADVICE
-from gxsim.analysis.scenario.paths import PLANNED_PATHS, PathConcern, PathsAnswer
-from gxsim.analysis.scenario.traffic_problems import Problem, format_rate, step_name, table_rows
+from gxsim.analysis.scenario.paths import MAX_P99_HORIZON_S, MAX_P99_REQUESTS, PLANNED_PATHS, PathConcern, PathsAnswer
+from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name, table_rows
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES
 from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, as_sentence
 from gxsim.report.common.answer import Answer, Fix
@@ -37,17 +37,19 @@ from gxsim.report.traffic.request_failures import (
     describe_failures,
     describe_incident,
     failures_grid,
+    format_share,
     group_failures,
 )
 from gxsim.report.traffic.request_grids import problems_grid
 from gxsim.report.traffic.serving_containers import serving_caveats, serving_fixes
-from gxsim.traffic.results.tables import ALL, QUANTILES, is_endless
+from gxsim.traffic.results.tables import QUANTILES, is_endless
 from gxsim.traffic.run import ASSUMPTIONS
 
 MAX_FACTS = 3
 MIN_REMEDY_SHARE = 0.02  # of the failed requests, for a remedy to be listed as a fix
 MIN_LOST_SHARE = 0.2  # of the failed requests, for the assumed shutdown time to matter
 MIN_SLOWDOWN = 1.5  # of p99 over that of the first phase, for a later phase to be mentioned
+QUEUEING_PROBLEMS = (ProblemKind.OVERLOAD, ProblemKind.RETRY_STORM, ProblemKind.GROWING_QUEUE)
 GRACEFUL_FAULTS = ("node-drain", "pod-kill")
 
 
@@ -64,6 +66,8 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
     if failures and main.name != "request_failures":
         place = f" at {step_name(failures[0].step)}" if failures[0].step else ""
         facts.insert(0, f"Main cause: {describe_cause(result, failures[0])}{place}.")
+    if not failures and any(phase["excess"] for phase in result.totals):
+        facts.append("The queue grows without bound, so requests beyond capacity do not count as successful.")
     if not assumed:
         facts += _describe_bottleneck(result)
     if not assumed and main.name != REGIONS:
@@ -109,12 +113,16 @@ def _summarise(
             f"Requests fail in {figure['runs_above_zero']} of {result.runs} runs (worst: --seed {figure['high_seed']})."
         )
         findings.append((concerns[PathConcern.OTHER_RUNS], text))
+    if steps := result.assumed_steps_with_more_load:
+        text = f"The capacity of {listed(steps, 2)} is unknown, so the added load may be too much."
+        findings.append((concerns[PathConcern.UNKNOWN_CAPACITY], text))
     sent, horizon = int(result.traffic.tally.sent.sum()), duration(result.traffic.horizon_s)
     if not sent:
         findings.append((concerns[PathConcern.NO_REQUESTS], f"No request is sent in {horizon}."))
     findings.sort(key=lambda finding: -finding[0])
     sentences = [text for _, text in findings]
-    if sent and not failures:
+    may_queue = steps or any(problem.kind in QUEUEING_PROBLEMS for problem in problems)
+    if sent and not (failures or may_queue):
         simulated = result.traffic.simulated_requests
         sample = f", a sample of {sent:,}," if simulated < sent else ""
         sentences.insert(min(len(sentences), 1), f"All {simulated:,} simulated requests in {horizon}{sample} succeed.")
@@ -129,7 +137,7 @@ def _has_any_service_time(result: PathsAnswer) -> bool:
 def _describe_bottleneck(result: PathsAnswer) -> Iterator[str]:
     """Yield a sentence on the step that saturates first, with its capacity and peak load, unless none saturates."""
     step = next(iter(result.tables["saturation"].rows()), None)
-    if step and math.isfinite(step["saturation_rate"]):
+    if step and step["saturation_rate"] is not None and math.isfinite(step["saturation_rate"]):
         scaling = " before scaling" if step["later_rate"] is not None else ""
         capacity, load = format_rate(step["saturation_rate"]), format_rate(step["offered_rate"])
         yield f"Bottleneck: {step_name(step['step'])} saturates at {capacity}{scaling} (peak load {load})."
@@ -140,9 +148,7 @@ def _describe_latency(result: PathsAnswer) -> Iterator[str]:
 
     Yield nothing if the first phase has no finite p99.
     """
-    table = result.tables["paths"]
-    users = request_grids.all_users(table)
-    phases = [phase for phase in table.rows() if phase["path"] == ALL and phase["population"] in users]
+    phases = result.totals
     bounded = [phase for phase in phases if phase["p99_s"] is not None and not is_endless(phase, "p99")]
     if not bounded or bounded[0] is not phases[0]:
         return
@@ -167,9 +173,9 @@ def _main_grids(result: PathsAnswer, failures: Sequence[FailureGroup]) -> list[G
     Latency by region precedes failures if no fault is simulated and no path is down.
     """
     tables, grids = result.tables, []
-    if "load_latency" in tables:
+    if len(tables.get("load_latency", ())):
         grids.append(request_grids.sweep_grid(tables["load_latency"]))
-    if "delays" in tables:
+    if "delays" in tables and _has_any_service_time(result):
         grids.append(request_grids.delays_grid(tables["delays"]))
     if result.compares_regions and result.is_baseline_up:
         grids.append(regions_grid(tables))
@@ -246,6 +252,27 @@ def _fixes(
     yield from (Fix(problem.fix) for problem in problems if problem.fix)
 
 
+def _describe_sample(result: PathsAnswer) -> Iterator[str]:
+    """Yield a sentence on the precision of the totals in the longest phase, if only a sample was simulated."""
+    simulated, sent = result.traffic.simulated_requests, int(result.traffic.tally.sent.sum())
+    if simulated == sent:
+        return
+    total, margins = max(result.totals, key=lambda phase: phase["sent"]), []
+    if total["answered"] < total["sent"] and total["answered_low_percent"] is not None:
+        margin = total["answered_percent"] - total["answered_low_percent"]
+        margins.append(f"failures {_format_margin(margin, 100 - total['answered_percent'])}")
+    for name in request_grids.MAIN_QUANTILES:
+        value_s, high_s = total[f"{name}_s"], total[f"{name}_high_s"]
+        if high_s:
+            margins.append(f"{name} {_format_margin(high_s - value_s, value_s)}")
+    precision = f"; overall {', '.join(margins)} (95% confidence)" if margins else ""
+    yield f"Sampled {format_share(simulated, sent)} of the requests{precision}."
+
+
+def _format_margin(margin: float, value: float) -> str:
+    return f"±{math.ceil(100 * margin / value)}%"
+
+
 def _caveats(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
     case = result.case
     yield from requests_outside(case)
@@ -266,10 +293,12 @@ def _caveats(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[
             yield f"Service times of {listed(assumed, 2)} are assumed; set them in the Model (-o model)."
         else:
             yield "Latency and capacity are unknown; set service times in the Model (-o model)."
+    if case.document is None and result.lacks_requests_for_p99:
+        budget = f"{duration(MAX_P99_HORIZON_S)} or {MAX_P99_REQUESTS:,} requests"
+        yield f"Too few requests succeed for a p99 (limit: {budget}); set a longer horizon in a Scenario."
+    yield from _describe_sample(result)
     if not case.scenario.faults:
         yield "No fault is simulated; add a Scenario with -f."
-    if any(counts[result.traffic.simulated_share < 1].any() for counts in result.failures.counts.values()):
-        yield "Failures in long steady periods are extrapolated from a sample."
     if failures:
         yield "Only retries configured in the Model are simulated."
     yield from advice_caveats(result.tables)

@@ -11,6 +11,7 @@ import numpy as np
 from gxsim.model.base.table import Table
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.picture_file import write_picture
+from gxsim.traffic.results.placeholders import find_untimed_paths
 from gxsim.traffic.results.tables import ALL
 from gxsim.traffic.run import Traffic
 from gxsim.traffic.topology.phases import PHASES
@@ -48,6 +49,9 @@ def figure(traffic: Traffic, tables: Mapping[str, Table]) -> ShownFigure:
 
 def _distribution(axes: Axes, traffic: Traffic) -> None:
     """Draw the cumulative latency distribution of each population in the first phase."""
+    if find_untimed_paths(traffic.plan):
+        _finish(axes, "Latency is unknown: set service times in the Model")
+        return
     populations = [population.name for population in traffic.plan.model.populations]
     first = traffic.slots.phase == traffic.slots.phase[0]
     shape = (len(populations), len(first), -1)
@@ -116,6 +120,8 @@ def _waterfall(axes: Axes, table: Table) -> None:
     names = set(table.columns["population"])
     whole = {ALL} if ALL in names else names
     lines = [step for step in table.rows() if step["population"] in whole and step["phase"] == phases[0]]
+    untimed = {step["path"] for step in lines if step["service_s"] is None}
+    lines = [step for step in lines if step["path"] not in untimed]
     paths = [path for path in dict.fromkeys(step["path"] for step in lines) if _has_responses(lines, path)]
     for place, path in enumerate(paths):
         left = 0.0
@@ -128,7 +134,7 @@ def _waterfall(axes: Axes, table: Table) -> None:
     axes.invert_yaxis()
     for label, colour in PARTS.values():
         axes.barh(0, 0, color=LIGHT[colour], label=label)
-    axes.set(xlabel="ms", xlim=(0, 1.02 * axes.dataLim.x1))
+    axes.set(xlabel="ms", xlim=(0, 1.02 * axes.dataLim.x1 or 1.0))
     _finish(axes, "Latency by step (a tick ends each step; the last is the response)")
 
 

@@ -26,6 +26,7 @@ from gxsim.traffic.results.tables import (
 
 NO_VALUE = Cell("–", "quiet")
 TOO_FEW = Cell("too few", "quiet")
+UNKNOWN = Cell("unknown", "quiet")
 UNBOUNDED = Cell("unbounded", "bad")
 MAIN_QUANTILES = ("p50", "p99")
 GOOD_PERCENT = 99.0  # success rate shown in green; not a verdict
@@ -123,7 +124,7 @@ def success_cell(phase: Row) -> Cell:
         return NO_VALUE
     tone: Tone = "warn" if success > 50 else "bad"
     text = f"{min(success, 99.99):.2f}%" if 0 < success < 100 else f"{success:.0f}%"
-    return Cell(text, "good" if success >= GOOD_PERCENT else tone)
+    return Cell(text, "good" if success >= GOOD_PERCENT and not phase["excess"] else tone)
 
 
 def _failures(phase: Row) -> str:
@@ -139,6 +140,8 @@ def quantile_cell(phase: Row, name: str, *, with_interval: bool = False) -> Cell
         return NO_VALUE
     if is_endless(phase, name):
         return UNBOUNDED
+    if phase["mean_s"] is None:
+        return UNKNOWN
     value_s, low_s, high_s = (phase[f"{name}{side}_s"] for side in ("", "_low", "_high"))
     if with_interval and None not in (value_s, low_s) and (margin_s := (high_s - low_s) / 2) > 0.01 * value_s:
         return Cell(f"{latency(value_s)} ±{100 * margin_s / value_s:.0f}%")
@@ -161,7 +164,7 @@ def _latency_grid(table: Table) -> Grid:
             phase["population"], phase["phase"], *(quantile_cell(phase, name, with_interval=True) for name in QUANTILES)
         )
         for phase in table.rows()
-        if phase["path"] == ALL and phase["answered"]
+        if phase["path"] == ALL and phase["mean_s"] is not None
     )
     columns = headings(PATHS, "population", "phase", *(f"{name}_s" for name in QUANTILES))
     legend = "± is the 95% confidence interval, shown if it exceeds 1%."
@@ -175,9 +178,8 @@ def _waterfall_grid(table: Table, *, has_network: bool) -> Grid:
         row(
             step["path"],
             step["step"],
-            _latency(step["travel_s"]) if has_network else Cell("unknown", "quiet"),
-            _latency(step["wait_s"]),
-            _latency(step["service_s"]),
+            _latency(step["travel_s"]) if has_network else UNKNOWN,
+            *(UNKNOWN if step[name] is None else _latency(step[name]) for name in ("wait_s", "service_s")),
         )
         for step in table.rows()
         if step["population"] in users and step["phase"] == "before"
@@ -216,7 +218,7 @@ def _nodes_grid(table: Table) -> Grid:
             node["node"],
             node["phase"],
             format_rate(node["visits_per_second"]),
-            f"{node['busy_cores']:.2f} of {node['cores']:.0f}",
+            UNKNOWN if node["busy_cores"] is None else f"{node['busy_cores']:.2f} of {node['cores']:.0f}",
             _percent(node["documented_percent"]),
         )
         for node in table.rows()
@@ -239,6 +241,7 @@ def capacity_grid(table: Table, populations: Sequence[Population] = ()) -> Grid:
             step["worst_node"] or NO_VALUE,
         )
         for step in table.rows()
+        if step["saturation_rate"] is not None
     )
     columns = (
         *headings(SATURATION, "step", "limit", "saturation_rate", "later_rate", "rate_without_cache", "peak_percent"),
@@ -261,7 +264,9 @@ def delays_grid(table: Table) -> Grid:
     """Compare the latency of each path under several models of network delay."""
     names = [name for name in table.columns if name.endswith(("_p50_s", "_p99_s"))]
     rows = tuple(
-        row(path["path"], path["population"], *(_latency(path[name]) for name in names)) for path in table.rows()
+        row(path["path"], path["population"], *(_latency(path[name]) for name in names))
+        for path in table.rows()
+        if any(path[name] is not None for name in names)
     )
     quantiles = (Heading(name.removesuffix("_s").replace("_", " "), numeric=True) for name in names)
     columns = (Heading("Path"), Heading("Users"), *quantiles)

@@ -5,7 +5,7 @@ Percentiles of such a queue reflect the length of the run rather than the cluste
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -62,6 +62,11 @@ class GrowingQueue:
     offered_rate: float
     served_rate: float
     endless: bool
+
+    @property
+    def excess_share(self) -> float:
+        """The share of the calls that the pod cannot serve. It is above 0 even at exactly full load."""
+        return max(1 - self.served_rate / self.offered_rate, 1 - FULL_LOAD)
 
 
 def find_growing_queues(overloads: Overloads) -> list[GrowingQueue]:
@@ -214,22 +219,42 @@ def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Tab
 def count_in_endless_queues(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArray:
     """Estimate how many requests wait in the endlessly growing *queues*, by path, population and reporting interval.
 
-    If a queue grows both before any fault and at the end of the run, the time between counts too. Paths with a
-    ``patience`` count none, because their users give up instead.
+    Paths with a ``patience`` count none, because their users give up instead.
+    """
+    waiting = _count_requests(traffic, queues, lambda queue: 1.0)
+    waiting[[route.path.patience_s is not None for route in traffic.plan.routes]] = 0.0
+    return waiting
+
+
+def count_excess_requests(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArray:
+    """Estimate how many requests the endlessly growing *queues* cannot serve, by path, population and interval.
+
+    The simulation serves them in the end, but only because the load stops at the horizon.
+    """
+    return _count_requests(traffic, queues, lambda queue: queue.excess_share)
+
+
+def _count_requests(
+    traffic: Traffic, queues: Sequence[GrowingQueue], counted_share: Callable[[GrowingQueue], float]
+) -> NDArray:
+    """Count a share of the requests that reach each endless queue, as (paths, populations, reporting intervals).
+
+    If a queue grows both before any fault and at the end of the run, the time between counts too.
     """
     tally, slots = traffic.tally, len(traffic.slots.phase)
     waiting = np.zeros((len(traffic.plan.routes), len(traffic.plan.entry), slots))
     for stop_index in {queue.stop for queue in queues if queue.endless}:
         visits = tally.replicas[stop_index][VISITS].reshape(-1, *waiting.shape[1:])
-        grows = np.zeros((len(visits), 1, slots), bool)
+        grows = np.zeros((len(visits), 1, slots))
         stop_queues = [queue for queue in queues if queue.stop == stop_index and queue.endless]
         for queue in stop_queues:
-            grows[queue.replica, :, queue.slots] = True
+            grows[queue.replica, :, queue.slots] = counted_share(queue)
         if grows[..., 0].any() and grows[..., -1].any():
-            grows |= grows.any(axis=2, keepdims=True) & ~grows.any(axis=0, keepdims=True)
+            grows = np.where(grows.any(axis=0, keepdims=True), grows, grows.max(axis=2, keepdims=True))
         share = (visits * grows).sum(axis=0) / visits.sum(axis=0).clip(min=1.0)
         for index, route in enumerate(traffic.plan.routes):
-            if stop_index in route.stops and route.path.patience_s is None:
+            if stop_index in route.stops:
                 reaching = tally.steps[index][route.stops.index(stop_index)][VISITS].reshape(share.shape)
-                waiting[index] = np.maximum(waiting[index], share * reaching)
+                requests = np.minimum(reaching, tally.sent[index].reshape(share.shape))  # a call may be repeated
+                waiting[index] = np.maximum(waiting[index], share * requests)
     return waiting

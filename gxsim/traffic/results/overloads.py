@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.offered_load import OfferedLoad, offered_loads
+from gxsim.traffic.results.placeholders import is_limit_assumed
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_by_slot_s
 from gxsim.traffic.topology.configured_load import BURST, PROFILE, TRACE
 from gxsim.traffic.vectorized.tally import RATE_LIMITED, VISITS
@@ -50,7 +51,7 @@ OVERLOADS = TableSchema(
         Column("pod_servers", float, "Servers, cores or connections of that pod"),
         Column("taken_s", float, "Mean time that a call holds one of them"),
         Column("bounded", bool, "Whether the pod rejects requests that exceed its queue length or timeout"),
-        Column("assumed", bool, "Whether its service time and servers are placeholders"),
+        Column("assumed", bool, "Whether the limit is a placeholder; its capacity is then empty"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
@@ -204,7 +205,7 @@ class Overloads:
             "pod_servers": float(load.servers[worst, replica]),
             "taken_s": float(load.work[worst, replica] / load.visits[worst, replica]),
             "bounded": stop.is_bounded,
-            "assumed": stop.station.assumed,
+            "assumed": is_limit_assumed(self.traffic.plan, stop, limiting_resource(stop, replica, time_s)),
         }
 
     def _busy_until_s(self, stop_index: int, past: int) -> float:

@@ -17,11 +17,13 @@ from gxsim.traffic.results.callers import caller_tables
 from gxsim.traffic.results.denied_calls import denied_call_tables
 from gxsim.traffic.results.growing_queues import (
     GrowingQueue,
+    count_excess_requests,
     count_in_endless_queues,
     find_growing_queues,
     growing_queue_table,
 )
 from gxsim.traffic.results.overloads import Overloads
+from gxsim.traffic.results.placeholders import hide_assumed_capacity, hide_assumed_latency
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_s
 from gxsim.traffic.results.saturation import saturation_table
 from gxsim.traffic.topology.phases import DISPLAY_ORDER, PHASES, USER_PHASES, user_phases
@@ -69,7 +71,8 @@ PATHS = TableSchema(
     "paths",
     "Count, outcome and latency of requests by path, population and phase. The 95% confidence intervals come from "
     "eight batches per phase, and are empty if there are too few requests. They cover "
-    "variation between requests in this run, not between runs",
+    "variation between requests in this run, not between runs. Latencies are empty where a Service has an assumed "
+    "service time",
     (
         PATH,
         POPULATION,
@@ -80,7 +83,7 @@ PATHS = TableSchema(
         Column("attempts", int, "Requests sent, including retries; only for all paths together"),
         Column("answered", int, "Requests that succeeded"),
         *(Column(cause, int, f"Requests that failed: {words}") for cause, words in FAILURES.items()),
-        Column("answered_percent", float, "Share of requests that succeeded", "Success"),
+        Column("answered_percent", float, "Share of requests that succeeded, without any `excess`", "Success"),
         Column("answered_low_percent", float, "Lower bound of its 95% confidence interval"),
         Column("answered_high_percent", float, "Upper bound of its 95% confidence interval"),
         Column("mean_s", float, "Mean latency of successful requests"),
@@ -99,6 +102,7 @@ PATHS = TableSchema(
             "Share of requests that wait in a queue that grows without bound",
         ),
         Column("observed_p99_s", float, "p99 observed in this run, even if there are too few requests for an estimate"),
+        Column("excess", int, "Requests beyond what a queue that grows without bound can serve, timed out or not"),
     ),
     given_by=("gxsim run", "gxsim paths"),
 )
@@ -208,19 +212,21 @@ def traffic_tables(traffic: Traffic, state: ClusterState, *, shown: Traffic | No
     """Build all tables of a simulated *traffic*. If *shown* is given, the tables by path cover only its routes."""
     overloads = Overloads(traffic)
     queues, overloaded = find_growing_queues(overloads), overloads.table()
-    return [
-        path_table(shown or traffic, queues),
+    shown = shown or traffic
+    tables = [
+        hide_assumed_latency(path_table(shown, queues), shown.plan),
         waterfall_table(traffic),
         station_table(traffic),
         node_traffic_table(traffic, state),
         saturation_table(traffic, overloaded),
-        time_series_table(shown or traffic),
+        hide_assumed_latency(time_series_table(shown, queues), shown.plan),
         cache_table(traffic),
         *([growing_queue_table(traffic, queues)] if queues else []),
         *([overloaded] if len(overloaded) else []),
         *caller_tables(traffic, state),
-        *denied_call_tables(shown or traffic),
+        *denied_call_tables(shown),
     ]
+    return [hide_assumed_capacity(table, traffic.plan) for table in tables]
 
 
 # ---- paths ----------------------------------------------------------------------------------------------------------
@@ -229,6 +235,7 @@ def traffic_tables(traffic: Traffic, state: ClusterState, *, shown: Traffic | No
 def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
     """Build the ``paths`` table: rate, failures by cause and latency quantiles by path, population and phase."""
     rows, queued = [], count_in_endless_queues(traffic, queues)
+    unserved = count_excess_requests(traffic, queues)
     for path, population, outcomes, histogram, latency_s in _groups(traffic):
         attempts, waiting = _attempts(traffic, population), _sum_group(traffic, queued, path, population)
         for phase, slots in _slots_by_phase(_user_phases(traffic, outcomes)):
@@ -236,6 +243,9 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
             counts, pooled = outcomes[:, slots].sum(axis=1), histogram[slots].sum(axis=0)
             sent, splits = int(counts.sum()), _batch_splits(traffic, slots)
             share, low, high = _success_interval(outcomes[:, slots], splits)
+            excess = min(sent, math.ceil(_sum_group(traffic, unserved, path, population)[slots].sum()))
+            if sent - excess < counts[ANSWERED]:
+                share, low, high = 100 * (sent - excess) / sent, None, None
             row = {
                 "path": path,
                 "population": population,
@@ -251,6 +261,7 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
                 "mean_s": float(latency_s[slots].sum() / counts[ANSWERED]) if counts[ANSWERED] else None,
                 "endless_queue_percent": min(100.0, float(100 * waiting[slots].sum() / sent)) if sent else 0.0,
                 "observed_p99_s": float(quantile(pooled, QUANTILES["p99"])) if pooled.any() else None,
+                "excess": excess,
             }
             for name, probability in QUANTILES.items():
                 interval = _quantile_interval(histogram[slots], traffic.simulated_share[slots], probability, splits)
@@ -533,7 +544,7 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
 # ---- over time ------------------------------------------------------------------------------------------------------
 
 
-def time_series_table(traffic: Traffic) -> Table:
+def time_series_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
     """Build the ``traffic_over_time`` table: rate, success and latency by population and reporting interval."""
     edges_s, lengths_s = traffic.slots.edges_s, traffic.slots.lengths_s
     rows = []
@@ -542,8 +553,10 @@ def time_series_table(traffic: Traffic) -> Table:
             continue
         values = {name: quantile(histogram, probability) for name, probability in QUANTILES.items()}
         counts, attempts = histogram.sum(axis=1) * traffic.simulated_share, _attempts(traffic, population)
+        excess = _sum_group(traffic, count_excess_requests(traffic, queues), path, population)
         for slot, phase in enumerate(_user_phases(traffic, outcomes)):
             sent = int(outcomes[:, slot].sum())
+            answered = float(min(outcomes[ANSWERED, slot], sent - excess[slot]))
             row = {
                 "population": population,
                 "phase": USER_PHASES[phase],
@@ -551,7 +564,7 @@ def time_series_table(traffic: Traffic) -> Table:
                 "to_s": float(edges_s[slot + 1]),
                 "rate": sent / lengths_s[slot],
                 "attempts_rate": float(attempts[slot] / lengths_s[slot]) if traffic.has_all_routes else None,
-                "answered_percent": 100 * float(outcomes[ANSWERED, slot]) / sent if sent else None,
+                "answered_percent": 100 * answered / sent if sent else None,
             }
             for name, probability in QUANTILES.items():
                 enough = counts[slot] * (1 - probability) >= 10  # a lower bar than for reported quantiles

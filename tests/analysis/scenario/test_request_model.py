@@ -176,10 +176,10 @@ def test_the_printed_model_is_the_one_that_is_played(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_assumed_service_times_give_no_latency_but_with_v_and_a_warning(tmp_path: Path) -> None:
+def test_assumed_service_times_give_no_latency(tmp_path: Path) -> None:
     command = ["paths", "-f", str(written(tmp_path, service("web"))), "--rate", "5"]
     brief, full = (CliRunner().invoke(app, command + more, env={"COLUMNS": "200"}).stdout for more in ([], ["-v"]))
     assert "P50" not in brief
     assert "Latency and capacity are unknown" in brief
-    assert "P50" in full
+    assert "SATURATES AT" not in full
     assert "shop/web are assumed" in full

@@ -6,7 +6,6 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.paths import paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.errors import ScenarioError
@@ -14,7 +13,7 @@ from gxsim.simulation.results.health import RETRY, WAIT
 from gxsim.traffic.topology.endpoints import SILENT, STALE
 from gxsim.traffic.topology.keepalive import KeepAlive, simulate_connections, stop_connections
 from gxsim.util.rng import Streams
-from tests.support.cases.traffic import WEB, ZONES, Fields, about, failed, plan_of, world
+from tests.support.cases.traffic import WEB, ZONES, Fields, about, failed, paths, plan_of, world
 from tests.support.messages import Like
 from tests.support.paths_text import first_lines
 from tests.support.small_world import path

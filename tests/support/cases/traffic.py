@@ -8,7 +8,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.case import load
-from gxsim.analysis.scenario.paths import PathsAnswer
+from gxsim.analysis.run.request_load import prepare_requests
+from gxsim.analysis.scenario.paths import PathsAnswer, simulate_paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
 from gxsim.traffic.topology.routes import TrafficPlan, plan_traffic
@@ -48,6 +49,11 @@ def written(folder: Path, *parts: list[Object]) -> Path:
         builders.resource("Namespace", "shop"),
     ]
     return builders.write_yaml(folder / "cluster.yaml", [obj for part in (cluster, *parts) for obj in part])
+
+
+def paths(case, *, rate=None) -> PathsAnswer:
+    """Simulate the requests of *case* once, without advice."""
+    return simulate_paths(prepare_requests(load(case), rate))
 
 
 def played(folder: Path, fault: Object, *parts: list[Object]) -> PathsAnswer:

@@ -7,14 +7,13 @@ from typing import Any
 import pytest
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.scenario.paths import paths
 from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.errors import ScenarioError
 from gxsim.traffic.loop import build
 from gxsim.traffic.topology.call_order import count_dns_queries
 from gxsim.util.kernels.waiting import mean_wait
 from tests.support.cases.dependencies import application, node
-from tests.support.cases.traffic import scale
+from tests.support.cases.traffic import paths, scale
 from tests.support.cases.web_app import saved
 from tests.support.small_world import EAST, path, small_world
 

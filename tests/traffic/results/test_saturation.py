@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.paths import PathsAnswer, paths
+from gxsim.analysis.scenario.paths import PathsAnswer
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.loader.case import Case
@@ -19,6 +19,7 @@ from gxsim.traffic.topology.pool_sizes import granted_connections
 from gxsim.traffic.topology.routes import plan_traffic
 from tests.support.answers import grid_rows
 from tests.support.cases.dependencies import application, node, own
+from tests.support.cases.traffic import paths
 from tests.support.cases.web_app import saved
 from tests.support.small_world import EAST, WEST, network, path, small_world
 

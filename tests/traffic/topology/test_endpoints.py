@@ -9,7 +9,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.scenario.paths import paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.analysis.scenario.traffic_problems import ProblemKind, find_problems
 from gxsim.kube.decode.pods import SLEEP
@@ -20,7 +19,7 @@ from gxsim.traffic.topology.endpoints import SILENT
 from gxsim.traffic.topology.keepalive import stop_connections
 from gxsim.traffic.topology.routes import TrafficPlan, endpoints_seen_from
 from gxsim.util.rng import Streams
-from tests.support.cases.traffic import ROLLOUT, ZONES, Fields, about, failed, plan_of, world
+from tests.support.cases.traffic import ROLLOUT, ZONES, Fields, about, failed, paths, plan_of, world
 from tests.support.small_world import path
 
 DRAIN = {"kind": "NodeChaos", "action": "node-drain", "selector": {"nodes": ["a1"]}, "at": "10s"}

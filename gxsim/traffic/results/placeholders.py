@@ -1,0 +1,86 @@
+"""Empty the cells of the traffic tables that would show an assumed service time as a latency or a capacity."""
+
+from collections.abc import Container, Iterable
+
+from gxsim.model.base.table import Table
+from gxsim.model.spec.request_paths import USER
+from gxsim.traffic.capacity import CPU
+from gxsim.traffic.topology.routes import RouteStop, TrafficPlan
+
+PERIOD_COLUMNS = ("lasts_s", "from_s", "to_s")  # the other durations in a table by path are latencies
+STEP_COLUMNS = {
+    "waterfall": ("wait_s", "service_s"),
+    "stations": ("servers_per_pod", "utilisation_percent", "busiest_percent", "wait_s", "theory_wait_s"),
+    "saturation": (
+        *("servers", "pod_servers", "taken_s", "now_percent", "peak_percent"),
+        *("saturation_rate", "rate_without_it", "rate_without_cache", "short_rate", "later_rate"),
+    ),
+    "growing_queues": ("served_rate", "growth_rate"),
+}
+
+
+def find_untimed_paths(plan: TrafficPlan) -> set[str]:
+    """Return the names of the paths whose latency is unknown, because they call a Service with an assumed time."""
+    assumed = {index for index, stop in enumerate(plan.stops) if stop.station.assumed and stop.edge is None}
+    return {route.path.name for route in plan.routes if assumed.intersection(route.stops)}
+
+
+def find_untimed_steps(plan: TrafficPlan) -> set[str]:
+    """Return the names of the steps with an assumed service time, and of the workers and pools that wait for those."""
+    names = set()
+    for route in plan.routes:
+        stops = [plan.stops[index] for index in route.stops]
+        for step, stop in enumerate(stops):
+            if stop.station.assumed:
+                callers = (stops[caller] for caller in route.return_path(step, USER))
+                names |= {stop.name, *(caller.name for caller in callers if caller.station.holds)}
+    return names
+
+
+def is_limit_assumed(plan: TrafficPlan, stop: RouteStop, limit: str) -> bool:
+    """Return True if the rate at which *stop* reaches its *limit* follows from an assumed service time."""
+    if limit == CPU:
+        return stop.station.assumed and stop.station.cpu_bound
+    return stop.name in find_untimed_steps(plan)
+
+
+def hide_assumed_latency(table: Table, plan: TrafficPlan) -> Table:
+    """Empty the latencies in *table*, except in the rows of the paths of *plan* that have all their service times."""
+    untimed = find_untimed_paths(plan)
+    if not untimed:
+        return table
+    timed = {route.path.name for route in plan.routes} - untimed
+    latencies = [name for name in table.columns if name.endswith("_s") and name not in PERIOD_COLUMNS]
+    return table.schema.table(
+        row if row.get("path") in timed else row | dict.fromkeys(latencies) for row in table.rows()
+    )
+
+
+def hide_assumed_capacity(table: Table, plan: TrafficPlan) -> Table:
+    """Empty the cells of a *table* by step or node that follow from an assumed station. Other tables are unchanged."""
+    steps = find_untimed_steps(plan)
+    if not steps:
+        return table
+    if table.name == "traffic_nodes":
+        assumed = (stop for stop in plan.stops if stop.station.assumed)
+        nodes = {plan.node_names[node] for stop in assumed for node in stop.endpoints.replicas.node}
+        return _empty_cells(table, ("busy_cores", "busy_percent"), "node", nodes)
+    if table.name == "overloads":
+        return _empty_cells(table, ("saturation_rate", "pod_servers", "taken_s"), "assumed", {True})
+    if table.name in STEP_COLUMNS:
+        table = _empty_cells(table, STEP_COLUMNS[table.name], "step", steps)
+    return _rank_known_steps(table) if table.name == "saturation" else table
+
+
+def _empty_cells(table: Table, columns: Iterable[str], key: str, values: Container[object]) -> Table:
+    """Empty the *columns* of the rows that have one of *values* in the column *key*."""
+    empty = dict.fromkeys(columns)
+    return table.schema.table(row | empty if row[key] in values else row for row in table.rows())
+
+
+def _rank_known_steps(saturation: Table) -> Table:
+    """Move the steps of unknown capacity to the end, and make the first of the others the bottleneck."""
+    rows = sorted(saturation.rows(), key=lambda row: row["saturation_rate"] is None)
+    for position, row in enumerate(rows):
+        row["bottleneck"] = position == 0 and row["saturation_rate"] is not None
+    return saturation.schema.table(rows)
