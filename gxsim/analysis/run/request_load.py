@@ -13,7 +13,7 @@ from gxsim.analysis.scenario.request_model import complete_request_model
 from gxsim.analysis.scenario.request_rates import Rate
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
-from gxsim.model.base.notes import ABOUT_PATHS, ASSUMED, Note
+from gxsim.model.base.notes import ABOUT_PATHS, ASSUMED, GapReason, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.delays import user_delays
@@ -24,11 +24,9 @@ HPA_SETTLING_S = 1800.0  # assumed: six times the default window for scaling dow
 
 def prepare_requests(case: Case, rate: Rate = None) -> Case:
     """Return *case* with a complete request model, at *rate* times any change of load. Raises ScenarioError."""
-    case = _move_users_from_removed_nodes(case)
-    if rate or not (case.model.populations and any(path.share > 0 for path in case.model.paths)):
-        case = _set_rates(case, rate)
-    else:
-        case = complete_request_model(case, rate)
+    case = _demote_usage_gaps(_move_users_from_removed_nodes(case))
+    keeps_rates = rate is None and _has_requests(case.model)
+    case = complete_request_model(case) if keeps_rates else _set_rates(case, rate)
     return _settle_hpas(case) if _needs_settling(case) else case
 
 
@@ -38,12 +36,26 @@ def complete_before_load(case: Case, rate: Rate = None) -> Case:
     return complete_request_model(replace(case, model=model), rate)
 
 
+def _has_requests(model: Model) -> bool:
+    return bool(model.populations) and any(path.share > 0 for path in model.paths)
+
+
+def _demote_usage_gaps(case: Case) -> Case:
+    """Turn missing usage into a plain note: service times tell what more load does, and ``paths`` checks for those."""
+    has_cpu_times = all(station.cpu_time_s or station.cpu_bound for station in case.model.stations)
+    notes = []
+    for note in case.notes:
+        is_on_usage = note.gap is not None and note.gap.reason is GapReason.NO_USAGE
+        notes.append(replace(note, gap=None, first=not has_cpu_times) if is_on_usage else note)
+    return replace(case, notes=tuple(notes))
+
+
 def _set_rates(case: Case, rate: Rate) -> Case:
     """Set *rate*, apply the changes of load on top, and record how that differs from the rate of the measured usage."""
     completed = complete_before_load(case, rate)
     cluster = completed.cluster
     model = _apply_load(cluster, completed.model)
-    if case.model.populations and any(path.share > 0 for path in case.model.paths):
+    if _has_requests(case.model):
         factors = find_rate_factors(cluster, case.model, model)
     else:  # The changes of load found no requests to scale, and so reached only the workloads in their scope.
         today = complete_request_model(case) if case.model.populations and rate else completed

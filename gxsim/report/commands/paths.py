@@ -17,6 +17,7 @@ from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import describe_planned
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
+from gxsim.report.failures.overloads import with_load
 from gxsim.report.sections.beyond_horizon import requests_outside
 from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.denied_calls import denied_calls_grid
@@ -66,6 +67,8 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
     if failures and main.name != "request_failures":
         place = f" at {step_name(failures[0].step)}" if failures[0].step else ""
         facts.insert(0, f"Main cause: {describe_cause(result, failures[0])}{place}.")
+    if any(group.cause == "needs_unmet" for group in failures):
+        facts += _describe_missing_pods(result)
     if not failures and any(phase["excess"] for phase in result.totals):
         facts.append("The queue grows without bound, so requests beyond capacity do not count as successful.")
     if not assumed:
@@ -78,7 +81,7 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
     planned = [*describe_planned(result.beginning)] if result.beginning and PLANNED_PATHS.name in tables else []
     return Answer(
         verdict=result.verdict,
-        headline=headline,
+        headline=with_load(headline, result.case.cluster.load),
         table=main,
         facts=[*facts[: MAX_FACTS - len(planned)], *planned],
         fixes=list({fix.text: fix for fix in _fixes(result, failures, problems, command)}.values()),
@@ -159,10 +162,20 @@ def _describe_latency(result: PathsAnswer) -> Iterator[str]:
     yield f"{text}."
 
 
+def _find_services_with_pods(result: PathsAnswer, count: int) -> list[str]:
+    """Return the Services on the request paths that start with exactly *count* serving pods."""
+    stops = (stop for stop in result.traffic.plan.visited_stops if stop.edge is None and not stop.is_pool)
+    return [stop.name for stop in stops if np.count_nonzero(stop.endpoints.replicas.begin_s <= 0) == count]
+
+
+def _describe_missing_pods(result: PathsAnswer) -> Iterator[str]:
+    if services := _find_services_with_pods(result, 0):
+        yield f"No pod of {listed(services, 2)} is ready at the start; see why with gxsim place."
+
+
 def _describe_single_pods(result: PathsAnswer) -> Iterator[str]:
     """Yield a sentence on the Services on the request paths that start with one pod, if no fault is simulated."""
-    stops = (stop for stop in result.traffic.plan.visited_stops if stop.edge is None and not stop.is_pool)
-    single = [stop.name for stop in stops if np.count_nonzero(stop.endpoints.replicas.begin_s <= 0) == 1]
+    single = _find_services_with_pods(result, 1)
     if single and not result.case.scenario.faults:
         yield f"Requests depend on a single pod at {listed(single, 2)}."
 

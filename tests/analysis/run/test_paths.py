@@ -135,6 +135,11 @@ def test_more_load_on_an_unknown_capacity_is_unknown(tmp_path):
 # ---- changes
 
 
+def test_service_times_answer_a_change_of_load_without_usage(tmp_path):
+    cluster = gxsim.cluster(written(tmp_path, service("web"), model(10), own("Scenario", horizon="1m")))
+    assert [gxsim.paths(cluster.load(factor)).verdict for factor in (2, 5)] == [Verdict.OK, Verdict.DEGRADED]
+
+
 @pytest.mark.parametrize(
     ("parts", "rate", "load", "expected_rate", "factor"),
     [
