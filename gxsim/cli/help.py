@@ -87,11 +87,7 @@ GROUPS = {
         ),
         "paths": Entry(
             "Show request errors, latency and bottlenecks",
-            (
-                "-f cluster.json --rate 200",
-                "scenario.yaml --sweep",
-                "-f cluster.json -f model.yaml --load 2x --remove-node worker-2",
-            ),
+            ("-f cluster.json --rate 200", "scenario.yaml --load 2x --sweep"),
         ),
         "ledger": Entry(
             "Show commit latency and stalls of a Hyperledger Fabric ledger",

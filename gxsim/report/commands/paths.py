@@ -170,7 +170,7 @@ def _find_services_with_pods(result: PathsAnswer, count: int) -> list[str]:
 
 def _describe_missing_pods(result: PathsAnswer) -> Iterator[str]:
     if services := _find_services_with_pods(result, 0):
-        yield f"No pod of {listed(services, 2)} is ready at the start; see why with gxsim place."
+        yield f"No pod of {listed(services, 2)} is ready at the start."
 
 
 def _describe_single_pods(result: PathsAnswer) -> Iterator[str]:
