@@ -63,7 +63,8 @@ def _accept_details(cls: type[Any]) -> type[Any]:
         if "details" in kwargs:
             kwargs["extra_details"] = kwargs.pop("details")
         elif len(args) == 4 and isinstance(args[3], Mapping):
-            args, kwargs["extra_details"] = args[:3], args[3]
+            kwargs["extra_details"] = args[3]
+            args = args[:3]
         initialise(self, *args, **kwargs)
 
     cls.__init__ = __init__
