@@ -3,7 +3,7 @@
 A "path" is one Monte Carlo draw of the Model's ranges. A "row" is a volume, disk or other ``plan.StorageRow``.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -12,11 +12,11 @@ from numpy.typing import NDArray
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
-from gxsim.simulation.storage.growth_drivers import MONTH_DAYS, BackupCopies, DataSource, RandomDraws, driver_levels
+from gxsim.simulation.storage.growth_drivers import MONTH_DAYS, DataSource, RandomDraws, driver_terms
+from gxsim.simulation.storage.growth_paths import GrowthPaths, RowGrowth, RowPaths
 from gxsim.simulation.storage.plan import PlanScope, StoragePlan, StorageRow, build_storage_plan
 from gxsim.simulation.storage.standbys import stores_with_slots
 from gxsim.simulation.storage.unused_images import UnusedImages
-from gxsim.util.kernels.growth import first_days_at_limit, weighted_sum
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
@@ -64,10 +64,7 @@ QUANTILES = (0.1, 0.5, 0.9)
 P10, P50 = 0, 1
 FULL = 1  # in Forecast.dates, which has the day of the alert first
 ALERT_SHARE, FULL_SHARE = 0.85, 1.0  # fractions of the size: the usual alert threshold, and full
-PATHS_AT_ONCE = 128  # fits the second-level cache; benchmarks/test_growth.py
-BLOCK_BYTES = 64 << 20  # limit for the daily driver levels in memory; a block of rows may keep twice this
-MAX_DRIVERS = 100  # per block of many rows; with more, only a few paths fit in one batch
-SPARE_LEVELS = 8  # temporary arrays, each as large as one driver's levels
+LIMIT_SHARES = np.array([ALERT_SHARE, FULL_SHARE])
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -219,25 +216,24 @@ def forecast_image_gc(
 def forecast_plan(planned: StoragePlan, horizon_days: int, paths: int) -> Forecast:
     """Forecast the usage of each disk and volume in *planned* from *paths* Monte Carlo draws.
 
-    They are computed in batches to limit memory. Those that fill identically are computed once.
+    Those that fill identically are computed once.
     """
     months = np.arange(0, horizon_days / MONTH_DAYS + 1e-9)
     shown = np.unique(np.append(np.round(months * MONTH_DAYS), horizon_days)).astype(int)
     count = len(planned.rows)
     shown_levels = np.full((count, len(shown), len(QUANTILES)), np.nan)
     dates, reached = np.full((2, count, len(QUANTILES)), np.nan), np.full((2, count), np.nan)
-    groups, done = _group_equivalent_rows(planned), 0
+    groups = _group_equivalent_rows(planned)
+    results = _evaluate_rows(planned, [rows[0] for rows in groups], GrowthPaths(paths, shown, planned.lead_days))
     with step(SIMULATE, "disks and volumes") as walking:
-        for block in _blocks(planned, groups, len(shown), paths):
-            walked = walk(planned.select_rows([rows[0] for rows in block]), horizon_days, paths, shown)
-            for rows, (first, level) in zip(block, walked, strict=True):
-                shown_levels[rows] = np.quantile(level, QUANTILES, axis=1).T
-                if not np.isnan(planned.rows[rows[0]].size_bytes):
-                    first = np.where(first > horizon_days, np.inf, first)
-                    dates[:, rows] = np.quantile(first, QUANTILES, axis=1, method="inverted_cdf").T[:, None]
-                    reached[:, rows] = np.isfinite(first).mean(axis=1, keepdims=True)
-            del first, level  # free the memory before the next block is computed
-            done += len(block)
+        for done, (rows, (first, level)) in enumerate(zip(groups, results, strict=True), 1):
+            by_day = np.ascontiguousarray(level.T)
+            shown_levels[rows] = np.quantile(by_day, QUANTILES, axis=1, overwrite_input=True).T
+            if not np.isnan(planned.rows[rows[0]].size_bytes):
+                first = np.where(first > horizon_days, np.inf, first)
+                dates[:, rows] = np.quantile(first, QUANTILES, axis=1, method="inverted_cdf").T[:, None]
+                reached[:, rows] = np.isfinite(first).mean(axis=1, keepdims=True)
+            del first, level, by_day  # free the memory before the next row is computed
             walking.advance(done, len(groups))
     return Forecast(
         rows=planned.rows,
@@ -253,7 +249,7 @@ def forecast_plan(planned: StoragePlan, horizon_days: int, paths: int) -> Foreca
 def _group_equivalent_rows(planned: StoragePlan) -> list[list[int]]:
     """Group the indices of the disks and volumes in *planned* that fill identically, skipping unknown growth.
 
-    Groups that hold the same backups are adjacent, because backups cost the most to compute.
+    Groups that hold the same backups are adjacent, so that they share the curves that differ between paths.
     """
     groups: dict[tuple[tuple[int, ...], bytes, str], list[int]] = {}
     for i, (row, weights) in enumerate(zip(planned.rows, planned.weights, strict=True)):
@@ -264,25 +260,39 @@ def _group_equivalent_rows(planned: StoragePlan) -> list[list[int]]:
     return [groups[key] for key in sorted(groups)]
 
 
-def _blocks(planned: StoragePlan, groups: list[list[int]], shown: int, paths: int) -> Iterator[list[list[int]]]:
-    """Split *groups* of identically filling disks and volumes into the largest batches that fit in memory.
+def _evaluate_rows(planned: StoragePlan, indices: Sequence[int], paths: GrowthPaths) -> Iterator[RowPaths]:
+    """Yield for each of the rows *indices* when it is 85% full and full, and how much it holds, on every path.
 
-    *shown* is the number of reported days, and *paths* the number of Monte Carlo draws. The growth of data sources and
-    backups is computed again for each batch.
+    A disk with unused images is evaluated a second time, with only what image garbage collection cannot remove.
     """
-    budget = 2 * BLOCK_BYTES // (8 * paths)  # values per path; a row's two dates take as much memory as one level
-    is_copies = np.array([isinstance(driver, BackupCopies) for driver in planned.drivers], bool)
-    block, used = list[list[int]](), np.zeros(len(is_copies), bool)
-    for rows in groups:
-        row_drivers, count = planned.weights[rows[0]] != 0, len(block) + 1
-        used |= row_drivers
-        kept = min(count, (used & is_copies).sum()) if used.sum() <= MAX_DRIVERS else count
-        if block and kept * shown + count > budget:
-            yield block
-            block, used = [], row_drivers
-        block.append(rows)
-    if block:
-        yield block
+    by_driver = driver_terms(planned.drivers)
+    in_use = [1 - driver.unused_share if isinstance(driver, DataSource) else 1.0 for driver in planned.drivers]
+    sizes_bytes = np.nan_to_num([row.size_bytes for row in planned.rows], nan=np.inf, posinf=np.inf)
+
+    def build_growth(weights: NDArray, size_bytes: float) -> RowGrowth:
+        terms = [term.scale(weights[driver]) for driver in np.flatnonzero(weights) for term in by_driver[driver]]
+        return RowGrowth(terms, LIMIT_SHARES * size_bytes)
+
+    def list_growths() -> Iterator[RowGrowth]:
+        for index in indices:
+            yield build_growth(planned.weights[index], sizes_bytes[index])
+            if planned.rows[index].unused_images:
+                yield build_growth(planned.weights[index] * in_use, sizes_bytes[index])
+
+    results = paths.evaluate(list_growths())
+    for index in indices:
+        if unused := planned.rows[index].unused_images:
+            yield _apply_image_gc(next(results), next(results), unused, sizes_bytes[index])
+        else:
+            yield next(results)
+
+
+def _apply_image_gc(without_gc: RowPaths, needed: RowPaths, unused: UnusedImages, size_bytes: float) -> RowPaths:
+    """Return the usage of a disk after image garbage collection, which cannot remove the *needed* part."""
+    return RowPaths(
+        np.where(LIMIT_SHARES[:, None] > unused.limit, needed.first_days, without_gc.first_days),
+        unused.usage_after_gc(without_gc.levels_bytes, needed.levels_bytes, size_bytes),
+    )
 
 
 def forecast_lost_standbys(
@@ -320,86 +330,6 @@ def forecast_lost_standbys(
             )
         )
     return result
-
-
-def walk(planned: StoragePlan, horizon_days: int, paths: int, shown: NDArray) -> Iterator[tuple[NDArray, NDArray]]:
-    """Simulate daily growth, and yield when each disk or volume in *planned* fills and how much it holds.
-
-    Each result is a pair of arrays over *paths* Monte Carlo draws: the (2, paths) first days at 85% and full, and the
-    (shown, paths) bytes used on the days *shown*.
-
-    A data source's size has a closed form, but a backup's depends on all earlier days. The search for the first days
-    therefore keeps the sizes of the backups, or the usage of the plan's rows if there are fewer of those.
-    """
-    rows, (planned, needed) = planned.rows, _with_needed_rows(planned)
-    sizes = np.nan_to_num([row.size_bytes for row in planned.rows], nan=np.inf, posinf=np.inf)
-    limits = np.stack([ALERT_SHARE * sizes, FULL_SHARE * sizes])
-    used = [np.flatnonzero(weights).tolist() for weights in planned.weights]
-    copies = sorted({number for row in used for number in row if isinstance(planned.drivers[number], BackupCopies)})
-    keeps_rows = len(sizes) <= len(copies)
-    first = np.empty((len(limits), len(sizes), paths), np.int32)
-    kept = np.empty((min(len(sizes), len(copies)), paths, len(shown)))
-    for batch, drivers in _daily_levels(planned, horizon_days, paths):
-        first[:, :, batch] = first_days_at_limit(drivers, planned.weights, limits)
-        if keeps_rows:
-            seen = drivers[:, :, shown]
-            for row, numbers in enumerate(used):
-                kept[row, batch] = weighted_sum(
-                    (seen[n] for n in numbers), planned.weights[row, numbers], seen.shape[1:]
-                )
-        else:
-            for position, number in enumerate(copies):
-                kept[position, batch] = drivers[number][:, shown]
-
-    def driver_level(number: int) -> NDArray:
-        driver = planned.drivers[number]
-        if isinstance(driver, DataSource):
-            return driver.levels(shown.astype(float), slice(None))
-        return kept[copies.index(number)]
-
-    def row_level(row: int) -> NDArray:
-        times = planned.weights[row, used[row]]
-        return kept[row] if keeps_rows else weighted_sum(map(driver_level, used[row]), times, kept.shape[1:])
-
-    for row, unused in enumerate(storage_row.unused_images for storage_row in rows):
-        days, level = first[:, row], row_level(row)
-        if unused:
-            level = unused.usage_after_gc(level, row_level(needed[row]), sizes[row])
-            days = np.where(np.array([[ALERT_SHARE], [FULL_SHARE]]) > unused.limit, first[:, needed[row]], days)
-        yield days, np.ascontiguousarray(level.T)
-
-
-def _with_needed_rows(planned: StoragePlan) -> tuple[StoragePlan, dict[int, int]]:
-    """Add a row for each disk with unused images that counts only what image garbage collection cannot remove.
-
-    Return the new plan, and a map from each such disk's row index to that of its added row.
-    """
-    disks = [row for row, storage_row in enumerate(planned.rows) if storage_row.unused_images]
-    in_use = np.array(
-        [1 - driver.unused_share if isinstance(driver, DataSource) else 1.0 for driver in planned.drivers]
-    )
-    rows = (*planned.rows, *(planned.rows[disk] for disk in disks))
-    weights = np.vstack([planned.weights, planned.weights[disks] * in_use])
-    return replace(planned, rows=rows, weights=weights), {
-        disk: len(planned.rows) + offset for offset, disk in enumerate(disks)
-    }
-
-
-def _daily_levels(planned: StoragePlan, horizon_days: int, paths: int) -> Iterator[tuple[slice, NDArray]]:
-    """Yield batches of Monte Carlo draws, with the bytes of each data source and backup on each day from day 0.
-
-    Each batch is a slice of the *paths* draws and a (drivers, paths, days) array, which the next batch overwrites.
-    """
-    days = np.arange(-planned.lead_days, horizon_days + 1, dtype=float)
-    batch_size = min(PATHS_AT_ONCE, max(1, BLOCK_BYTES // (8 * len(days) * (len(planned.drivers) + SPARE_LEVELS))))
-    # allocating per batch would cost a third more
-    buffer = np.empty((len(planned.drivers), min(batch_size, paths), len(days)))
-    for start in range(0, paths, batch_size):
-        batch = slice(start, min(start + batch_size, paths))
-        yield (
-            batch,
-            driver_levels(planned.drivers, days, batch, buffer[:, : batch.stop - start])[:, :, planned.lead_days :],
-        )
 
 
 def estimate_moves(forecast: Forecast, restarts_s: Mapping[str, float], days: float = 365.0) -> list[VolumeMove]:

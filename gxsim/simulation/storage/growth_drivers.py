@@ -14,8 +14,16 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model, Monitoring
 from gxsim.model.spec.rates import mean_write_rate
 from gxsim.model.spec.storage import Growth, Series
+from gxsim.simulation.storage.growth_curves import (
+    BackupCurve,
+    ConstantCurve,
+    CurveValues,
+    GrowthCurve,
+    Term,
+    sum_factors,
+)
 from gxsim.simulation.storage.volume_locations import container_counts
-from gxsim.util.kernels.growth import accumulate_growth, backup_sizes, oldest_kept, range_quantiles, weighted_sum
+from gxsim.util.kernels.growth import range_quantiles, weighted_sum
 from gxsim.util.rng import Streams
 
 DAY_S = 86_400.0
@@ -36,20 +44,17 @@ class DataSource:
     saved: bool = True
     unused_share: float = 0.0  # the share that the kubelet's image garbage collection can remove
 
-    def levels(self, days: NDArray, paths: slice, out: NDArray | None = None) -> NDArray:
-        """Return the (paths, days) bytes stored on *days* in the Monte Carlo draws *paths*, in *out* if it is given."""
-        per_day, trend, constant = self.per_day[paths], self.trend[paths], self.level[paths, None]
-        level = np.empty((len(per_day), len(days))) if out is None else out
-        if not per_day.any():
-            level[:] = constant
-            return level
-        accumulate_growth(per_day, trend, days, self.age_days, out=level)
-        if self.retention_days is not None:
-            cut = oldest_kept(days, self.retention_days, self.purge_days)
-            level -= accumulate_growth(per_day, trend, cut, self.age_days)
-        if constant.any():
-            level += constant
-        return level
+    def terms(self) -> list[Term]:
+        """Return the terms that add up to the stored bytes."""
+        terms = []
+        if self.per_day.any():
+            is_drawn = bool(np.ptp(self.trend))
+            trends = np.asarray(self.trend if is_drawn else self.trend[:1], float).tobytes()
+            curve = GrowthCurve(trends, is_drawn, self.age_days, self.retention_days, self.purge_days)
+            terms.append(Term(curve, (self.per_day,)))
+        if self.level.any():
+            terms.append(Term(ConstantCurve(), (self.level,)))
+        return terms
 
     def is_equivalent(self, other: "DataSource") -> bool:
         """Return True if both sources grow identically in every Monte Carlo draw, so that one can represent both."""
@@ -75,34 +80,33 @@ class BackupCopies:
     ratio: NDArray  # (paths,) the size of one copy relative to the data
     away: bool
 
-    def levels(self, days: NDArray, paths: slice, drivers: NDArray, out: NDArray | None = None) -> NDArray:
-        """Return the (paths, days) bytes of the copies on consecutive *days* in the Monte Carlo draws *paths*.
-
-        *drivers* is the array that ``driver_levels`` builds, from which the sizes of the backed-up data are read.
-        """
-        data = weighted_sum(
-            (drivers[source] for source, _ in self.of), (times for _, times in self.of), drivers.shape[1:]
-        )
-        return np.multiply(
-            backup_sizes(data, days, every=self.every_days, keep=self.keep), self.ratio[paths, None], out=out
-        )
+    def terms(self, by_driver: Sequence[Sequence[Term]]) -> list[Term]:
+        """Return the terms that add up to the bytes of the copies, given those of the preceding drivers."""
+        return [
+            Term(BackupCurve(curve, self.every_days, self.keep), (*draws, self.ratio), weight * times)
+            for source, times in self.of
+            for curve, draws, weight in by_driver[source]
+        ]
 
 
-def driver_levels(
-    drivers: Sequence[DataSource | BackupCopies], days: NDArray, paths: slice, out: NDArray | None = None
-) -> NDArray:
+def driver_terms(drivers: Sequence[DataSource | BackupCopies]) -> list[list[Term]]:
+    """Return the terms of each data source and backup in *drivers*."""
+    by_driver: list[list[Term]] = []
+    for driver in drivers:
+        by_driver.append(driver.terms() if isinstance(driver, DataSource) else driver.terms(by_driver))
+    return by_driver
+
+
+def driver_levels(drivers: Sequence[DataSource | BackupCopies], days: NDArray, paths: slice) -> NDArray:
     """Return the bytes that each data source and backup in *drivers* holds on consecutive whole *days*.
 
-    The result has the shape (drivers, paths, days), where *paths* selects Monte Carlo draws. It is written into *out*
-    if that is given.
+    The result has the shape (drivers, paths, days), where *paths* selects Monte Carlo draws.
     """
-    result = np.empty((len(drivers), paths.stop - paths.start, len(days))) if out is None else out
-    for number, driver in enumerate(drivers):
-        if isinstance(driver, DataSource):
-            driver.levels(days, paths, result[number])
-        else:
-            driver.levels(days, paths, result, result[number])
-    return result
+    values, levels = CurveValues(days, paths), np.empty((len(drivers), paths.stop - paths.start, len(days)))
+    for number, terms in enumerate(driver_terms(drivers)):
+        factors = sum_factors(terms, paths)
+        levels[number] = weighted_sum((values[curve] for curve in factors), factors.values(), levels.shape[1:])
+    return levels
 
 
 class RandomDraws:

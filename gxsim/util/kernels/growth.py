@@ -1,10 +1,10 @@
 """Project the growth of stored data over many Monte Carlo paths: accumulation, retention, and when a limit is reached.
 
-A driver is a quantity that grows. A row is a weighted sum of drivers, such as a volume or a disk. Days are the last
-axis, so that they are contiguous for each path: comparing and searching then take a third of a nanosecond per value.
+Days are the last axis, so that they are contiguous for each path: comparing and searching then take a third of a
+nanosecond per value.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from statistics import NormalDist
 
 import numpy as np
@@ -33,10 +33,8 @@ def range_quantiles(uniform: NDArray, ends: tuple[float, float], distribution: s
     return low + (high - low) * share
 
 
-def accumulate_growth(
-    per_day: NDArray, trend: NDArray, days: NDArray, age: float = 0.0, *, out: NDArray | None = None
-) -> NDArray:
-    """Return the total growth from *age* days before day 0 until each of *days*, as (paths, days), in *out* if given.
+def accumulate_growth(per_day: NDArray, trend: NDArray, days: NDArray, age: float = 0.0) -> NDArray:
+    """Return the total growth from *age* days before day 0 until each of *days*, as (paths, days).
 
     *per_day* (paths,) is the daily amount up to day 0. From then on it grows by the fraction *trend* (paths,) each day.
     Day d adds per_day · (1 + trend)^(d − 1), so d days add per_day · ((1 + trend)^d − 1) / trend.
@@ -44,11 +42,14 @@ def accumulate_growth(
     before = np.clip(days + age, 0.0, age)
     after = np.maximum(days, 0.0)
     if not np.any(trend):
-        return np.multiply(per_day[:, None], before + after, out=out)
-    exact = np.expm1(np.log1p(trend)[:, None] * after)
-    with np.errstate(invalid="ignore", divide="ignore"):
-        exact = np.where(trend[:, None] != 0, exact / trend[:, None], after)
-    return np.multiply(per_day[:, None], before + exact, out=out)
+        return per_day[:, None] * (before + after)
+    total = np.log1p(trend)[:, None] * after
+    np.expm1(total, out=total)
+    total /= np.where(trend != 0, trend, 1.0)[:, None]
+    total[trend == 0] = after
+    total += before
+    total *= per_day[:, None]
+    return total
 
 
 def oldest_kept(days: NDArray, retention: float | None, purge_every: float = 1.0) -> NDArray:
@@ -74,8 +75,9 @@ def backup_sizes(levels: NDArray, days: NDArray, *, every: float, keep: int) -> 
     before = np.floor(moment + 1e-9).astype(int)
     sizes = _columns(levels, before)
     if np.any(moment != before):
-        after = np.minimum(before + 1, len(days) - 1)
-        sizes = sizes + (moment - before) * (_columns(levels, after) - sizes)
+        rises = np.diff(levels, axis=1, append=levels[:, -1:].astype(float)).take(before, axis=1)
+        rises *= moment - before
+        sizes = np.add(sizes, rises, out=rises)
     keep = min(keep, len(moment))
     sums = np.empty((len(levels), keep + 1 + len(moment)))  # running totals, padded with *keep* zeros
     sums[:, : keep + 1] = 0.0
@@ -85,49 +87,63 @@ def backup_sizes(levels: NDArray, days: NDArray, *, every: float, keep: int) -> 
 
 
 def _columns(table: NDArray, columns: NDArray) -> NDArray:
-    """Select *columns* of *table*, as a view if they are consecutive, as with daily backups."""
-    is_run = len(columns) and (np.diff(columns) == 1).all()
-    return table[:, columns[0] : columns[-1] + 1] if is_run else table.take(columns, axis=1)
+    """Select *columns* of *table*, as a view if they are evenly spaced, as with daily or hourly backups."""
+    steps = np.diff(columns)
+    if len(steps) and steps[0] > 0 and (steps == steps[0]).all():
+        return table[:, columns[0] : columns[-1] + 1 : steps[0]]
+    return table.take(columns, axis=1)
 
 
-def first_days_at_limit(drivers: NDArray, weights: NDArray, limits: NDArray) -> NDArray[np.int32]:
-    """Return the first day on which each row reaches each limit, as (limits, rows, paths); the number of days if never.
+class DayWindows:
+    """The (paths, days) *values* of a curve, cut into windows of days. A single row stands for all paths."""
 
-    *drivers* is (drivers, paths, days), *weights* is (rows, drivers) and non-negative, and *limits* is (limits, rows).
-    The rows are never computed in full: 60 rows over three years and 10,000 paths are 657 million values
-    (benchmarks/test_growth.py). Only windows of days in which the drivers' maxima add up to a limit are searched.
+    def __init__(self, values: NDArray):
+        self.values, days = values, values.shape[1]
+        self.width = min(WINDOW_DAYS, days)
+        self.starts = np.arange(0, days, self.width)
+        self.highest = np.maximum.reduceat(values, self.starts, axis=1)
+        self.starts[-1] = days - self.width  # the last window is as wide as the others
+        self._windows = sliding_window_view(values, self.width, axis=1)
+
+    def select(self, paths: NDArray, starts: NDArray) -> NDArray:
+        """Return the (paths, width) values of each of *paths* from its day in *starts* on."""
+        return self._windows[paths if len(self.values) > 1 else 0, starts]
+
+
+def first_days_at_limit(curves: Sequence[DayWindows], factors: Sequence[NDArray], limits: NDArray) -> NDArray[np.int32]:
+    """Return the first day on which a sum reaches each of *limits*, as (limits, paths); the number of days if never.
+
+    The sum is that of one or more *curves*, each times its non-negative (paths, 1) factor. It is never computed in
+    full: 60 sums over three years and 10,000 paths are 657 million values (benchmarks/test_growth.py). Only windows of
+    days in which the curves' maxima add up to a limit are searched.
     """
-    _, paths, days = drivers.shape
-    first = np.full((len(limits), len(weights), paths), days, np.int32)
-    width = min(WINDOW_DAYS, days)
-    starts = np.arange(0, days, width)
-    highest = np.maximum.reduceat(drivers, starts, axis=2)
-    starts[-1] = days - width  # the last window is as wide as the others
-    windows = sliding_window_view(drivers, width, axis=2)
-    for row, row_weights in enumerate(weights):
-        used = np.flatnonzero(row_weights)
-        factors = row_weights[used].tolist()
-        bound = weighted_sum((highest[driver] for driver in used), factors, highest.shape[1:])
-        to_search = ~(bound < limits[:, row, None, None])  # (limits, paths, windows)
-        limit, path = np.nonzero(to_search.any(axis=2))
-        while len(path):
-            window = to_search[limit, path].argmax(axis=1)
-            start = starts[window]
-            level = weighted_sum((windows[driver, path, start] for driver in used), factors, (len(path), width))
-            met = level >= limits[limit, row, None]
-            is_reached = met.any(axis=1)
-            first[limit, row, path] = np.where(is_reached, start + met.argmax(axis=1), days)
-            if is_reached.all():
-                break
-            to_search[limit, path, window] = False
-            is_unresolved = ~is_reached & to_search[limit, path].any(axis=1)
-            limit, path = limit[is_unresolved], path[is_unresolved]
+    paths, days, starts = len(factors[0]), curves[0].values.shape[1], curves[0].starts
+    first = np.full((len(limits), paths), days, np.int32)
+    bound = weighted_sum((curve.highest for curve in curves), factors, (paths, len(starts)))
+    to_search = ~(bound < limits[:, None, None])  # (limits, paths, windows)
+    limit, path = np.nonzero(to_search.any(axis=2))
+    while len(path):
+        window = to_search[limit, path].argmax(axis=1)
+        start = starts[window]
+        selected = (curve.select(path, start) for curve in curves)
+        level = weighted_sum(selected, (factor[path] for factor in factors), (len(path), curves[0].width))
+        met = level >= limits[limit, None]
+        is_reached = met.any(axis=1)
+        first[limit, path] = np.where(is_reached, start + met.argmax(axis=1), days)
+        if is_reached.all():
+            break
+        to_search[limit, path, window] = False
+        is_unresolved = ~is_reached & to_search[limit, path].any(axis=1)
+        limit, path = limit[is_unresolved], path[is_unresolved]
     return first
 
 
-def weighted_sum(levels: Iterable[NDArray], weights: Iterable[float], shape: tuple[int, ...]) -> NDArray:
-    """Sum *levels*, arrays of this *shape*, each multiplied by its weight, in the given order."""
+def weighted_sum(levels: Iterable[NDArray], weights: Iterable[NDArray], shape: tuple[int, ...]) -> NDArray:
+    """Sum *levels*, each multiplied by its weight and broadcast to *shape*.
+
+    The order is fixed, whereas the rounding of a matrix product depends on its size and on the processor.
+    """
     total = np.zeros(shape)
     for level, weight in zip(levels, weights, strict=True):
-        total += level if weight == 1.0 else level * weight
+        total += level * weight
     return total

@@ -20,6 +20,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import Container
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, Series, StorageStatement
+from gxsim.simulation.storage import growth_curves, growth_paths
 from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_decimal_bytes, format_size
 from gxsim.simulation.storage.forecast import (
     Forecast,
@@ -28,7 +29,6 @@ from gxsim.simulation.storage.forecast import (
     forecast_plan,
     forecast_storage,
     restart_times_by_pvc,
-    walk,
 )
 from gxsim.simulation.storage.growth_drivers import (
     BackupCopies,
@@ -41,6 +41,7 @@ from gxsim.simulation.storage.growth_drivers import (
 from gxsim.simulation.storage.plan import PlanScope, StoragePlan, StorageRow, build_storage_plan
 from gxsim.simulation.storage.statements import check_statements
 from gxsim.simulation.storage.volume_locations import find_volume_locations
+from gxsim.util.kernels.growth import accumulate_growth, backup_sizes, oldest_kept
 from gxsim.util.rng import Streams
 from tests.support.loading import scenario_case
 from tests.support.messages import Like
@@ -424,11 +425,16 @@ def test_a_horizon_that_is_no_duration_is_refused() -> None:
     assert str(done.exception) == Like("--horizon: ...'soon'")
 
 
-def many_volumes(count: int, paths: int) -> StoragePlan:
+def many_volumes(count: int, paths: int, trend: tuple[float, float] = (0.0, 0.0)) -> StoragePlan:
     """Volumes that each grow and are copied by drivers of their own, and the sum of them all."""
     draws, none = RandomDraws(Streams(1), paths), np.zeros(paths)
     sources = [
-        DataSource(name=f"rows {i}", per_day=draws.between(f"rows {i}", (1e6, 9e6)), trend=none, level=none)
+        DataSource(
+            name=f"rows {i}",
+            per_day=draws.between(f"rows {i}", (1e6, 9e6)),
+            trend=draws.between(f"trend {i}", trend),
+            level=none,
+        )
         for i in range(count)
     ]
     copies = [
@@ -449,43 +455,97 @@ def many_volumes(count: int, paths: int) -> StoragePlan:
 
 
 @pytest.mark.slow
-def test_a_forecast_holds_no_more_than_its_blocks(monkeypatch: pytest.MonkeyPatch) -> None:
-    planned, block_bytes = many_volumes(16, 1000), 2**17  # the whole takes three times that, its drivers 70 times
+@pytest.mark.parametrize(("trend", "block_bytes", "blocks"), [((0.0, 0.0), 2**17, 3.5), ((0.0, 0.01), 2**18, 4.5)])
+def test_a_forecast_holds_no_more_than_its_blocks(monkeypatch: pytest.MonkeyPatch, trend, block_bytes, blocks) -> None:
+    planned = many_volumes(16, 1000, trend)  # the daily levels of its drivers take 2**23 bytes
     whole = forecast_plan(planned, 30, 1000)
-    monkeypatch.setattr("gxsim.simulation.storage.forecast.BLOCK_BYTES", block_bytes)
+    monkeypatch.setattr(growth_paths, "BLOCK_BYTES", block_bytes)
     tracemalloc.start()
     try:
         in_blocks = forecast_plan(planned, 30, 1000)
         _, peak_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert peak_bytes < 3.5 * block_bytes
+    assert peak_bytes < blocks * block_bytes
     for name in ("levels_bytes", "dates", "reached"):
         assert np.array_equal(getattr(in_blocks, name), getattr(whole, name))
 
 
-@pytest.mark.slow
-def test_copies_that_many_rows_share_are_worked_out_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    planned = many_volumes(2, 100)
+@pytest.mark.parametrize(("trend", "curves"), [((0.01, 0.01), 1), ((0.0, 0.01), 200)])
+def test_copies_that_many_rows_share_are_worked_out_once(trend, curves) -> None:
+    planned = many_volumes(2, 100, trend)
     weights = np.arange(1.0, 10.0)[:, None] * [1, 2, 3, 0] + [0, 0, 0, 1]
     planned = dataclasses.replace(planned, rows=planned.rows[:1] * 9, weights=weights)
     alone = [forecast_plan(planned.select_rows([row]), 100, 100) for row in range(9)]
-    monkeypatch.setattr(
-        "gxsim.simulation.storage.forecast.BLOCK_BYTES", 8 * 100 * 10
-    )  # three rows, or two copies and nine rows
-    with patch("gxsim.simulation.storage.forecast.walk", side_effect=walk) as walked:
+    with patch.object(growth_curves, "backup_sizes", wraps=backup_sizes) as computed:
         found = forecast_plan(planned, 100, 100)
-    assert walked.call_count == 1
+    assert sum(len(call.args[0]) for call in computed.call_args_list) == curves
     assert np.array_equal(found.levels_bytes, np.concatenate([each.levels_bytes for each in alone]))
     assert np.array_equal(found.dates, np.concatenate([each.dates for each in alone], axis=1))
 
 
 def test_rows_that_fill_alike_are_worked_out_once() -> None:
     planned = many_volumes(2, 100)
-    with patch("gxsim.simulation.storage.forecast.walk", side_effect=walk) as walked:
+    with patch.object(growth_paths, "first_days_at_limit", wraps=growth_paths.first_days_at_limit) as searched:
         found = forecast_plan(planned.select_rows([0, 1] * 50), 30, 100)
-    assert [len(call.args[0].rows) for call in walked.call_args_list] == [2]
+    assert searched.call_count == 2
     assert np.array_equal(found.dates[:, -2:], forecast_plan(planned, 30, 100).dates[:, :2])
+
+
+def random_plan(rng: np.random.Generator, paths: int) -> StoragePlan:
+    sources = [
+        DataSource(
+            name=f"source {i}",
+            per_day=rng.uniform(0, 2, paths),
+            trend=rng.uniform(*rng.choice([(0, 0), (0.01, 0.01), (-0.02, 0.02)]), paths),
+            level=rng.uniform(0, rng.choice([0, 30]), paths),
+            age_days=rng.choice([0, 4.5]),
+            retention_days=rng.choice([None, 20]),
+            purge_days=rng.choice([1, 7]),
+        )
+        for i in range(4)
+    ]
+    copies = [
+        BackupCopies(
+            name="dump", of=((i, 1.0), (3, 2.0)), every_days=every, keep=3, ratio=rng.random(paths), away=False
+        )
+        for i, every in enumerate((0.25, 1, 7))
+    ]
+    rows = [
+        StorageRow(name=f"{i}", kind="volume", node="", workload="", size_bytes=size, holds=("data",))
+        for i, size in enumerate(rng.uniform(50, 900, rng.integers(1, 8)))
+    ]
+    weights = rng.choice([0, 0, 1, 2.5], (len(rows), 7))
+    return StoragePlan(rows=tuple(rows), drivers=(*sources, *copies), weights=weights, lead_days=28)
+
+
+def levels_path_by_path(planned: StoragePlan, horizon_days: int) -> np.ndarray:
+    """Compute the (rows, paths, days) levels without sharing any curve."""
+    days, levels = np.arange(-planned.lead_days, horizon_days + 1.0), []
+    for driver in planned.drivers:
+        if isinstance(driver, DataSource):
+            cut = oldest_kept(days, driver.retention_days, driver.purge_days)
+            grown, purged = (accumulate_growth(driver.per_day, driver.trend, to, driver.age_days) for to in (days, cut))
+            levels.append(grown - purged + driver.level[:, None])
+        else:
+            data = sum(levels[source] * times for source, times in driver.of)
+            levels.append(backup_sizes(data, days, every=driver.every_days, keep=driver.keep) * driver.ratio[:, None])
+    return np.einsum("rd,dpt->rpt", planned.weights, levels)[:, :, planned.lead_days :]
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_shared_curves_agree_with_computing_every_path_and_day(seed: int) -> None:
+    paths, quantiles = growth_paths.DRAWN_PATHS_AT_ONCE + 1, (0.1, 0.5, 0.9)
+    planned = random_plan(np.random.default_rng(seed), paths)
+    forecast = forecast_plan(planned, 100, paths)
+    for index, levels in enumerate(levels_path_by_path(planned, 100)):
+        shown = np.quantile(levels[:, forecast.shown_days], quantiles, axis=0).T
+        assert forecast.levels_bytes[index] == pytest.approx(shown, rel=1e-10)
+        for limit, share in enumerate((0.85, 1.0)):
+            met = levels >= share * planned.rows[index].size_bytes
+            days = np.where(met.any(axis=1), met.argmax(axis=1), np.inf)
+            assert np.array_equal(forecast.dates[limit, index], np.quantile(days, quantiles, method="inverted_cdf"))
+            assert forecast.reached[limit, index] == met.any(axis=1).mean()
 
 
 def test_the_plan_of_one_node_has_the_rows_that_the_whole_has_for_it(case: Case, state: ClusterState) -> None:

@@ -6,7 +6,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.simulation.storage.rpo_rto import age_of_last_copy, newest_backup_age_s
-from gxsim.util.kernels.growth import accumulate_growth, backup_sizes, first_days_at_limit, oldest_kept, range_quantiles
+from gxsim.util.kernels.growth import (
+    DayWindows,
+    accumulate_growth,
+    backup_sizes,
+    first_days_at_limit,
+    oldest_kept,
+    range_quantiles,
+)
 
 DAYS = np.arange(0.0, 1097.0)
 
@@ -106,32 +113,26 @@ def test_copies_of_linear_growth_lag_by_half_their_reach() -> None:
 
 def test_linear_growth_meets_a_limit_on_the_day_that_division_says() -> None:
     rates = np.array([100.0, 130.0, 170.0, 0.5])
-    drivers = (rates[:, None] * DAYS)[None]
-    found = first_days_at_limit(drivers, np.array([[1.0]]), np.array([[50_000.0]]))
-    assert found[0, 0].tolist() == [500, 385, 295, len(DAYS)]  # the last one never does
+    found = first_days_at_limit([DayWindows(DAYS[None])], [rates[:, None]], np.array([50_000.0]))
+    assert found[0].tolist() == [500, 385, 295, len(DAYS)]  # the last one never does
 
 
 def test_exponential_growth_meets_a_limit_on_the_day_that_the_logarithm_says() -> None:
     limit, trend = 1e6, 0.01
-    drivers = accumulate_growth(*path(100.0, trend), DAYS)[None]
+    curve = DayWindows(accumulate_growth(*path(100.0, trend), DAYS))
     day = int(np.ceil(np.log1p(limit * trend / 100.0) / np.log1p(trend)))
-    assert first_days_at_limit(drivers, np.ones((1, 1)), np.array([[limit]])).item() == day
+    assert first_days_at_limit([curve], [np.ones((1, 1))], np.array([limit])).item() == day
 
 
 @pytest.mark.slow
 @given(st.integers(0, 2**32 - 1), st.sampled_from([1, 30, 64, 150]))
-def test_first_days_agree_with_the_matrix_product_and_the_obvious_search(seed: int, days: int) -> None:
+def test_first_days_agree_with_the_full_sum_and_the_obvious_search(seed: int, days: int) -> None:
     rng = np.random.default_rng(seed)
-    drivers = rng.normal(0.2, 3.0, (3, 4, days)).cumsum(axis=2)
-    weights = rng.choice([0.0, 1.0, 2.5], (5, 3))
-    limits = rng.uniform(0, 60, (2, 5))
-    levels = np.einsum("rd,dpt->rpt", weights, drivers)
-    found = first_days_at_limit(drivers, weights, limits)
-    for number in range(2):
-        for row in range(5):
-            for one in range(4):
-                met = np.flatnonzero(levels[row, one] >= limits[number, row])
-                assert found[number, row, one] == (met[0] if len(met) else days)
+    curves = [rng.normal(0.2, 3.0, (paths, days)).cumsum(axis=1) for paths in (1, 8, 8)]
+    factors, limits = rng.choice([0.0, 1.0, 2.5], (3, 8, 1)), rng.uniform(0, 60, 4)
+    met = sum(curve * factor for curve, factor in zip(curves, factors, strict=True)) >= limits[:, None, None]
+    found = first_days_at_limit(list(map(DayWindows, curves)), list(factors), limits)
+    assert np.array_equal(found, np.where(met.any(axis=2), met.argmax(axis=2), days))
 
 
 # ---- what a loss costs ----------------------------------------------------------------------------------------------
