@@ -24,7 +24,13 @@ def torn() -> Result:
     return simulate(ROOT / "scenarios" / "server-cut.yaml")
 
 
+@pytest.fixture
+def few_elections(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gxsim.analysis.scenario.quorum.TRIALS", 100)
+
+
 @pytest.mark.slow
+@pytest.mark.usefixtures("few_elections")
 def test_members_lists_every_combination_of_failed_members():
     printed = CliRunner().invoke(app, ["quorum", "gx/testnet-devnet", "--members", "-v"], env={"COLUMNS": "160"})
     assert printed.exit_code == 0, printed.output
@@ -33,6 +39,7 @@ def test_members_lists_every_combination_of_failed_members():
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("few_elections")
 def test_json_has_every_table_and_the_same_bytes_each_time() -> None:
     command = ["quorum", "gx/node-loss", "-o", "json"]
     one = CliRunner().invoke(app, command).output

@@ -1,12 +1,15 @@
 """Peer resources derived from manifests and faults, and their effect on a channel's results."""
 
+import pickle
 from pathlib import Path
+from unittest.mock import patch
 
 import numpy as np
 import pytest
 import yaml
 
 import gxsim
+from gxsim.analysis.scenario import channels
 from gxsim.fabric.channel import Channel
 from tests.support import builders
 
@@ -34,7 +37,7 @@ def own(kind: str, **spec) -> dict:
     return builders.document(kind, "test", **spec)
 
 
-def answer(folder: Path, peer: dict, *channels: dict, faults: tuple = (), couchdb: dict | None = None):
+def answer(folder: Path, peer: dict, *overrides: dict, faults: tuple = (), couchdb: dict | None = None):
     amounts = {"cpu": "16", "memory": "64Gi", "pods": "20"}
     nodes = [
         {
@@ -52,7 +55,7 @@ def answer(folder: Path, peer: dict, *channels: dict, faults: tuple = (), couchd
     ]
     ledger = {"rate": 20, "endorsers": {"org": ["default/peer"]}, "eventPeer": "default/peer", "orderers": "raft"}
     group = {"name": "raft", "protocol": "fabric", "namespace": "default", "podSelector": {"app": "orderer"}, **CHOSEN}
-    ledgers = [{"name": f"c{number}", **ledger, **one, **CHOSEN} for number, one in enumerate(channels or [{}])]
+    ledgers = [{"name": f"c{number}", **ledger, **one, **CHOSEN} for number, one in enumerate(overrides or [{}])]
     files = {
         "cluster.yaml": [*nodes, *parts],
         "model.yaml": [own("Model", consensusGroups=[group], ledgers=ledgers)],
@@ -71,6 +74,17 @@ def channel(*arguments, **options) -> Channel:
 
 def limit(cpu: str) -> dict:
     return {"resources": {"limits": {"cpu": cpu}}}
+
+
+@pytest.mark.slow
+def test_load_tests_run_when_their_table_is_first_read(tmp_path: Path) -> None:
+    with patch.object(channels, "saturation_sweep", wraps=channels.saturation_sweep) as sweep:
+        result = answer(tmp_path, limit("200m"))
+        assert str(result)
+        sweep.assert_not_called()
+        assert pickle.loads(pickle.dumps(result)).saturation == result.result.tables["ledger_saturation"]
+        assert result.saturation.columns["saturated"] == [False] * 4 + [True] * 2
+        sweep.assert_called_once()
 
 
 @pytest.mark.slow

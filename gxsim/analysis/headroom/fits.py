@@ -1,11 +1,10 @@
 """Read the ``headroom`` table: how many copies fit by one measure, now and with a node down."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from gxsim.analysis.headroom.free_capacity import SEARCH_LIMIT
-from gxsim.model.base.table import Table
 
 Row = Mapping[str, Any]
 
@@ -74,9 +73,9 @@ def read_fit_count(fit: Row) -> FitCount | None:
     )
 
 
-def read_fits(table: Table, measure: str, movable_pending: Mapping[str, int]) -> Fits | None:
+def read_fits(typed_rows: Iterable[Row], measure: str, movable_pending: Mapping[str, int]) -> Fits | None:
     """Return the headroom now and at N-1 by *measure*, or None if it is unknown."""
-    rows = {row["situation"]: row for row in table.typed_rows() if row["counting"] == measure}
+    rows = {row["situation"]: row for row in typed_rows if row["counting"] == measure}
     now = read_fit_count(rows["now"]) if rows else None
     if now is None:
         return None

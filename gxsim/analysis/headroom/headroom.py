@@ -4,7 +4,7 @@ If a failure takes down the control plane or a required webhook, nothing can be 
 worst of the other failures is reported beside it, because that is what a larger node would change.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import cast
@@ -44,6 +44,7 @@ from gxsim.analysis.headroom.requested_increment import (
     with_device_objects,
 )
 from gxsim.analysis.headroom.result import (
+    FITS,
     PREEMPTION,
     QUOTA,
     Headroom,
@@ -54,7 +55,9 @@ from gxsim.analysis.headroom.result import (
 )
 from gxsim.analysis.headroom.shapes import CandidateNode, clone_removed_nodes, parse_candidate_node, shape_table
 from gxsim.analysis.headroom.situations import (
+    Situation,
     WorstCase,
+    evaluate_failures,
     evaluate_situations,
     evaluate_with_p95_requests,
     evaluate_with_preemption,
@@ -65,7 +68,14 @@ from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.increments import Increment, PodIncrement, ReplicaIncrement, Tenant
 from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import place
-from gxsim.analysis.placement.resource_measures import REQUESTS, USAGE, VOLUMES, RequestRewriter, resource_measures
+from gxsim.analysis.placement.resource_measures import (
+    REQUESTS,
+    USAGE,
+    VOLUMES,
+    RequestRewriter,
+    ResourceMeasure,
+    resource_measures,
+)
 from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
 from gxsim.analysis.placement.webhook_failures import WebhookFailures
 from gxsim.analysis.remediation.causes import find_stranded
@@ -82,6 +92,7 @@ from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import Document, File, OneOrMoreDocuments, accepts_in_memory
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.model.base.notes import ASSUMED, Action, Note
+from gxsim.model.base.table import Table
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.results.nodes import has_disk_size
@@ -265,7 +276,8 @@ def compute_headroom(
 
     Each of *offers* is also tried as an additional node. *label* is the node label to group by, and *usage* adds the
     measure ``p95``. With *load_scope*, also find its largest load factors, if usage covers most of its requests or is
-    asked about, or if there are *request_limits*. Raises ScenarioError if no node has *label*.
+    asked about, or if there are *request_limits*. Raises ScenarioError if no node has *label*. Do not change *state*
+    afterwards: the table ``fits`` is completed from it when it is first read.
     """
     model = model or Model()
     state = reschedule_stranded_pods(state, search.profile)
@@ -280,19 +292,14 @@ def compute_headroom(
     failures = select_failure_cases(state, model, WebhookFailures(state, model, increment, profile))
     if failures:
         failures[0] = cover_node_failures(state, failures[0], increment, search, by_requests=not usage)
-    has_no_disk_size = ~has_disk_size(state)
-    for situation in evaluate_situations(state, increment, measures, search, at_peak=at_peak, failures=failures):
-        for measure, capacity in zip(measures, situation.capacities, strict=True):
-            recorded = record_worst_case(worst, measure.name, situation, capacity)
-            if measure.name == VOLUMES and recorded.is_short_of(state.resources[STORAGE], has_no_disk_size):
-                worst[VOLUMES, situation.name].is_unknown = True
-        if situation.by_quota is not None:
-            worst.setdefault((QUOTA, situation.name), WorstCase()).update(situation, situation.by_quota)
+    singles, pairs = failures[:1], failures[1:]
+    situations = evaluate_situations(state, increment, measures, search, at_peak=at_peak, failures=singles)
+    _record_situations(worst, state, measures, situations)
     p95 = percentile_coverage(state, model) if usage else None
     if p95 and p95.known:
         for situation in evaluate_with_p95_requests(state, increment, model, search=search, failures=failures):
             record_worst_case(worst, P95, situation, situation.capacities[0])
-    for situation in evaluate_with_preemption(state, increment, search=search, failures=failures[:1]):
+    for situation in evaluate_with_preemption(state, increment, search=search, failures=singles):
         record_worst_case(worst, PREEMPTION, situation, situation.capacities[0])
     now = worst[REQUESTS.name, "now"].capacity
     violations = {node: now.violations_on(node) for node in np.flatnonzero(state.node_exists).tolist()}
@@ -308,11 +315,19 @@ def compute_headroom(
     has_requests = request_limits is not None and request_limits.follows_load
     if load_scope is not None and (load_coverage > MIN_COVERAGE or usage or state.cluster.load or has_requests):
         load = find_load_limits(state, model, profile, next(iter(failures), None), load_scope, request_limits)
+
+    def build_fits_with_pairs() -> Table:
+        with_pairs, count_only = dict(worst), replace(search, by_node=False)
+        after_pairs = evaluate_failures(state, increment, measures, search=count_only, failures=pairs)
+        _record_situations(with_pairs, state, measures, after_pairs)
+        return build_fits_table(state, with_pairs, failures, at_pool_limits, has_p95=usage)
+
     return Headroom(
         load=load,
         load_coverage=load_coverage,
         name=increment.name,
-        fits=build_fits_table(state, worst, failures, at_pool_limits, has_p95=usage),
+        fits=FITS.deferred(build_fits_with_pairs),
+        main_rows=tuple(build_fits_table(state, worst, singles, at_pool_limits, has_p95=usage).typed_rows()),
         at_pool_limits=at_pool_limits,
         nodes=build_node_table(state, measures, now, model),
         domains=build_domain_table(state, now, label),
@@ -333,6 +348,23 @@ def compute_headroom(
         pending_fix=_propose_for_pending(state, model, worst.get((REQUESTS.name, "n-1")), search),
         movable_pending={measure: entry.movable_pending for (measure, name), entry in worst.items() if name == "n-1"},
     )
+
+
+def _record_situations(
+    worst: dict[tuple[str, str], WorstCase],
+    state: ClusterState,
+    measures: Sequence[ResourceMeasure],
+    situations: Iterable[Situation],
+) -> None:
+    """Record in *worst* the capacity of each of *situations* by each of *measures*, and by quota."""
+    has_no_disk_size = ~has_disk_size(state)
+    for situation in situations:
+        for measure, capacity in zip(measures, situation.capacities, strict=True):
+            recorded = record_worst_case(worst, measure.name, situation, capacity)
+            if measure.name == VOLUMES and recorded.is_short_of(state.resources[STORAGE], has_no_disk_size):
+                worst[VOLUMES, situation.name].is_unknown = True
+        if situation.by_quota is not None:
+            worst.setdefault((QUOTA, situation.name), WorstCase()).update(situation, situation.by_quota)
 
 
 def _propose_for_pending(

@@ -13,7 +13,7 @@ from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.verdict import Verdict, derive_verdict, qualify_verdict
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.failure_cases import FailureCases
-from gxsim.analysis.headroom.fits import Fits, read_fits
+from gxsim.analysis.headroom.fits import Fits, Row, read_fits
 from gxsim.analysis.headroom.free_capacity import SEARCH_LIMIT, Capacity
 from gxsim.analysis.headroom.load_limits import LoadLimits
 from gxsim.analysis.headroom.peak import AUTOSCALERS
@@ -134,7 +134,8 @@ class Headroom(CommandResult):
     name : str
         Description of one copy. ``nouns`` has its singular and plural for use in a sentence.
     fits : Table
-        Copies that fit by each measure in each situation, with the worst node failure.
+        Copies that fit by each measure in each situation, with the worst node failure. The failures of two nodes are
+        simulated when it is first read.
     nodes, domains : Table
         Free capacity and new pods, per node and per value of a node label.
     shapes : Table
@@ -156,6 +157,7 @@ class Headroom(CommandResult):
 
     name: str
     fits: Table
+    main_rows: tuple[Row, ...] = field(repr=False)  # the typed rows of ``fits`` except N-2, which no verdict needs
     nodes: Table
     domains: Table
     shapes: Table
@@ -210,7 +212,7 @@ class Headroom(CommandResult):
 
     def fits_by(self, measure: str) -> Fits | None:
         """Return the headroom now and at N-1 by *measure*, such as requests or usage. None if it is unknown."""
-        return read_fits(self.fits, measure, self.movable_pending)
+        return read_fits(self.main_rows, measure, self.movable_pending)
 
     @property
     def by_requests(self) -> Fits:

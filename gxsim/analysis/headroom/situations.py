@@ -114,7 +114,7 @@ def evaluate_situations(
         ]
         by_quota = count_quota_capacity(variant, copy_unit, max_copies=search.max_copies) if search.quotas else None
         yield Situation(name=name, capacities=capacities, pending=pending, by_quota=by_quota)
-    yield from _evaluate_failures(state, increment, measures, search=count_only, failures=failures)
+    yield from evaluate_failures(state, increment, measures, search=count_only, failures=failures)
 
 
 def evaluate_with_p95_requests(
@@ -126,7 +126,7 @@ def evaluate_with_p95_requests(
     yield Situation(
         name="now", capacities=[count_capacity(resized_state, increment, measure, count_only)], pending=pending
     )
-    for situation in _evaluate_failures(resized_state, increment, [measure], search=count_only, failures=failures):
+    for situation in evaluate_failures(resized_state, increment, [measure], search=count_only, failures=failures):
         yield replace(situation, pending=situation.pending + pending)
 
 
@@ -143,10 +143,10 @@ def evaluate_with_preemption(
     now = count_capacity(cleared, increment, REQUESTS, count_only)
     if not now.has_multi_attach_error:  # free capacity does not attach a volume
         yield Situation(name="now", capacities=[now])
-        yield from _evaluate_failures(cleared, increment, [REQUESTS], search=count_only, failures=failures)
+        yield from evaluate_failures(cleared, increment, [REQUESTS], search=count_only, failures=failures)
 
 
-def _evaluate_failures(
+def evaluate_failures(
     state: ClusterState,
     increment: Increment,
     measures: Sequence[ResourceMeasure],

@@ -9,7 +9,7 @@ from gxsim.fabric.assembly import build_channel, writing_path_windows
 from gxsim.fabric.capacity_tables import limit_table, stage_capacities
 from gxsim.fabric.channel import Channel, poisson_arrivals
 from gxsim.fabric.inputs import input_table
-from gxsim.fabric.saturation import saturation_sweep
+from gxsim.fabric.saturation import LEDGER_SATURATION, saturation_sweep
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.sharing import share_peer_resources
 from gxsim.fabric.submitters import filter_by_path_health
@@ -63,7 +63,7 @@ def simulate_ledgers(
     Poisson process.
     """
     timeline = health.timeline
-    series, capacities, sweeps, limits = [], [], [], []
+    series, capacities, limits = [], [], []
     independent = list(build_channels(case, health, histories, streams))
     for channel in share_peer_resources(
         independent, [write_rate(case.model, channel.ledger) for channel in independent]
@@ -81,17 +81,17 @@ def simulate_ledgers(
         series.append(ledger_series(channel, created_s, timeline.horizon_s, bin_s=LEDGER_BIN_S, rng=rng))
         capacities.append(stage_capacities(channel))
         limits.append(limit_table(channel, write_rate(case.model, ledger)))
-        sweeps.append(saturation_sweep(channel))
     if not series:
         return (), []
     builders = (latency_table, ledger_history, pause_table, peer_table, peer_history, client_table)
+    channels = [entry.channel for entry in series]
     inputs = input_table(case.model, [entry.ledger for entry in series])
     return tuple(series), [
         *(build(series) for build in builders),
         inputs,
         Table.stacked(limits),
         Table.stacked(capacities),
-        Table.stacked(sweeps),
+        LEDGER_SATURATION.deferred(lambda: Table.stacked([saturation_sweep(channel) for channel in channels])),
     ]
 
 

@@ -12,7 +12,10 @@ from gxsim.analysis.core.input_summary import InputSummary, summarise_input
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.scenario.quorum_tables import (
+    CONSENSUS_GROUPS,
+    FAILOVER,
     MODELLED,
+    ROUND_TRIPS,
     DetectedGroup,
     failover_table,
     group_table,
@@ -113,7 +116,8 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
     scope = resolve_scope(case, namespace)
     scope.check_has_any(GROUP, [*(group.group.name for group in groups), *(group.name for group in detected)])
     with case.located():
-        failovers = failover_table(groups, delays_by_region(case.model.network, state.nodes), streams, trials=TRIALS)
+        delays_s = delays_by_region(case.model.network, state.nodes)
+        failovers = FAILOVER.deferred(lambda: failover_table(groups, delays_s, streams, trials=TRIALS))
         tables = tables_by_name(*static_quorum_tables(case, state, groups, streams, detected), failovers)
     summary = summarise_input(case, state)
     if PolicyDenials(timeline):
@@ -154,17 +158,17 @@ def static_quorum_tables(
 ) -> list[Table]:
     """Build the tables that depend only on where the members of *groups* run at time 0.
 
-    *detected* adds the datastores with a quorum that the Model does not list.
+    *detected* adds the datastores with a quorum that the Model does not list. Elections are simulated when their table
+    is first read.
     """
     delays_s = delays_by_region(case.model.network, state.nodes)
     has_network = case.model.network is not None
+    networks = _comparison_networks(case.model.network, state, delays_s)
     return [
-        group_table(groups, delays_s, streams, detected, has_network=has_network),
+        CONSENSUS_GROUPS.deferred(lambda: group_table(groups, delays_s, streams, detected, has_network=has_network)),
         subset_table(groups, [node.name for node in state.nodes], detected),
         latency_table(groups, delays_s, has_network=has_network),
-        round_trip_table(
-            groups, _comparison_networks(case.model.network, state, delays_s), streams, has_network=has_network
-        ),
+        ROUND_TRIPS.deferred(lambda: round_trip_table(groups, networks, streams, has_network=has_network)),
     ]
 
 

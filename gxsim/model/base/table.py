@@ -106,6 +106,17 @@ class TableSchema:
                 values[column.name] = [0.0 if value == SOONEST_S else value for value in values[column.name]]
         return Table(self, values)
 
+    def deferred(self, build: Callable[[], Table]) -> Table:
+        """Return a table that calls *build* when its cells are first read, compared, copied or pickled.
+
+        Use it for a costly table that few reports show. Nothing that *build* reads may change later, so it must not
+        draw from a shared random generator. It should not reject input, because that error would come too late.
+        """
+        table = object.__new__(Table)
+        object.__setattr__(table, "schema", self)
+        object.__setattr__(table, "_build", build)
+        return table
+
     def for_each(self, placeholder: str, names: Iterable[str]) -> TableSchema:
         """Return the schema with each column whose name contains *placeholder* repeated for each of *names*."""
         columns: list[Column] = []
@@ -127,6 +138,7 @@ class Table:
     schema: TableSchema
     columns: Mapping[str, Sequence[Any]] = field(repr=False)
     _typed_columns: Mapping[str, Sequence[Any]] = field(init=False, repr=False, compare=False)
+    _build: Callable[[], Table] | None = field(default=None, init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         published = dict(self.columns)
@@ -136,6 +148,17 @@ class Table:
                 published[column.name] = [str(cell) if isinstance(cell, TypedCell) else cell for cell in cells]
         object.__setattr__(self, "_typed_columns", self.columns)
         object.__setattr__(self, "columns", published)
+
+    if not TYPE_CHECKING:  # a type checker would accept every misspelt attribute
+
+        def __getattr__(self, name: str) -> Any:
+            """Fill the empty slots of a table from ``TableSchema.deferred``. Python calls this only for those."""
+            if name in ("columns", "_typed_columns") and (build := self._build):
+                built = build()
+                object.__setattr__(self, "columns", built.columns)
+                object.__setattr__(self, "_typed_columns", built._typed_columns)
+                object.__setattr__(self, "_build", None)
+            return object.__getattribute__(self, name)
 
     @property
     def name(self) -> str:

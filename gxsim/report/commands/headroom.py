@@ -198,7 +198,7 @@ def _pool_limit_fact(result: Headroom, fits: Fits) -> str:
     """Say how many nodes the pools add for the copies, and what stops them."""
     pools = result.at_pool_limits
     assert pools is not None
-    why = next(row["binds"] for row in result.fits.rows() if row["situation"] == POOL_LIMITS)
+    why = next(str(row["binds"]) for row in result.main_rows if row["situation"] == POOL_LIMITS)
     if pools.bound is Bound.UNLIMITED:
         return "Only the cloud's quotas limit the number of nodes."
     if pools.bound is Bound.UNKNOWN:
@@ -354,13 +354,13 @@ def _caveats(result: Headroom) -> Iterator[str]:
     if result.p95 is not None and not usage.is_unknown:
         if usage.is_partial:
             yield f"Usage is known for {usage.known} of {usage.pods} pods; the others count by requests."
-        if QUOTA in result.fits.columns["counting"]:
+        if any(row["counting"] == QUOTA for row in result.main_rows):
             yield "Headroom by usage ignores quotas."
         if result.p95.is_unknown:
             yield f"p95 needs at least {MIN_P95_SAMPLES} samples, such as from Prometheus."
         elif result.p95.is_partial:
             yield f"p95 is known for {result.p95.known} of {result.p95.pods} pods."
-    for row in result.fits.rows():
+    for row in result.main_rows:
         if (row["counting"], row["situation"]) != ("requests", "n-1"):
             continue
         if (checked := row["losses_asked"] + row["losses_bounded"]) < row["losses"] and row["fits"] != 0:

@@ -1,6 +1,7 @@
 """The report of ``gxsim ledger``: stalls, write latency and capacity of each Fabric channel."""
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.channel_problems import channel_row, rate_range, stall_range
@@ -41,7 +42,8 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
         caveats[len(latency_caveat) : len(latency_caveat)] = ledger_fit.fit_caveats(fit, run.case.model)
     elif not sentences:
         sentences.append(_describe_healthy(result))
-    summary, sweep = _summary_grid(result, ledgers), saturation_grid(result.saturation, " ".join(latency_caveat))
+    summary = _summary_grid(result, ledgers)
+    build_sweep = partial(saturation_grid, result.saturation, " ".join(latency_caveat))
     facts = [*sentences[1:], _describe_bottleneck(result, ledgers[0].name)]
     latency_range = format_latency_range(channel_row(run, "ledger_limit", ledgers[0].name))
     if latency_range and not has_rates:
@@ -51,7 +53,7 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
     return Answer(
         verdict=result.verdict,
         headline=sentences[0],
-        table=sweep if has_rates else summary,
+        table=build_sweep() if has_rates else summary,
         facts=facts[:MAX_FACTS],
         fixes=fixes,
         next_command=["run"] if result.verdict >= Verdict.OUTAGE else (),
@@ -60,7 +62,7 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
             *(ledger_fit.fit_grids(fit) if fit else ()),
             *request_range_grids(result.ranges, run.seed, result.runs),
             *channel_grids(run),
-            summary if has_rates else sweep,
+            summary if has_rates else build_sweep(),
         ],
         document=lambda: tables_document(
             "LedgerResult", result.tables.values(), scenario=run.case.scenario.name, caveats=caveats

@@ -63,10 +63,10 @@ class NamespaceScope:
         return self.has(key, (kind or prefix) if column == "object" else "")
 
     def filter_table(self, table: Table) -> Table:
-        """Return the rows of *table* that are in scope."""
+        """Return the rows of *table* that are in scope. A deferred table is not computed for that."""
         if not self.namespace or not table.schema.subject_columns:
             return table
-        return table.select([self.has_row(subjects) for subjects in table.subjects()])
+        return table.schema.deferred(lambda: table.select([self.has_row(subjects) for subjects in table.subjects()]))
 
     def filter_tables(self, tables: Mapping[str, Table]) -> dict[str, Table]:
         """Return *tables* with only the rows that are in scope."""

@@ -107,7 +107,7 @@ def test_other_countings_place_pods_as_if_they_requested_that(cluster: Cluster, 
 def test_asking_changes_nothing() -> None:
     state = running(Cluster(nodes=(node("a"), node("b")), workloads=(deployment("web", 2, template("web", 500, 64)),)))
     before = (state.requested.copy(), len(state.pod_names), state.pod_node.tolist())
-    compute_headroom(state, median_pod(state))
+    assert compute_headroom(state, median_pod(state)).fits
     state.check()
     assert (state.requested == before[0]).all()
     assert (len(state.pod_names), state.pod_node.tolist()) == before[1:]

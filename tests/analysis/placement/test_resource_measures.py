@@ -210,7 +210,7 @@ def calls_of_headroom(nodes: int) -> Counter[str]:
         patch("gxsim.analysis.headroom.headroom.shape_table"),
         patch("gxsim.analysis.headroom.failure_cases.MAX_NODE_SETS", nodes),
     ):
-        compute_headroom(state, median_pod(state))
+        assert compute_headroom(state, median_pod(state)).fits
     on_hosts = sum(call.args[0].key == HOSTNAME for call in matches.call_args_list)
     return Counter(amounts=amounts.call_count, matches=on_hosts)
 
@@ -276,12 +276,12 @@ def test_losses_follow_the_configuration_of_the_scheduler(tmp_path: Path, ignore
 def test_workers_give_the_same_headroom_as_one_process(monkeypatch: pytest.MonkeyPatch) -> None:
     web = deployment("web", 3, template("web", 300, 64, pod_anti_affinity=apart("web")))
     state = running(Cluster(nodes=tuple(node(name, 1000 * i) for i, name in enumerate("abcd", 1)), workloads=(web,)))
-    alone = compute_headroom(state, median_pod(state), MODEL)
+    alone = list(compute_headroom(state, median_pod(state), MODEL).fits.rows())
     monkeypatch.setattr(each_loss, "SAMPLE_S", 0.0)
     monkeypatch.setattr(each_loss, "BATCH_S", 1e-9)
     monkeypatch.setattr("joblib.cpu_count", lambda: 2)
     assert each_loss.map_failures(lambda lost: os.getpid(), [(0,)] * 4)[-1] != os.getpid()
-    assert list(compute_headroom(state, median_pod(state), MODEL).fits.rows()) == list(alone.fits.rows())
+    assert list(compute_headroom(state, median_pod(state), MODEL).fits.rows()) == alone
 
 
 @pytest.mark.slow
