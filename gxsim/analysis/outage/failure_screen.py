@@ -117,9 +117,7 @@ class FailureScreen:
     def impact(self, nodes: Nodes) -> GraphImpact:
         """Return what goes down when *nodes* fail, leaving out what is down already."""
         if nodes not in self._impacts_by_nodes:
-            failed = frozenset(
-                replicas for replicas in self._replicas_on(nodes) if replicas.count_on(nodes) > replicas.spare >= 0
-            )
+            failed = self._failed_replicas(nodes)
             if failed not in self._impacts:
                 self._impacts[failed] = self._propagate(failed)
             self._impacts_by_nodes[nodes] = self._impacts[failed]
@@ -186,6 +184,10 @@ class FailureScreen:
         in_host_network = (pod for pod in pods_on_nodes(state, nodes) if template_of(state, pod).host_network)
         return any(is_reschedulable(state, pod, nodes) for pod in in_host_network)
 
+    def all_pods_fit(self, nodes: Nodes) -> bool:
+        """Return True if every displaced pod fits elsewhere without preemption. False is inconclusive."""
+        return self._capacity.all_pods_fit(nodes)
+
     def may_leave_pods_pending(self, nodes: Nodes) -> bool:
         """Return True if a failure that looks harmless may leave a pod without a node."""
         return not (self.impact(nodes).down or self._capacity.all_pods_fit(nodes))
@@ -197,6 +199,14 @@ class FailureScreen:
             pod for pod in pods_on_nodes(state, nodes) if not is_reschedulable(state, pod, nodes, Disruption.FAILURE)
         }
         return {vertex for vertex in self.impact(nodes).down if pods_of(vertex) and stuck.issuperset(pods_of(vertex))}
+
+    def find_awaited_pods(self, nodes: Nodes) -> set[int]:
+        """Return the pods on *nodes* whose replacement ends an outage."""
+        pods = set[int]()
+        for replicas in self._failed_replicas(nodes):
+            subject = replicas.subject
+            pods.update(self._baseline.intrinsic.pods(subject if isinstance(subject, Vertex) else subject.target))
+        return pods.intersection(pods_on_nodes(self._state, nodes))
 
     def may_overload(self, nodes: Nodes) -> bool:
         """Return True if the failure may leave a workload with less CPU than its demand."""
@@ -242,6 +252,11 @@ class FailureScreen:
     def _replicas_on(self, nodes: Nodes) -> set[_Replicas]:
         """Return the replica groups that have a pod on any of *nodes*."""
         return {replicas for node in nodes for replicas in self._on_node[node]}
+
+    def _failed_replicas(self, nodes: Nodes) -> frozenset[_Replicas]:
+        """Return the replica groups that lose more pods with *nodes* than they can spare."""
+        groups = self._replicas_on(nodes)
+        return frozenset(replicas for replicas in groups if replicas.count_on(nodes) > replicas.spare >= 0)
 
     def _single_node_impacts(self, failure: Failure) -> list[GraphImpact]:
         """Return the impact of each node on its own if *failure* is a set of nodes, otherwise nothing."""

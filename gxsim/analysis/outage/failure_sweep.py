@@ -40,7 +40,7 @@ from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
@@ -168,6 +168,13 @@ class FailureSweep:
         if damage.is_unknown and not (may_hide_effects(self.screen, failure.nodes) or self.may_hide_errors(failure)):
             return replace(damage, method=EvaluationMethod.SCREENED)
         return damage
+
+    def find_disturbed(self, failure: Failure) -> list[Vertex]:
+        """Return the objects that a failure of nodes harms on the graph, and all that depend on them in any way."""
+        harmed = {impact.vertex for impact in self.predict(failure).impacts}
+        for subject in self.screen.impact(failure.nodes).broken:
+            harmed.add(subject if isinstance(subject, Vertex) else subject.source)
+        return self.baseline.graph.with_dependents(harmed)
 
     def may_hide_errors(self, failure: Failure) -> bool:
         """Return True if only a run shows whether the errors of new connections matter. No target covers node pairs."""

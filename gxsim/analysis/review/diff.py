@@ -476,7 +476,8 @@ def _review(
     findings += () if allow_unrendered else unrendered_findings(unseen)
     has_effect = bool(findings or moved or gain or len(connections) or unseen)
     acceptance, suite_before = Acceptance(suite, change.new), suite if old_suite is None else old_suite
-    reviewed = review_suite(change, findings, acceptance, suite_before, as_loaded or sides, has_effect=has_effect)
+    scope = ChangeScope(change, findings, moved, crowded=())
+    reviewed = review_suite(scope, findings, acceptance, suite_before, as_loaded or sides, has_effect=has_effect)
     findings = reviewed.findings
     notes += reviewed.notes
     if old_suite is not None:

@@ -85,6 +85,7 @@ from gxsim.util.units import counted
 HORIZON_S = 3600.0
 WARM_UP_S = MAX_WARM_UP_S  # time for starting pods to become ready before a Service counts as down
 MIN_LISTED_SETS = 64  # of the sets that remove the most capacity, if there are too many to screen each
+NodeSelection = Callable[[DamageSearch, Judge, Sequence[Failure]], list[Failure]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,7 +93,7 @@ class AssessOptions:
     """The options of ``assess``. The defaults cover the failures that decide the verdict.
 
     The fields are the arguments of ``survive``. With ``drops_unmatched_targets``, a target that matches nothing is left
-    out of the suite instead of being an error.
+    out of the suite instead of being an error. ``select_nodes`` returns the node failures to assess; by default all.
     """
 
     sizes: Sequence[int] = (1,)
@@ -110,6 +111,7 @@ class AssessOptions:
     has_plan: bool = False
     has_drift: bool = False
     drops_unmatched_targets: bool = False
+    select_nodes: NodeSelection | None = None
     progress: Callable[[int, int], None] | None = None
     after_singles: Callable[[Survival], None] | None = None
     on_verdict: Callable[[Survival], None] | None = None
@@ -122,12 +124,23 @@ class AssessedCluster(NamedTuple):
     search: DamageSearch
 
 
-def assess(case: Case, suite: Suite, options: AssessOptions) -> AssessedCluster:
+def assess(case: Case, suite: Suite, options: AssessOptions, sweep: FailureSweep | None = None) -> AssessedCluster:
     """Place the pods of *case*, evaluate its failures, and judge them under *suite*.
 
     Whatever should decide ``survive``, ``diff`` and ``whatif`` alike belongs in ``survival.assessment``. Raises
     ScenarioError if the input has no node, or lacks the namespace, a label or the object of a target.
+    Pass the *sweep* that ``create_sweep`` returns for the same arguments to reuse its runs.
     """
+    sweep = sweep or create_sweep(case, suite, options)
+    judge = _create_judge(suite, sweep, options)
+    search = DamageSearch(sweep, WorkBudget(SWEEP_WORK, spent=sum(map(sweep.estimate_work, sweep.simulated))))
+    if sweep.start.case.cluster.has_placeholder_nodes:
+        return AssessedCluster(_screen_placeholder_nodes(search, judge, options.owner_label), search)
+    return AssessedCluster(_simulate_failures(search, judge, options), search)
+
+
+def create_sweep(case: Case, suite: Suite, options: AssessOptions) -> FailureSweep:
+    """Place the pods of *case*, and return the evaluator of its failures. Raises ScenarioError."""
     namespace = options.namespace
     case = with_settled_hpas(with_nodes_assumed(case))
     if options.changes and case.cluster.nodes:
@@ -136,7 +149,7 @@ def assess(case: Case, suite: Suite, options: AssessOptions) -> AssessedCluster:
     if not start.state.nodes:
         raise ScenarioError("survive", "the input has no node; add some, for example ", EXAMPLE)
     check_namespace(case, namespace)
-    sweep = FailureSweep(
+    return FailureSweep(
         start,
         duration_s=None if suite.has_targets else options.duration_s,
         horizon_s=options.horizon_s,
@@ -147,11 +160,6 @@ def assess(case: Case, suite: Suite, options: AssessOptions) -> AssessedCluster:
         measure=measure_failure,
         progress=options.progress,
     )
-    judge = _create_judge(suite, sweep, options)
-    search = DamageSearch(sweep, WorkBudget(SWEEP_WORK))
-    if case.cluster.has_placeholder_nodes:
-        return AssessedCluster(_screen_placeholder_nodes(search, judge, options.owner_label), search)
-    return AssessedCluster(_simulate_failures(search, judge, options), search)
 
 
 def _create_judge(suite: Suite, sweep: FailureSweep, options: AssessOptions) -> Judge:
@@ -189,7 +197,7 @@ def _simulate_failures(search: DamageSearch, judge: Judge, options: AssessOption
     )
     stages = _Stages(survival, search, options.sizes, domains, most=options.most, on_verdict=options.on_verdict)
     with _use_dask(sweep, options.dask):
-        return stages.run(options.after_singles)
+        return stages.run(options.after_singles, options.select_nodes)
 
 
 def _use_dask(sweep: FailureSweep, address: str) -> AbstractContextManager[None]:
@@ -230,11 +238,13 @@ class _Stages:
         self._nodes, self._larger_sizes = search.sweep.node_sets(1) if 1 in sizes else [], sorted(set(sizes) - {1})
         self._areas = list(chain(*domains.values()))
 
-    def run(self, after_singles: Callable[[Survival], None] | None) -> Survival:
-        """Return the complete result. The callback is that of ``survive``."""
+    def run(self, after_singles: Callable[[Survival], None] | None, select_nodes: NodeSelection | None) -> Survival:
+        """Return the complete result. The arguments are those of ``AssessOptions``."""
         search, nodes, areas = self._search, self._nodes, self._areas
         self._announce_error(nodes, areas)
         self._survival = _with_restart_checks(self._survival, search.sweep)
+        if select_nodes:
+            nodes = self._nodes = select_nodes(search, self._survival.judge, nodes)
         singles = self._decide_on_nodes()
         if after_singles and nodes and (areas or self._sets):
             after_singles(singles)

@@ -71,6 +71,14 @@ def explain_disk_shortage(
     return f"no disk for its image: the images on {state.nodes[node].name} would take {needed} of {disk}"
 
 
+def find_fillable_disks(state: ClusterState) -> list[int]:
+    """Return the nodes whose disk may be too small for the images of as many pods as they can run."""
+    total_bytes = _image_sizes(state).total_bytes
+    small = (row for row, node in enumerate(state.nodes) if 0 < _disk_bytes(node) < total_bytes)
+    max_pods = state.allocatable[:, PODS].tolist()
+    return [row for row in small if max_pods[row] * _largest_pod_bytes(state) > _disk_bytes(state.nodes[row])]
+
+
 def _disk_bytes(node: Node) -> int:
     """Return the disk that images may fill before the kubelet evicts pods, or 0 if it is unknown."""
     return node.allocatable.get("ephemeral-storage", 0)

@@ -3,16 +3,19 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.review.diff_rules.failure_domains import ChangeScope
 from gxsim.errors import ScenarioError
 from tests.support import sampling
 from tests.support.seeded_edits import NODE_SETS, Shop, draw_edit
+from tests.support.seeded_snapshots import draw_snapshot_edit
 
-SEEDS = range(200 if sampling.ONE_IN == 1 else 12)
+SEEDS = range(200 if sampling.ONE_IN == 1 else 6)
+SNAPSHOT_SEEDS = range(210 if sampling.ONE_IN == 1 else 7)
 
 
-def passes_survive(shop):
+def passes_survive(documents):
     try:
-        result = gxsim.survive(shop.documents, advise=False, score=False)
+        result = gxsim.survive(documents, sizes=1, advise=False, score=False)
     except ScenarioError:  # a target matches nothing
         return False
     return not (result.is_unsafe or result.assessment.fails)
@@ -21,15 +24,31 @@ def passes_survive(shop):
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", NODE_SETS)
 def test_the_unedited_shop_meets_its_targets(nodes):
-    assert passes_survive(Shop.on(nodes))
+    assert passes_survive(Shop.on(nodes).documents)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_diff_fails_if_survive_turns_red_and_passes_a_harmless_edit(seed):
     nodes, shop, is_harmless = draw_edit(seed)
-    is_green, result = passes_survive(shop), gxsim.diff(Shop.on(nodes).documents, shop.documents)
+    is_green, result = passes_survive(shop.documents), gxsim.diff(Shop.on(nodes).documents, shop.documents)
     assert result.misses_target == (not is_green)
     assert result.fails or is_green
     if is_harmless:
         assert (is_green, result.fails) == (True, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", SNAPSHOT_SEEDS)
+def test_diff_of_a_snapshot_fails_if_survive_turns_red_and_agrees_with_the_full_comparison(seed, monkeypatch):
+    old, new = draw_snapshot_edit(seed)
+    result = gxsim.diff(old, new)
+    if passes_survive(old):
+        assert result.misses_target == (not passes_survive(new))
+
+    monkeypatch.setattr(ChangeScope, "is_local", False)
+    full = gxsim.diff(old, new)
+    assert (result.verdict, result.fails) == (full.verdict, full.fails)
+    assert list(result.findings.rows()) == list(full.findings.rows())
+    assert list(result.exceptions.rows()) == list(full.exceptions.rows())
+    assert list(result.expected.columns["verdict"]) == list(full.expected.columns["verdict"])

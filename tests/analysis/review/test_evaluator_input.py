@@ -6,7 +6,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.review.base.change import ClusterView
-from gxsim.analysis.review.suite import evaluator_input, target_changes
+from gxsim.analysis.review.base.derived_input import read_cluster
+from gxsim.analysis.review.suite import target_changes
 from gxsim.analysis.survive.assess import AssessOptions, assess
 from gxsim.analysis.targets.suite import resolve_suite
 from tests.support import builders as b
@@ -84,10 +85,10 @@ def list_readers(use):
 
 @pytest.mark.slow
 def test_the_comparison_asks_every_reader_of_variables_that_the_evaluator_asks():
-    """If this fails, add the new reader's result to ``_read_cluster``."""
+    """If this fails, add the new reader's result to ``read_cluster``."""
     suite = resolve_suite(None, max_downtime="2m")
     evaluated = list_readers(lambda case: assess(case, suite, AssessOptions(with_zones=True)))
-    compared = list_readers(lambda case: evaluator_input._read_cluster(ClusterView(gxsim.place(case))))
+    compared = list_readers(lambda case: read_cluster(ClusterView(gxsim.place(case))))
     assert evaluated
     assert evaluated <= compared
 

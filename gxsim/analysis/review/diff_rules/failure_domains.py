@@ -2,6 +2,9 @@
 
 A change can act on a failure through the dependency graph, through capacity, through memory or CPU usage, or through
 the behaviour of the pods that it edits. A failure needs no simulation only if each of these is ruled out.
+
+The rules of ``diff`` compare a change with a plain restart, and rate failures to spend a budget on them. Recovery
+targets compare it with the cluster as it was, and have no budget, so they need the proof in ``edit_reach``.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -14,10 +17,12 @@ from numpy.typing import NDArray
 from gxsim.analysis.core.failures import Failure, FailureKey, FailureKind
 from gxsim.analysis.core.reschedule import nodes_out_of_memory
 from gxsim.analysis.core.work_budget import DEFAULT_WORK, WORK_PER_PENDING_POD, WorkBudget
+from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.next_pod import FreeSlots
 from gxsim.analysis.review.base.shortfalls import Shortfall
 from gxsim.analysis.review.diff_rules.control_plane import control_plane_leader, control_plane_node_names
+from gxsim.analysis.review.diff_rules.edit_reach import EditReach, find_edited_applications
 from gxsim.analysis.review.diff_rules.stranded_workloads import ShortageComparison, find_tight_failures
 from gxsim.analysis.review.findings import CONNECTION, Finding, Key
 from gxsim.kube.state import PODS
@@ -61,10 +66,33 @@ class ChangeScope:
         edited |= {key for key in change.replaced if not change.is_only_restarted(key)}
         self.related = _find_related(change, edited)
         self.affected = self.related | {*moved}
-        self.shortages = ShortageComparison(change.restarted, change.new, self.related)
-        self.leader = control_plane_leader(change.new)
-        self.keeps_leader = self.leader == control_plane_leader(change.restarted)
         self._affects_all = change.changes_nodes or change.changes_model or change.changes_load
+
+    @cached_property
+    def shortages(self) -> ShortageComparison:
+        return ShortageComparison(self.change.restarted, self.change.new, self.related)
+
+    @cached_property
+    def leader(self) -> str:
+        return control_plane_leader(self.change.new)
+
+    @cached_property
+    def keeps_leader(self) -> bool:
+        return self.leader == control_plane_leader(self.change.restarted)
+
+    @property
+    def is_local(self) -> bool:
+        """True if the change edits only applications, so that some node failures may be out of its reach."""
+        return self._edited_applications is not None
+
+    def find_reach(self, old: FailureSweep, new: FailureSweep) -> EditReach:
+        """Return the reach of a change that ``is_local``, between the clusters that *old* and *new* evaluate."""
+        assert self._edited_applications is not None
+        return EditReach(self._edited_applications | self.related, old, new)
+
+    @cached_property
+    def _edited_applications(self) -> set[Key] | None:
+        return None if self._affects_all else find_edited_applications(self.change)
 
     def rate_failures(self) -> dict[FailureKey, Suspicion]:
         """Return the new side's nodes and zones whose failure may be worse than before, most likely first."""

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.impact import is_route
 from gxsim.analysis.review.base.change import Change
+from gxsim.analysis.review.diff_rules.failure_domains import ChangeScope
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, LOOSER_SUITE, Finding
 from gxsim.analysis.review.source.sides import ChangeInputs
 from gxsim.analysis.review.suite.acceptance import Acceptance
@@ -18,6 +19,7 @@ from gxsim.analysis.review.suite.expectation_rules import (
     notes_on_cases,
     with_target_fixes,
 )
+from gxsim.analysis.review.suite.failure_selection import FailureSelection
 from gxsim.analysis.review.suite.rollout_targets import RolloutJudgement, fold_into_missed_targets
 from gxsim.analysis.review.suite.target_changes import AssessedSide, TargetComparison
 from gxsim.analysis.targets.suite import Suite, Target
@@ -42,7 +44,7 @@ class SuiteReview:
 
 
 def review_suite(
-    change: Change,
+    scope: ChangeScope,
     findings: Sequence[Finding],
     acceptance: Acceptance,
     old_suite: Suite,
@@ -50,12 +52,12 @@ def review_suite(
     *,
     has_effect: bool,
 ) -> SuiteReview:
-    """Judge *change* under the suite of *acceptance*, and apply that to the *findings* of the other rules.
+    """Judge the change of *scope* under the suite of *acceptance*, and apply that to the *findings* of the other rules.
 
     *as_loaded* holds both sides as ``survive`` would load them. Raises ScenarioError for an expectation that matches
     nothing on either side.
     """
-    suite = acceptance.suite
+    change, suite, notes = scope.change, acceptance.suite, list[Note]()
     if not (suite or old_suite.has_targets):
         return SuiteReview(findings=list(findings))
     is_equal = has_same_evaluator_input(change, with_zones=suite.asks_about(Disruption.ZONE))
@@ -69,7 +71,11 @@ def review_suite(
         rows += rollout.expected_rows() if change.edits else ()
         acceptance.mark_used(rollout.judge.exceptions.used)
     if (suite.has_targets or old_suite.has_targets) and not (is_equal and _has_same_rules(old_suite, suite)):
-        comparison = _compare_sides(as_loaded, old_suite, suite)
+        old, new = _prepare_sides(as_loaded, old_suite, suite)
+        has_error = any(item.severity == ERROR for item in (*map(acceptance.apply, findings), *judged))
+        if not has_error and _has_same_rules(old_suite, suite) and scope.is_local:
+            notes += _skip_unaffected_failures(scope, old, new)
+        comparison = TargetComparison(old, new)
         judged += (_locate(change, old_suite, suite, finding) for finding in comparison.findings())
         if not is_equal:
             reported = {(finding.object, finding.rule) for finding in findings}
@@ -85,7 +91,7 @@ def review_suite(
     return SuiteReview(
         findings=list(with_target_fixes(fold_into_missed_targets(findings))),
         expected=EXPECTED.table(row._asdict() for row in dict.fromkeys(rows)),
-        notes=(*(notes_on_cases(suite) if rows else ()), *suite.notes),
+        notes=(*(notes_on_cases(suite) if rows else ()), *suite.notes, *notes),
         allowed_downtime=allowed,
     )
 
@@ -94,15 +100,28 @@ def _has_same_rules(old: Suite, new: Suite) -> bool:
     return (old.targets, old.default, old.exceptions) == (new.targets, new.default, new.exceptions)
 
 
-def _compare_sides(sides: ChangeInputs, old_suite: Suite, suite: Suite) -> TargetComparison:
-    """Compare *sides*. One without nodes uses those of the other, and exceptions expire on the same day for both."""
+def _skip_unaffected_failures(scope: ChangeScope, old: AssessedSide, new: AssessedSide) -> list[Note]:
+    """Limit both sides to the failures that the answer needs, unless those show a finding. Return the notes on that."""
+    selection = FailureSelection(lambda: scope.find_reach(old.sweep, new.sweep))
+    new.select_nodes(selection.select_new)
+    old.select_nodes(selection.select_same)
+    if new.survival and selection.skipped and TargetComparison(old, new).has_findings:
+        # A skipped failure may have been as bad before, or be the worst one now.
+        new.select_nodes(None)
+        old.select_nodes(None)
+        return []
+    return list(selection.notes())
+
+
+def _prepare_sides(sides: ChangeInputs, old_suite: Suite, suite: Suite) -> tuple[AssessedSide, AssessedSide]:
+    """Return both *sides*. One without nodes uses those of the other, and exceptions expire on the same day."""
 
     def with_nodes(case: Case, other: Case) -> Case:
         return case if case.cluster.nodes else replace(case, cluster=replace(case.cluster, nodes=other.cluster.nodes))
 
     day = suite.day if suite.exceptions else old_suite.day
     old = AssessedSide(with_nodes(sides.old, sides.new), replace(old_suite, day=day))
-    return TargetComparison(old, AssessedSide(with_nodes(sides.new, sides.old), suite))
+    return old, AssessedSide(with_nodes(sides.new, sides.old), suite)
 
 
 def _locate(change: Change, old_suite: Suite, suite: Suite, finding: Finding) -> Finding:

@@ -9,16 +9,15 @@ from collections.abc import Iterable
 from copy import deepcopy
 from typing import Any
 
-from gxsim.analysis.core.gap_notes import find_gap_notes
 from gxsim.analysis.review.base.change import Change, ClusterView
+from gxsim.analysis.review.base.derived_input import read_cluster, read_settings, runs_known_software
 from gxsim.analysis.review.base.edits import at_path, pod_spec_path
 from gxsim.analysis.review.findings import Key
 from gxsim.kube.apiserver.apply import apply_manifest
 from gxsim.kube.apiserver.defaulting import default_fields
 from gxsim.kube.datastores.deciding_values import read_deciding_values
-from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
-from gxsim.model.catalogue.lookup import find_container_software, find_software, guess_datastore
+from gxsim.model.catalogue.lookup import find_container_software
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.pod import Container
 
@@ -31,7 +30,7 @@ def has_same_evaluator_input(change: Change, *, with_zones: bool) -> bool:
     has_own_pods = change.rollout.is_given and change.sides.old.cluster is not change.sides.new.cluster
     if has_own_pods or change.changes_model:
         return False
-    if _read_settings(change.sides.old) != _read_settings(change.sides.new):
+    if read_settings(change.sides.old) != read_settings(change.sides.new):
         return False
     if not change.edits:
         return True
@@ -47,21 +46,7 @@ def has_same_evaluator_input(change: Change, *, with_zones: bool) -> bool:
             return False
         if _is_packed_by_restart(change, key, with_zones=with_zones):
             return False
-    return _read_cluster(change.old) == _read_cluster(change.new)
-
-
-def _read_settings(case: Case) -> tuple[object, ...]:
-    """Return the input of *case* besides its objects and its Model."""
-    cluster, unrendered = case.cluster, [release.key for release in case.unrendered]
-    return (
-        case.scenario.seed,
-        case.scenario.ties,
-        case.placement,
-        case.profile,
-        cluster.load,
-        cluster.measured,
-        unrendered,
-    )
+    return read_cluster(change.old) == read_cluster(change.new)
 
 
 def _as_stored(old: Document, new: Document) -> tuple[Any, Any]:
@@ -72,10 +57,10 @@ def _as_stored(old: Document, new: Document) -> tuple[Any, Any]:
 
 
 def _read_manifest(side: ClusterView, key: Key, manifest: Any) -> Any:
-    """Return a copy of the *manifest* of the workload *key* without the values that ``_read_cluster`` stands for."""
+    """Return a copy of the *manifest* of the workload *key* without the values that ``read_cluster`` stands for."""
     manifest = deepcopy(manifest)
     spec = at_path(manifest, pod_spec_path(key[0])) or {}
-    is_unknown_pod = not _runs_known_software(side, key)
+    is_unknown_pod = not runs_known_software(side, key)
     for fields in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
         container = Container(name="", image=str(fields.get("image")))
         fields["image"] = container.image.rpartition("/")[0], container.image_name
@@ -84,26 +69,8 @@ def _read_manifest(side: ClusterView, key: Key, manifest: Any) -> Any:
     return manifest
 
 
-def _runs_known_software(side: ClusterView, key: Key) -> bool:
-    """Return True if gxsim knows what the workload *key* runs, and so may interpret any of its settings."""
-    template, model = side.workloads[key].workload.template, side.placed.case.model
-    if template.managed or template.operator_of or template.store_annotation:
-        return True
-    if template.host_network:  # a node agent, such as a CNI plugin
-        return True
-    if any(group.selects_pod(template.namespace, template.labels) for group in model.consensus_groups):
-        return True
-    return bool(find_software(template, side.state.cluster.software) or guess_datastore(template))
-
-
 def _read_store_settings(side: ClusterView, key: Key) -> object:
     return read_deciding_values(side.workloads[key].workload.template, side.state.cluster.configurations)
-
-
-def _read_cluster(side: ClusterView) -> tuple[object, ...]:
-    """Return what the evaluator derives from the images and variables of unknown programs."""
-    gaps = {note.gap for note in find_gap_notes(side.placed.case, side.state)}
-    return set(side.classifier.graph.dependencies), gaps, side.state.cluster.node_pools
 
 
 def _is_packed_by_restart(change: Change, key: Key, *, with_zones: bool) -> bool:

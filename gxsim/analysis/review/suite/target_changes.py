@@ -11,6 +11,7 @@ from gxsim.analysis.core.failures import FailureKey
 from gxsim.analysis.core.gap_notes import NOTE_REASONS
 from gxsim.analysis.core.rollout import roll_out
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import is_route
 from gxsim.analysis.placement.place import Placed
@@ -27,7 +28,7 @@ from gxsim.analysis.review.suite.expectation_rules import (
     summarise_target,
     with_old_value,
 )
-from gxsim.analysis.survive.assess import AssessOptions, assess
+from gxsim.analysis.survive.assess import AssessOptions, NodeSelection, assess, create_sweep
 from gxsim.analysis.survive.result import OUTAGES, Survival
 from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.analysis.targets.luck import MIN_REDUNDANT, Luck
@@ -58,6 +59,18 @@ class AssessedSide:
 
     def __init__(self, case: Case, suite: Suite):
         self.case, self.suite = case, suite
+        self._options = AssessOptions(drops_unmatched_targets=True)
+
+    def select_nodes(self, selection: NodeSelection | None) -> None:
+        """Assess only the node failures of *selection* from now on, or all with None. The runs so far are kept."""
+        self._options = replace(self._options, select_nodes=selection)
+        for name in ("survival", "observations"):
+            vars(self).pop(name, None)
+
+    @cached_property
+    def sweep(self) -> FailureSweep:
+        """The evaluator of the side's failures, once its manifests are rolled out."""
+        return create_sweep(roll_out(self.case), self.suite, self._options)
 
     @cached_property
     def survival(self) -> Survival | None:
@@ -65,8 +78,7 @@ class AssessedSide:
         cluster = self.case.cluster
         if not (cluster.nodes or cluster.workloads or cluster.pods):
             return None
-        options = AssessOptions(drops_unmatched_targets=True)
-        return assess(roll_out(self.case), without_bench_exceptions(self.suite), options).survival
+        return assess(self.sweep.start.case, without_bench_exceptions(self.suite), self._options, self.sweep).survival
 
     @cached_property
     def observations(self) -> dict[Subject, list[Observation]]:
@@ -120,6 +132,11 @@ class TargetComparison:
         if is_gated and not (findings or self._old.fails):
             findings += self._untargeted_findings()
         return findings
+
+    @property
+    def has_findings(self) -> bool:
+        """True if there is any error or warning. Unlike ``findings``, it simulates no failure again for its causes."""
+        return bool(self._regressions or self.findings() or any(self.luck_findings()))
 
     def luck_findings(self) -> Iterator[Finding]:
         """Warn of each workload that newly meets a target only by luck. One that missed it before has improved."""
