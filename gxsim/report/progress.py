@@ -30,6 +30,7 @@ class Display:
         self.due_s = self.started_s + self.delay_s
         self.lock = threading.RLock()
         self.has_bar = False
+        self.preview = ""  # a line for the next refresh; any other output supersedes it
 
     def refresh(self) -> None:
         """Redraw the bar or print a line, if one is due."""
@@ -37,6 +38,9 @@ class Display:
             now_s = self.clock()
             if now_s < self.due_s:
                 return
+            if self.preview:
+                _write(f"{ERASE_LINE if self.has_bar else ''}{self.preview}\n")
+                self.preview = ""
             step = self.current()
             label = printable_line(f"{step.name} {step.subject}".rstrip())
             share = min(step.share(), 1.0) if step.share else None
@@ -54,6 +58,7 @@ class Display:
     def hidden(self) -> Iterator[None]:
         """Erase the bar for the output of the block. It returns after the next silence."""
         with self.lock:
+            self.preview = ""
             if self.has_bar:
                 _write(ERASE_LINE)
                 self.has_bar = False
@@ -94,6 +99,19 @@ def without_progress() -> Iterator[None]:
     """Keep the progress bar out of the output of the block."""
     with _displays[-1].hidden() if _displays else nullcontext():
         yield
+
+
+def can_preview() -> bool:
+    """Return True if anybody may see the line of ``show_preview``."""
+    return bool(_displays) or (sys.stderr is not None and _can_redraw())
+
+
+def show_preview(line: str) -> None:
+    """Print *line* with the next sign of progress, unless the answer comes first. Without progress, print it now."""
+    if _displays:
+        _displays[-1].preview = printable_line(line)
+    else:
+        _write(f"{printable_line(line)}\n")
 
 
 def _bar_line(label: str, share: float | None, status: str) -> str:

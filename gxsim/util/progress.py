@@ -1,9 +1,10 @@
-"""Track the current step of a command, for callers that display progress. Nothing is printed here."""
+"""Track the current step and early verdict of a command, for callers that display them. Nothing is printed here."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
+from typing import Any
 
 LOAD, PLACE, SIMULATE, REPORT = "load", "place", "simulate", "report"
 PROGRESS_THREAD = "gxsim-progress"  # the name of the thread that displays the steps
@@ -23,6 +24,7 @@ class ProgressStep:
 
 
 _open_steps: ContextVar[list[ProgressStep] | None] = ContextVar("open_steps", default=None)
+_on_verdict: ContextVar[Callable[[Any], None] | None] = ContextVar("on_verdict", default=None)
 
 
 @contextmanager
@@ -56,3 +58,20 @@ def watch_steps() -> Iterator[Callable[[], ProgressStep]]:
         yield current
     finally:
         _open_steps.reset(token)
+
+
+@contextmanager
+def watch_verdict(on_verdict: Callable[[Any], None]) -> Iterator[None]:
+    """Call *on_verdict* with the first result that is announced within the block."""
+    token = _on_verdict.set(on_verdict)
+    try:
+        yield
+    finally:
+        _on_verdict.reset(token)
+
+
+def announce_verdict(build_result: Callable[[], object]) -> None:
+    """Announce a partial result whose verdict the remaining work cannot change. It is built only for a watcher."""
+    if on_verdict := _on_verdict.get():
+        _on_verdict.set(None)
+        on_verdict(build_result())

@@ -30,6 +30,7 @@ def app(name, replicas=1, *, cpu="100m", image="", calls="", **pod_spec):
     env = [{"name": "BACKEND_URL", "value": f"http://{calls}"}] if calls else []
     settings = [{"configMapRef": {"name": name, "optional": True}}]
     container = b.container(image=image or f"example.org/{name}:1", cpu=cpu, env=env, envFrom=settings)
+    pod_spec.setdefault("tolerations", tolerating(300))  # as admission adds them
     return b.deployment(f"shop/{name}", replicas, containers=[container], pod_spec=pod_spec)
 
 

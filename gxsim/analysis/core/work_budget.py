@@ -21,6 +21,8 @@ PODS_PER_WORK = 8  # copying and evaluating this many unaffected pods costs as m
 WORK_PER_DISPLACED_POD = 6
 WORK_PER_PENDING_POD = 30  # estimated: its preemption, and its retries until the run ends
 WORK_PER_JOB = 8  # estimated: the Events of a Job and its pod
+# Fitted to trials of 29 to 126 fixes at 20 nodes: a fix costs this in the rollout, and again in the run after it.
+WORK_PER_FIX = 40
 
 DEFAULT_WORK = 12_000 * LIMIT_FACTOR  # a few CPU seconds
 SWEEP_WORK = 5 * DEFAULT_WORK  # for commands whose subject is every failure

@@ -65,6 +65,7 @@ from gxsim.simulation.results.health import FAILING, find_permanent_policy_outag
 from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.ranges import MetricKey
 from gxsim.simulation.upgrade import TIMEOUT_S
+from gxsim.util.progress import announce_verdict
 
 
 def drain(
@@ -256,6 +257,8 @@ def _simulate_plan(
         plan = replace(plan, advice=advice)
     if with_range:
         is_decided = is_only_run and plan.is_decided(plan.away, namespace)
+        if is_decided:
+            announce_verdict(partial(replace(plan, beginning=initial).with_impacts, plan.away))
         timings = find_extreme_timings(start, drains.run.state, evicted, in_turn=len(order) > 1)
         timings = timings.limit_to(budget, run_work, is_required=not is_decided)
         if build_advice:

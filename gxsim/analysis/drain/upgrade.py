@@ -64,6 +64,7 @@ from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.results.node_pools import pool_tables
 from gxsim.simulation.results.ranges import MetricKey
 from gxsim.simulation.upgrade import TIMEOUT_S
+from gxsim.util.progress import announce_verdict
 from gxsim.util.units import counted, human_duration
 
 
@@ -280,6 +281,8 @@ def _simulate_plan(
     budget = WorkBudget(SWEEP_WORK, spent=run_work)
     fix_budget = budget.reserve(DEFAULT_WORK)  # each trial is a whole upgrade
     is_decided = is_only_run and plan.is_decided(plan.services, namespace)
+    if is_decided:
+        announce_verdict(partial(plan.with_impacts, plan.services))
     if omitted := simulated.run.state.records.read(Jobs).omitted:
         if not is_decided:
             raise _NeedsEveryJobError

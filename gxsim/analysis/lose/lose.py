@@ -47,6 +47,7 @@ from gxsim.model.base.notes import (
 )
 from gxsim.model.k8s.export_command import SNAPSHOT
 from gxsim.simulation.results.ranges import RunMetrics, range_table
+from gxsim.util.progress import announce_verdict
 from gxsim.util.units import listed, parse_time_of_day_s
 
 if TYPE_CHECKING:
@@ -161,7 +162,10 @@ def lose(
         )
         budget = WorkBudget(spent=count_work(failure.timeline))
         fix_budget = budget.reserve(FIX_WORK)
-        races = failure.find_races(budget, decides_verdict=runs > 1 or not assess(result).verdict.is_error)
+        is_decided = runs == 1 and assess(result).verdict.is_error
+        if is_decided:
+            announce_verdict(partial(assess, result))
+        races = failure.find_races(budget, decides_verdict=not is_decided)
         notes = [*budget.notes, *notes_on_chosen_nodes(failure.start.state, failure.nodes)]
         result = replace(result, beginning=result.beginning.with_notes(notes))
         result = replace(result, races=races, contending=tuple(sorted(race_objects(races, *POD_OUTCOMES))))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from math import inf
 from typing import Any, NamedTuple
@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
-from gxsim.analysis.core.work_budget import NOTICEABLE_WORK, WorkBudget, count_work
+from gxsim.analysis.core.work_budget import WorkBudget, count_work
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import IMPACTS, ImpactClass
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
@@ -46,7 +46,6 @@ from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
 
-MIN_FIX_COST = 3  # runs: the rollout of the fixes, a baseline, and the faults again
 RECOVERY_COST = 40  # in runs; far more than they take, since the default output omits those of a simulated failure
 ADVICE = TableSchema(
     "advice",
@@ -97,6 +96,8 @@ class AdviceTables(Mapping[str, Table]):
         The targets to aim at. Unless the user asked about this run, only those that name its kind of failure count.
     shortens
         Whether fixes that only shorten an outage are advised even if it has no target.
+    charges_fixes
+        As for ``Planner``.
     is_drain, is_upgrade
         The run drains some nodes, or all nodes in turn. Neither reports a workload without a Service that recovers.
     """
@@ -112,6 +113,7 @@ class AdviceTables(Mapping[str, Table]):
     suite: Suite = field(default_factory=Suite)
     is_asked: bool = True
     shortens: bool = True
+    charges_fixes: bool = False
     namespace: str = ""
     left_out: Collection[str] = ()
     is_zonal: bool = False
@@ -173,11 +175,6 @@ class AdviceTables(Mapping[str, Table]):
     def _classifier(self) -> ImpactClassifier:
         return ImpactClassifier(self.case, self._outages.state)
 
-    @property
-    def is_slow(self) -> bool:
-        """True if the search for fixes takes long enough for the verdict to be shown first."""
-        return self.advise is not False and MIN_FIX_COST * count_work(self.health.timeline) >= NOTICEABLE_WORK
-
     def _new_budget(self) -> WorkBudget:
         """Return a budget for one table, so that its content does not depend on the order of access."""
         return WorkBudget(inf if self.advise else self.budget.remaining)
@@ -221,7 +218,10 @@ class AdviceTables(Mapping[str, Table]):
 
     def _plan(self, base: Trial, scope: OneRun) -> Plan:
         guard = AllFailures(Outcomes(base.start, self.suite)) if self.advise else None
-        return Planner(base, scope, self._new_budget(), guard=guard, shortens=self.shortens).plan()
+        budget = self._new_budget()
+        return Planner(
+            base, scope, budget, guard=guard, shortens=self.shortens, charges_fixes=self.charges_fixes
+        ).plan()
 
     @property
     def patches(self) -> list[Patch]:
@@ -328,6 +328,11 @@ def advice_row(advice: Advice) -> dict[str, Any]:
         "lost_before": "",
         "impact_class": advice.impact_class,
     }
+
+
+def limit_to_quick_trials(advice: Mapping[str, Table]) -> Mapping[str, Table]:
+    """Return the ``advice`` attribute of a result for a reader who is waiting. Large fixes may be only proposed."""
+    return replace(advice, charges_fixes=True) if isinstance(advice, AdviceTables) else advice
 
 
 def advised_plan(advice: Mapping[str, Table]) -> Plan | None:

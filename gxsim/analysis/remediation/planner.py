@@ -17,7 +17,7 @@ from itertools import chain, dropwhile, takewhile
 from math import inf
 from typing import NamedTuple
 
-from gxsim.analysis.core.work_budget import WorkBudget, estimate_work
+from gxsim.analysis.core.work_budget import WORK_PER_FIX, WorkBudget, estimate_work
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.outages import API, QUORUM
 from gxsim.analysis.remediation.describe import FixDescriber
@@ -142,6 +142,8 @@ class Planner:
         Change at most this many workloads.
     unscalable
         The workloads whose source takes no second replica or spread. They try faster eviction first.
+    charges_fixes
+        Also count the work that each fix adds to a trial, so that a fix for many workloads may only be proposed.
     """
 
     def __init__(
@@ -155,6 +157,7 @@ class Planner:
         simulates_decisions: bool = True,
         most: int | None = None,
         unscalable: Collection[ObjectTarget] = (),
+        charges_fixes: bool = False,
     ):
         self.base, self.scope, self.budget, self.guard = base, scope, budget, guard
         self.shortens, self.simulates_decisions, self.most = shortens, simulates_decisions, most
@@ -162,18 +165,21 @@ class Planner:
         self._trial: Callable[[Fixes], Trial] = lru_cache(maxsize=3)(self._roll_out)
         self._displaced: dict[Fixes, list[str]] = {}  # outlasts the trials, since bisections repeat their first steps
         self._settled: list[_Task] = []  # the tasks that every further trial includes
+        self._work_per_fix = WORK_PER_FIX if charges_fixes else 0
+        self._fix_work = 0  # not in the budget, so that it can end the search but never steers it to other fixes
 
     def plan(self) -> Plan:
         """Search for the plan, then measure what is left to decide. Call it once."""
         problems = self.scope.list_problems()
         apply_evidence(problems)
         tasks = _group_into_tasks(problems)[: self.most]
-        if not self._can_afford(MIN_TRIALS):
+        if self._can_afford(MIN_TRIALS, ()):  # Listing the candidates takes time too.
+            for task in tasks:
+                self._start(task, self._patch_candidates(task))
+        if not self._can_afford(MIN_TRIALS, tasks):
             self._propose(tasks)
             plan = self.describer.build_plan(problems, self.base, self._verifier(self.base, ()))
             return replace(plan, decisions=self.describer.list_decisions(problems, plan))
-        for task in tasks:
-            self._start(task, self._patch_candidates(task))
         trial = self._solve(tasks, self._checks(with_guard=True))
         self._record(tasks, trial, problems)
         plan = self.describer.build_plan(problems, trial, self._verifier(trial, tasks))
@@ -189,11 +195,13 @@ class Planner:
             self._propose(task for task in tasks if (task.is_cut_short or task.joint_harm) and not task.current)
         return replace(plan, decisions=self.describer.list_decisions(problems, plan))
 
-    def _can_afford(self, trials: int) -> bool:
-        """Return True if so many more *trials* may run. A plan for all failures has no such limit."""
+    def _can_afford(self, trials: int, tasks: Iterable[_Task]) -> bool:
+        """Return True if so many more *trials* of *tasks* may run. A plan for all failures has no such limit."""
         if isinstance(self.scope, AllFailures):
             return True
-        return self.budget.can_overdraw(trials * (self._rollout_work + self.scope.work))
+        fixes = {fix for task in (*self._settled, *tasks) for fix in task.fixes}
+        trial_work = self._rollout_work + self.scope.work + 2 * self._work_per_fix * len(fixes)
+        return self.budget.can_overdraw(self._fix_work + trials * trial_work)
 
     @property
     def _rollout_work(self) -> int:
@@ -267,6 +275,7 @@ class Planner:
 
     def _roll_out(self, fixes: Fixes) -> Trial:
         self.budget.charge(self._rollout_work)
+        self._fix_work += self._work_per_fix * len(fixes)
         return Trial(self.base.case, (*self.base.fixes, *fixes), earlier=self.base.start.state)
 
     def _try(self, tasks: Iterable[_Task], extra: Fixes = (), without: Collection[Fix] = ()) -> Trial:
@@ -290,7 +299,7 @@ class Planner:
     def _solve(self, tasks: Sequence[_Task], checks: Sequence[Check]) -> Trial:
         """Advance *tasks* until their candidates pass all *checks* together, and return that trial."""
         while active := [task for task in tasks if task.current]:
-            if not self._can_afford(1):
+            if not self._can_afford(1, active):
                 for task in active:
                     task.current, task.nodes, task.is_cut_short = None, (), True
                 break
@@ -450,6 +459,7 @@ class Planner:
     def _check_gain(self, trial: Trial, tasks: Sequence[_Task]) -> _Setback | None:
         """Simulate the failures, and check that each candidate shortens an outage without moving it elsewhere."""
         self.budget.charge(self.scope.work)
+        self._fix_work += self._work_per_fix * len(trial.fixes)
         for is_zonal in (True, False):  # the few zone failures can spare the many node failures
             judged = ((task, self._judge_gain(trial, task)) for task in tasks if task.is_zonal == is_zonal)
             if objections := {task: objection for task, objection in judged if objection}:

@@ -286,7 +286,9 @@ class _Stages:
         if self._most:
             self._force(nodes, "node failures")
         else:
-            search.simulate_worst_nodes(nodes)
+            is_awaited = self._on_verdict and self._is_noticeable(nodes, self._areas)
+            announce = partial(self._announce_error, nodes, self._areas)
+            search.simulate_worst_nodes(nodes, announce if is_awaited else None)
             if self._survival.judge.suite:
                 self._announce_error(nodes)
                 search.simulate_needed(nodes, partial(needs_run, self._survival.judge))

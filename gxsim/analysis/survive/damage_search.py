@@ -65,15 +65,26 @@ class DamageSearch:
             return list(failures)
         return [failure for failure in failures if self.sweep.screen.risk(failure) > FailureRisk.NONE]
 
-    def simulate_worst_nodes(self, nodes: Sequence[Failure]) -> None:
-        """Simulate the failures of *nodes* that the default table shows, or all if they fit in half of the budget."""
-        if len(nodes) <= MAX_EXHAUSTIVE and self.budget.can_afford(2 * self.estimate_work(nodes)):
+    def simulate_worst_nodes(self, nodes: Sequence[Failure], after_worst: Callable[[], None] | None = None) -> None:
+        """Simulate the failures of *nodes* that the default table shows, or all if they fit in half of the budget.
+
+        *after_worst* is called after the run that is most likely to decide the verdict.
+        """
+        all_fit = len(nodes) <= MAX_EXHAUSTIVE and self.budget.can_afford(2 * self.estimate_work(nodes))
+        worst = self._predict_worst(nodes) if after_worst or not all_fit else []
+        if after_worst and worst:
+            self.simulate(worst[:1], "the worst node failures")
+            after_worst()
+        if all_fit:
             self.simulate(nodes, "node failures")
             return
-        predicted = sorted(filter(_has_impacts, self.quick_damages(nodes)), key=self._predict_weight, reverse=True)
-        self.simulate([damage.failure for damage in predicted[:PRINTED_ROWS]], "the worst node failures")
+        self.simulate(worst, "the worst node failures")
         while missing := self._unsimulated(self._printed(nodes)):
             self.simulate(missing, "the worst node failures")
+
+    def _predict_worst(self, nodes: Sequence[Failure]) -> list[Failure]:
+        predicted = sorted(filter(_has_impacts, self.quick_damages(nodes)), key=self._predict_weight, reverse=True)
+        return [damage.failure for damage in predicted[:PRINTED_ROWS]]
 
     def _printed(self, nodes: Sequence[Failure]) -> list[Failure]:
         worst = sort_worst_first(filter(_has_impacts, self.quick_damages(nodes)))

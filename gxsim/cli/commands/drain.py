@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 from enum import StrEnum
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -20,7 +21,7 @@ from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import Files, NoAutoscaling, Runs, Scheduler, Shapes, Strict, Variables, echo
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import Format, View, with_view
-from gxsim.util.progress import SIMULATE, step
+from gxsim.util.progress import SIMULATE, announce_verdict, step
 from gxsim.util.shell_command import command_words
 
 if TYPE_CHECKING:
@@ -96,8 +97,8 @@ def drain(
     from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.drain.drain import drain as plan_drain
     from gxsim.analysis.drain.upgrade import upgrade
-    from gxsim.analysis.remediation.advice_tables import advised_patches, advised_plan
-    from gxsim.cli.common.answers import show_answer, show_verdict_before_fixes
+    from gxsim.analysis.remediation.advice_tables import advised_patches, advised_plan, limit_to_quick_trials
+    from gxsim.cli.common.answers import previewing_verdict, show_answer
     from gxsim.cli.common.output import variables_of
     from gxsim.report.common.advice import in_documents
     from gxsim.report.render import render
@@ -142,14 +143,16 @@ def drain(
         "namespace": view.namespace,
     }
     plan: DrainPlan | UpgradePlan
-    with step(SIMULATE, "drains") as drains:
+    preview = previewing_verdict(view, partial(render, namespace=view.namespace, with_fixes=False))
+    with preview, step(SIMULATE, "drains") as drains:
         if is_drain:
             plan = plan_drain(case, nodes or (), selector=selector, progress=drains.advance, **common)
         else:
             plan = upgrade(case, surge=surge, duration_s=duration, progress=drains.advance, **common)
+        announce_verdict(lambda: plan)
     with_fixes = not (view.quiet or view.is_data)
-    if with_fixes:
-        show_verdict_before_fixes(plan.advice, lambda: render(plan, namespace=view.namespace, with_fixes=False))
+    if view.is_terminal:
+        plan = replace(plan, advice=limit_to_quick_trials(plan.advice))
     show_answer(render(plan, namespace=view.namespace, command=command, with_fixes=with_fixes), view)
     if out is not None:
         from gxsim.report.files.drain_page import drain_files

@@ -1,6 +1,8 @@
 """``gxsim lose``: simulate the failure of a node, zone or workload."""
 
 from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -23,7 +25,7 @@ from gxsim.cli.common.output import (
 )
 from gxsim.cli.common.targets import MaxDowntime, Suites, exit_code
 from gxsim.cli.common.view import Format, View, with_view
-from gxsim.util.progress import SIMULATE, step
+from gxsim.util.progress import SIMULATE, announce_verdict, step
 from gxsim.util.shell_command import command_words
 
 if TYPE_CHECKING:
@@ -77,7 +79,8 @@ def lose(
     from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.lose.immediate_impact import ImmediateImpact
     from gxsim.analysis.lose.lose import lose as simulate_failure
-    from gxsim.cli.common.answers import show_answer, show_verdict_before_fixes
+    from gxsim.analysis.remediation.advice_tables import limit_to_quick_trials
+    from gxsim.cli.common.answers import previewing_verdict, show_answer
     from gxsim.loader.snapshot.missing_nodes import MissingNodes
     from gxsim.report.common.advice import in_documents
     from gxsim.report.render import render
@@ -98,7 +101,8 @@ def lose(
     )
     case = edits.made_to(case, view, variables, strict=strict)
     case = with_confirmed_replicas(case, confirm_replica, view.namespace)
-    with step(SIMULATE, "runs" if runs > 1 else "the failure") as progress:
+    preview = previewing_verdict(view, partial(render, with_fixes=False))
+    with preview, step(SIMULATE, "runs" if runs > 1 else "the failure") as progress:
         result = simulate_failure(
             case,
             targets or (),
@@ -114,6 +118,8 @@ def lose(
             max_downtime=max_downtime,
             advise=True if out and advise is None else advise,
         )
+        if not isinstance(result, ImmediateImpact):
+            announce_verdict(lambda: result)
     if isinstance(result, ImmediateImpact):
         show_answer(render(result), view)
         raise typer.Exit(_exit_code(result, fail_on))
@@ -131,8 +137,8 @@ def lose(
     question = command_words(["lose", *(targets or ())], options)
     command = (*question, *view.input_options)
     with_fixes = not (view.quiet or view.is_data)
-    if with_fixes:
-        show_verdict_before_fixes(result.advice, lambda: render(result, with_fixes=False))
+    if view.is_terminal:
+        result = replace(result, advice=limit_to_quick_trials(result.advice))
     answer = render(
         result,
         arguments=[*question[1:], *(["--advise"] if advise else [])],

@@ -151,8 +151,7 @@ def survive(
         raise typer.Exit(max(_exit_code(each, fail_on) for each in results))
 
     case = load(*names)
-    with step(SIMULATE, "failures"):
-        result = simulate(case, on_verdict=_preview)
+    result = _simulate_with_preview(partial(simulate, case), view)
     namespace = "" if "-n" in view.input_options else view.namespace
     options = command_words(
         [],
@@ -196,11 +195,23 @@ def _check_badge(badge: Path, *, has_score: bool) -> None:
     check_folder(badge.parent, badge)
 
 
-def _preview(partial_result: "Survival") -> None:
-    from gxsim.cli.common.answers import show_early_verdict
+def _simulate_with_preview(simulate: Callable[..., "Survival"], view: View) -> "Survival":
+    """Call *simulate*, and show its verdict once: before its optional runs, or else before the fixes."""
+    from gxsim.cli.common.answers import preview_verdict, show_early_verdict, wants_preview
     from gxsim.report.commands.survive import survive_headline
 
-    show_early_verdict(partial_result.verdict, survive_headline(partial_result))
+    is_shown = False
+
+    def show(so_far: "Survival") -> None:
+        nonlocal is_shown
+        is_shown = True
+        show_early_verdict(so_far.verdict, survive_headline(so_far))
+
+    with step(SIMULATE, "failures"):
+        result = simulate(on_verdict=show)
+    if wants_preview(view) and not is_shown:
+        preview_verdict(result.verdict, survive_headline(result))
+    return result
 
 
 def _show_cluster(

@@ -2,7 +2,8 @@
 
 import os
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from shutil import get_terminal_size
 from typing import Any
@@ -13,16 +14,17 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli.common.output import echo, echo_text, use_utf8_output
 from gxsim.cli.common.view import Format, View
 from gxsim.errors import ScenarioError
-from gxsim.model.base.table import Table
 from gxsim.report.common import document
 from gxsim.report.common.answer import STATUS_WORDS, Answer
 from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.input_summary import answer_document
 from gxsim.report.common.namespace_filter import NamespaceFilter
+from gxsim.report.progress import can_preview, show_preview
 from gxsim.report.terminal import DEFAULT_WIDTH, SCREEN_LINES, Screen, terminal_lines, verdict_lines
 from gxsim.report.text.terminal_table import line_text
 from gxsim.simulation.results.scope import NamespaceScope, unknown_namespace
+from gxsim.util.progress import watch_verdict
 
 
 def show_answer(answer: Answer, view: View) -> None:
@@ -39,17 +41,35 @@ def show_answer(answer: Answer, view: View) -> None:
 
 def show_early_verdict(verdict: Verdict, headline: str) -> None:
     """Print a *verdict* that further runs cannot change to standard error. They may still refine *headline*."""
-    echo(f"So far: {STATUS_WORDS[verdict]}  {headline}", err=True)
+    echo(_early_line(verdict, headline), err=True)
 
 
-def show_verdict_before_fixes(advice: Mapping[str, Table], build_answer: Callable[[], Answer]) -> None:
-    """Show a bad verdict early if the search for *advice* is slow. *build_answer* must not start that search."""
-    from gxsim.analysis.remediation.advice_tables import AdviceTables  # other commands do not need it
+def wants_preview(view: View) -> bool:
+    """Return True if a person may be waiting for a full report."""
+    return can_preview() and not (view.quiet or view.is_data)
 
-    if isinstance(advice, AdviceTables) and advice.is_slow:
-        answer = build_answer()
-        if answer.verdict is not None and answer.verdict.is_error:
-            show_early_verdict(answer.verdict, answer.headline)
+
+def preview_verdict(verdict: Verdict, headline: str) -> None:
+    """Like ``show_early_verdict``, but only if the answer keeps its reader waiting."""
+    show_preview(_early_line(verdict, headline))
+
+
+def previewing_verdict(view: View, summarise: Callable[[Any], Answer]) -> AbstractContextManager[None]:
+    """Preview the verdict that is announced within the block.
+
+    *summarise* renders a result without searching for fixes.
+    """
+
+    def preview(result: object) -> None:
+        answer = explain_gaps(summarise(result))
+        assert answer.verdict is not None
+        preview_verdict(answer.verdict, answer.headline)
+
+    return watch_verdict(preview) if wants_preview(view) else nullcontext()
+
+
+def _early_line(verdict: Verdict, headline: str) -> str:
+    return f"So far: {STATUS_WORDS[verdict]}  {headline}"
 
 
 def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:

@@ -21,6 +21,10 @@ def passes_survive(documents):
     return not (result.is_unsafe or result.assessment.fails)
 
 
+def measure_downtimes_s(sweep, failure):
+    return {(impact.object, impact.effect): impact.observed_s for impact in sweep.evaluate(failure).impacts}
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", NODE_SETS)
 def test_the_unedited_shop_meets_its_targets(nodes):
@@ -41,10 +45,23 @@ def test_diff_fails_if_survive_turns_red_and_passes_a_harmless_edit(seed):
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", SNAPSHOT_SEEDS)
 def test_diff_of_a_snapshot_fails_if_survive_turns_red_and_agrees_with_the_full_comparison(seed, monkeypatch):
+    reaches, find_reach = [], ChangeScope.find_reach
+
+    def record(scope, *sweeps):
+        reaches.append((find_reach(scope, *sweeps), *sweeps))
+        return reaches[-1][0]
+
+    monkeypatch.setattr(ChangeScope, "find_reach", record)
     old, new = draw_snapshot_edit(seed)
     result = gxsim.diff(old, new)
     if passes_survive(old):
         assert result.misses_target == (not passes_survive(new))
+
+    for reach, before, after in reaches:
+        for failure in after.node_sets(1):
+            if not reach.may_affect(failure):
+                was_s, now_s = (measure_downtimes_s(sweep, failure) for sweep in (before, after))
+                assert [name for name in now_s if now_s[name] > was_s.get(name, 0)] == []
 
     monkeypatch.setattr(ChangeScope, "is_local", False)
     full = gxsim.diff(old, new)

@@ -129,12 +129,20 @@ def test_verdict_is_reported_once_as_soon_as_it_is_certain(tmp_path, monkeypatch
 
 
 @pytest.mark.slow
+def test_a_missed_target_is_reported_after_one_run(tmp_path, monkeypatch):
+    monkeypatch.setattr(f"{ASSESS}.NOTICEABLE_WORK", 1)
+    early, path = [], write_snapshot(tmp_path, workload("web", "b"), "abc")
+    gxsim.survive(path, sizes=1, max_downtime="10s", on_verdict=early.append)
+    assert [(so_far.asked[ONE_NODE], so_far.verdict) for so_far in early] == [(1, Verdict.AT_RISK)]
+
+
+@pytest.mark.slow
 def test_early_verdict_goes_to_standard_error_only(tmp_path, monkeypatch):
     path = str(write_snapshot(tmp_path, workload("web", "a"), "abc"))
-    commands = (["survive", "-o", "json"], ["lose", "a"], ["drain", "a"])
+    commands = (["survive", "-o", "json"], ["lose", "a"], ["drain", "a"], ["drain", "--all"], ["survive"])
     quick = [CliRunner().invoke(app, [*command, "-f", path]) for command in commands]
     monkeypatch.setattr(f"{ASSESS}.NOTICEABLE_WORK", 1)
-    monkeypatch.setattr("gxsim.analysis.remediation.advice_tables.NOTICEABLE_WORK", 1)
+    monkeypatch.setattr("gxsim.report.progress._can_redraw", lambda: True)
     for command, before in zip(commands, quick, strict=True):
         after = CliRunner().invoke(app, [*command, "-f", path])
         assert (after.stdout, after.stderr.count("So far: "), "So far" in before.stderr) == (before.stdout, 1, False)
