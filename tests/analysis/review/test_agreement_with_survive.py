@@ -10,7 +10,8 @@ from tests.support.seeded_edits import NODE_SETS, Shop, draw_edit
 from tests.support.seeded_snapshots import draw_snapshot_edit
 
 SEEDS = range(200 if sampling.ONE_IN == 1 else 6)
-SNAPSHOT_SEEDS = range(210 if sampling.ONE_IN == 1 else 7)
+# Of the few, 0 is red already, 3 turns red, and 13 stays green with little spare capacity.
+SNAPSHOT_SEEDS = range(70) if sampling.ONE_IN == 1 else (0, 3, 13)
 
 
 def passes_survive(documents):

@@ -102,7 +102,7 @@ def test_a_node_without_an_edited_pod_may_still_be_affected(review, options):
     assert review(suite(TARGET), **options)[1] == "abcd"
 
 
-def test_a_failure_is_affected_if_only_some_nodes_have_the_image_of_a_replacement(review):
-    model = b.document("Model", kubelet={"imagePull": "1m"})
+def test_a_failure_is_affected_if_only_some_nodes_have_the_image_of_a_replacement(review, tmp_path):
+    model = b.write_yaml(tmp_path / "model.yaml", [b.document("Model", kubelet={"imagePull": "1m"})])
     assert review(suite(TARGET), model)[1] == "acd"
     assert review(suite(TARGET), model, mail=app("mail", image="example.org/legacy:1"))[1] == "abcd"
