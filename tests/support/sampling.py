@@ -10,8 +10,10 @@ import pytest
 ONE_IN = 3 if os.environ.get("GXSIM_FEW_EXAMPLES") == "1" else 1
 
 
-def examples(many: int) -> int:
-    """How many of *many* examples or seeds this run tries."""
+def examples(many: int, few: int | None = None) -> int:
+    """Return how many of *many* examples or seeds this run tries. A quick run tries *few*, or else a third."""
+    if few is not None and ONE_IN > 1:
+        return few
     return math.ceil(many / ONE_IN)
 
 
