@@ -35,8 +35,8 @@ spec:
     - stuck == 0                                                # a heartbeat has ten seconds to get through
     - moved == 0
     # A call from Boston holds its connection for 0.63 s, so the pool of 15 serves 24 of the 28 requests per second that
-    # the svc-identity pod receives. After the hour, about 14,000 are queued there and wait for up to ten minutes.
-    - p99(all/asia) > 5m
-    - p99(all/asia) < 12m
+    # the svc-identity pod receives. Once its queue is longer than the response timeout of a minute, its requests fail.
+    - p99(all/asia) > 30s
     - p99(all/emea) > 1s                                        # requests that pass through a pod in Asia
-    - answered(all) > 91%                                       # as in the baseline: only routes without a workload are refused
+    - answered(all) > 75%
+    - answered(all) < 85%                                       # 92% in the baseline, where routes without a workload are refused

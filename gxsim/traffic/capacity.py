@@ -8,6 +8,7 @@ connections and rate limits come from a simulation, so far below saturation a po
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,13 +17,14 @@ from gxsim.traffic.topology.dns import initial_entry_nodes
 from gxsim.traffic.topology.endpoints import EndpointHistory
 from gxsim.traffic.topology.link_faults import ProcessLocations, outside_rows
 from gxsim.traffic.topology.load_balancers import NodeSpread, route_spreads
-from gxsim.traffic.topology.routes import USER, RequestRoute, RouteStop, TrafficPlan, endpoints_seen_from, is_external
+from gxsim.traffic.topology.routes import RouteStop, TrafficPlan, endpoints_seen_from, is_external
 from gxsim.util.kernels.upstream import IP_HASH
 
 NO_NODE = -1
 ROUNDING = 1e-9  # relative difference below which rates are equal
 MIN_SCALE_UP_S = 60.0  # assumed: extra pods that exist for less time are a rollout's surge, not a scale-up
 SERVERS, CPU, POOL, MAX_CONNECTIONS = LIMITS = ("servers", "CPU", "pool", "max connections")
+WORKERS, CORES = RESOURCES = range(2)  # the first axis of the supply and the work of a stop's pods
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,6 +68,8 @@ class TrafficCapacity:
         Visits per request, and the servers or cores of all endpoints.
     saturation_rate, replica
         The rate at which the first replica saturates, and its index.
+    is_cpu_bound
+        Whether that replica runs out of CPU before it runs out of workers.
     replica_servers, taken_s
         The servers of that replica, and the time for which a visit occupies one.
     worst_node, n_minus_1_rate
@@ -83,6 +87,7 @@ class TrafficCapacity:
     servers: NDArray
     saturation_rate: NDArray
     replica: NDArray
+    is_cpu_bound: NDArray
     replica_servers: NDArray
     taken_s: NDArray
     worst_node: NDArray
@@ -120,35 +125,33 @@ def compute_capacity(plan: TrafficPlan, measured: MeasuredLoad | None = None) ->
     """
     measured = measured or MeasuredLoad(rates=np.array([population.rate for population in plan.model.populations]))
     start = _build_conditions(plan, measured)
-    servers = [_servers_at_start(stop) for stop in plan.stops]
+    servers = [_supply(stop, 0.0) for stop in plan.stops]
     visits, work_s = _demand(start)
     rates = _saturation_rates(servers, work_s)
-    busiest = [
-        int(np.argmin(_replica_rates(*pair))) if len(pair[0]) else -1 for pair in zip(servers, work_s, strict=True)
-    ]
-
-    def at_busiest(values: list[NDArray]) -> NDArray:
-        return np.array([array[replica] if len(array) else 0.0 for array, replica in zip(values, busiest, strict=True)])
-
+    busiest, resources = np.full(len(rates), -1), np.full(len(rates), WORKERS)
+    all_servers, replica_servers, taken_s = np.zeros((3, len(rates)))
+    for index, stop in enumerate(plan.stops):
+        if len(visits[index]):
+            first = int(np.argmin(_replica_rates(servers[index], work_s[index])))
+            resources[index], busiest[index] = resource, replica = divmod(first, len(visits[index]))
+            all_servers[index] = servers[index][resource, _serving_replicas(stop)].sum()
+            replica_servers[index] = servers[index][resource, replica]
+            taken_s[index] = work_s[index][resource, replica] / max(visits[index][replica], np.finfo(float).tiny)
     worst_node, n_minus_1_rate = _worst_node_failures(start, servers, work_s)
     return TrafficCapacity(
         rate=float(measured.rates.sum()),
         visits=np.array([stop_visits.sum() for stop_visits in visits]),
-        servers=np.array(
-            [
-                stop_servers[_serving_replicas(stop)].sum()
-                for stop_servers, stop in zip(servers, plan.stops, strict=True)
-            ]
-        ),
+        servers=all_servers,
         saturation_rate=rates,
-        replica=np.array(busiest),
-        replica_servers=at_busiest(servers),
-        taken_s=at_busiest(work_s) / np.maximum(at_busiest(visits), np.finfo(float).tiny),
+        replica=busiest,
+        is_cpu_bound=resources == CORES,
+        replica_servers=replica_servers,
+        taken_s=taken_s,
         worst_node=worst_node,
         n_minus_1_rate=n_minus_1_rate,
         without_caches=_saturation_rates(servers, _demand(replace(start, caches=False))[1]),
         shortages=_find_shortages(start),
-        scaled_up=dict(_scaled_up_stops(start, servers)),
+        scaled_up=dict(_scaled_up_stops(start)),
     )
 
 
@@ -175,10 +178,10 @@ def is_sticky(stop: RouteStop) -> bool:
     return bool(stop.station.connections) or (upstream is not None and upstream.policy == IP_HASH)
 
 
-def _scaled_up_stops(start: _Conditions, servers: list[NDArray]) -> Iterator[tuple[int, tuple[int, float]]]:
+def _scaled_up_stops(start: _Conditions) -> Iterator[tuple[int, tuple[int, float]]]:
     """Yield (index into ``plan.stops``, (peak pods, saturation rate then)) for each one scaled up during the run.
 
-    *start* describes the cluster at time 0, and *servers* has the threads or cores of each pod.
+    *start* describes the cluster at time 0.
     """
     for stop_index, stop in enumerate(start.plan.stops):
         endpoints = stop.endpoints
@@ -186,20 +189,15 @@ def _scaled_up_stops(start: _Conditions, servers: list[NDArray]) -> Iterator[tup
         sustained = np.where(np.diff(endpoints.times_s, append=np.inf) >= MIN_SCALE_UP_S, pods, 0)
         if sustained.max() > pods[0] and stop.pool_sizes is None:
             later = replace(start, time_s=float(endpoints.times_s[np.argmax(sustained)]), endpoints={})
-            yield (
-                stop_index,
-                (int(sustained.max()), float(_replica_rates(servers[stop_index], _demand(later)[1][stop_index]).min())),
-            )
+            rates = _replica_rates(_supply(stop, later.time_s), _demand(later)[1][stop_index])
+            yield stop_index, (int(sustained.max()), float(rates.min()))
 
 
-def _servers_at_start(stop: RouteStop) -> NDArray:
-    """Return the initial threads, cores or pooled connections of each pod of the Service, edge proxy or pool *stop*."""
+def _supply(stop: RouteStop, time_s: float) -> NDArray:
+    """Return the (resources, pods) workers or pooled connections, and cores, of the pods of *stop* at *time_s*."""
     sizes = stop.pool_sizes
-    return (
-        sizes.connections[0].astype(float)
-        if sizes is not None and sizes.accepted.is_configured
-        else stop.initial_servers
-    )
+    workers = sizes.at(time_s) if sizes is not None and sizes.accepted.is_configured else stop.initial_servers
+    return np.vstack([workers, stop.cores_at(np.array([time_s]))])
 
 
 def _find_shortages(start: _Conditions) -> dict[int, PoolShortage]:
@@ -216,7 +214,7 @@ def _find_shortages(start: _Conditions) -> dict[int, PoolShortage]:
             if (connections[_serving_replicas(stop, time_s)] == sizes.wanted).all():
                 continue
             rates = np.where(
-                connections < sizes.wanted, _replica_rates(connections, work_at(time_s)[stop_index]), np.inf
+                connections < sizes.wanted, _replica_rates(connections, work_at(time_s)[stop_index][WORKERS]), np.inf
             )
             replica = int(np.argmin(rates))
             if rates[replica] < (shortages[stop_index].rate if stop_index in shortages else np.inf):
@@ -226,14 +224,14 @@ def _find_shortages(start: _Conditions) -> dict[int, PoolShortage]:
     return shortages
 
 
-def limiting_resource(stop: RouteStop, replica: int, time_s: float = 0.0) -> str:
+def limiting_resource(stop: RouteStop, replica: int, time_s: float = 0.0, *, is_cpu_bound: bool) -> str:
     """Return what limits the throughput of one pod at *time_s*: servers, CPU, pool or max connections.
 
     *replica* is the pod's index in the Service or pool *stop*.
     """
+    if is_cpu_bound:
+        return CPU
     if not stop.is_pool:
-        if stop.cores is not None:
-            return CPU
         is_bounded = not stop.station.pool and stop.station.servers == stop.station.max_connections
         return MAX_CONNECTIONS if is_bounded else SERVERS
     sizes = stop.pool_sizes
@@ -259,7 +257,7 @@ def _replica_rates(servers: NDArray, work_s: NDArray) -> NDArray:
     *servers* are the threads or cores of each pod, and *work_s* is how long one request occupies one of them on
     average.
     """
-    return np.divide(servers, work_s, out=np.full(len(servers), np.inf), where=work_s > 0)
+    return np.divide(servers, work_s, out=np.full(servers.shape, np.inf), where=work_s > 0)
 
 
 def _saturation_rates(servers: list[NDArray], work_s: list[NDArray]) -> NDArray:
@@ -315,8 +313,8 @@ def _apply_outages(conditions: _Conditions, routes: list[int], rates: dict[int, 
     downstream: dict[int, set[int]] = {}
     for route in (plan.routes[index] for index in routes):
         for step, index in enumerate(route.stops):
-            if index in down and _is_bypassed_on_failure(plan, route, step):
-                downstream.setdefault(index, set()).update(route.stops[step + 1 :])
+            if index in down and step in route.bypassed:
+                downstream.setdefault(index, set()).update(route.stops[step + 1 :] or route.stops[:step])
     rates = rates | dict.fromkeys(down, 0.0)
     return rates | {
         index: min((rates[later_stop] for later_stop in later - downstream.keys()), default=0.0)
@@ -324,22 +322,17 @@ def _apply_outages(conditions: _Conditions, routes: list[int], rates: dict[int, 
     }
 
 
-def _is_bypassed_on_failure(plan: TrafficPlan, route: RequestRoute, step: int) -> bool:
-    """Return True if a failed call to *step* counts as a cache miss, so that the request continues."""
-    return plan.stops[route.stops[step]].station.passed_over and step + 1 < len(route.stops)
-
-
 # ---- visits and work of each replica ---------------------------------------------------------------------------------
 
 
 def _demand(conditions: _Conditions) -> tuple[list[NDArray], list[NDArray]]:
-    """Return the calls that each pod receives and the thread-seconds that they take, both per request sent.
+    """Return the calls that each pod receives and their (resources, pods) seconds of work, both per request sent.
 
     Each of the two lists has one array per Service, edge proxy or pool.
     """
     plan = conditions.plan
     visits = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
-    work_s = [stop_visits.copy() for stop_visits in visits]
+    work_s = [np.zeros((len(RESOURCES), len(stop_visits))) for stop_visits in visits]
     for route, stop, route_visits, route_work_s in _demand_by_route(conditions):
         visits[stop] += conditions.shares[route] * route_visits
         work_s[stop] += conditions.shares[route] * route_work_s
@@ -347,7 +340,7 @@ def _demand(conditions: _Conditions) -> tuple[list[NDArray], list[NDArray]]:
 
 
 def _route_work_s(conditions: _Conditions, route: int) -> list[NDArray]:
-    """Return, for each step of the request path *route*, the thread-seconds at each pod per request on any path."""
+    """Return, for each step of the request path *route*, the (resources, pods) work per request on any path."""
     return [conditions.shares[route] * work_s for _, work_s in CallTree(conditions, route).demand()]
 
 
@@ -356,7 +349,7 @@ def demand_by_route(
 ) -> Iterator[tuple[int, int, NDArray, NDArray]]:
     """Yield the load that each step of each request path causes at *time_s*, per request that takes the path.
 
-    Each result is (path index, index into ``plan.stops``, calls to each pod, thread-seconds at each pod).
+    Each result is (path index, index into ``plan.stops``, calls to each pod, (resources, pods) seconds of work).
     """
     return _demand_by_route(_build_conditions(plan, measured, time_s))
 
@@ -373,11 +366,18 @@ def call_tree_factory(plan: TrafficPlan, time_s: float) -> Callable[[int], "Call
     return partial(CallTree, _build_conditions(plan, MeasuredLoad(rates=rates), time_s))
 
 
+class _Outcome(NamedTuple):
+    """By pod, the share of requests ``continuing`` after some calls or ``skipping`` after a hit, and the mean time."""
+
+    continuing: NDArray
+    skipping: NDArray
+    spent_s: NDArray
+
+
 class CallTree:
     """The expected calls and times of one request on a path, by step and pod.
 
-    ``busy_s[step]`` (pods,) is the time from the start of a call to its response. ``continuing[step]`` is the share of
-    calls after which the request has neither hit a cache nor failed. ``calls[step]`` lists each calling step with the
+    ``outcomes[step]`` covers a visit from its start to its response. ``calls[step]`` lists each calling step with the
     (calling pods, called pods) calls that one call to it causes.
     """
 
@@ -385,22 +385,21 @@ class CallTree:
         self.conditions, self.route_index = conditions, route_index
         self.plan, self.route = conditions.plan, conditions.plan.routes[route_index]
         self.stops = [self.plan.stops[stop] for stop in self.route.stops]
-        self.busy_s: dict[int, NDArray] = {}
-        self.continuing: dict[int, NDArray] = {}
+        self.outcomes: dict[int, _Outcome] = {}
         self.calls: list[list[tuple[int, NDArray]]] = [[] for _ in self.stops]
-        parallel = {step for group in self.route.groups.values() for step in range(group.first, group.past)}
         for step, stop in reversed(list(enumerate(self.stops))):
-            can_hit = conditions.caches and step not in parallel and step + 1 < len(self.stops)
-            hit_ratio = stop.station.hit_ratio if can_hit else 0.0
+            hit_ratio = stop.station.hit_ratio if conditions.caches else 0.0
             misses = np.full(len(stop.endpoints.replicas.node), 1.0 - hit_ratio)
-            self.continuing[step], calling_s = self._call_steps(step, step, misses)
-            self.busy_s[step] = stop.station.service_time_s + calling_s
+            continuing, skipping, calling_s = self._call_steps(step, step, misses)
+            busy_s = stop.station.visit_time_s(self.route.calls[step]) + calling_s
+            self.outcomes[step] = _Outcome(continuing, skipping + hit_ratio, busy_s)
 
     def demand(self) -> Iterator[tuple[NDArray, NDArray]]:
-        """Yield, for each step, the calls to each pod and their thread-seconds, per request on this path."""
+        """Yield, for each step, the calls to each pod and their (resources, pods) work, per request on this path."""
         for step, visits in enumerate(self.visits()):
-            station = self.stops[step].station
-            yield visits, visits * (self.busy_s[step] if station.holds else station.service_time_s)
+            stop, call = self.stops[step], self.route.calls[step]
+            held_s = self.outcomes[step].spent_s if stop.station.holds else stop.station.visit_time_s(call)
+            yield visits, np.array([visits * held_s, visits * stop.cpu_time_s(call)])
 
     def involved_nodes(self) -> NDArray:
         """Return the row indices of the nodes whose failure would affect requests on this route."""
@@ -447,42 +446,43 @@ class CallTree:
             return entry
         return np.where(entry == failed_node, hosts[np.argmin(plan.user_s[:, hosts], axis=1)], entry)
 
-    def _call_steps(self, caller: int, parent: int, calling: NDArray) -> tuple[NDArray, NDArray]:
+    def _call_steps(self, caller: int, parent: int, calling: NDArray) -> _Outcome:
         """Record the calls that the step *caller* makes to the steps that *parent* normally calls.
 
         The two differ if *parent* is a bypassed cache. *calling* is the share of requests that make these calls, by pod
-        of *caller*. Return the share that continues afterwards and the mean seconds spent, also by pod. Parallel calls
-        take the mean time of the slowest one that is waited for.
+        of *caller*. Parallel calls take the mean time of the slowest one that is waited for.
         """
-        spent_s, past = np.zeros(len(calling)), 0
-        for step, called_by in enumerate(self.route.callers):
-            if called_by != parent or called_by == USER or step < past:
-                continue
-            group = self.route.groups.get(step)
-            past, required = (step + 1, 1) if group is None else (group.past, group.required)
-            calls = [self._call(caller, member, calling) for member in range(step, past)]
-            calling = np.sort([continuing for continuing, _ in calls], axis=0)[-required]
-            spent_s += np.sort([call_s for _, call_s in calls], axis=0)[required - 1]
-        return calling, spent_s
+        skipping, spent_s = np.zeros((2, len(calling)))
+        for members, required in self.route.list_stages(parent):
+            outcomes = [self._call(caller, member, calling) for member in members]
+            if self.route.calls[members[0]].awaited:
+                calling = np.sort([outcome.continuing for outcome in outcomes], axis=0)[-required]
+                skipping += outcomes[0].skipping  # no hit reaches beyond a parallel branch
+                spent_s += np.sort([outcome.spent_s for outcome in outcomes], axis=0)[required - 1]
+        return _Outcome(calling, skipping, spent_s)
 
-    def _call(self, caller: int, step: int, calling: NDArray) -> tuple[NDArray, NDArray]:
-        """Record the calls from the step *caller* to *step*, which the share *calling* of each pod's requests makes.
-
-        Return the share of requests that continues afterwards and the mean seconds spent, both by calling pod.
-        """
-        stop, nodes = self.stops[step], self.stops[caller].endpoints.replicas.node
-        response_s = self.busy_s[step] + self.conditions.measured.wait_s.get(self.route.stops[step], 0.0)
-        if stop.is_pool and caller == self.route.callers[step]:
+    def _call(self, caller: int, step: int, reaching: NDArray) -> _Outcome:
+        """Record the calls from the step *caller* to *step*, for the share of each pod's requests *reaching* it."""
+        stop, call, nodes = self.stops[step], self.route.calls[step], self.stops[caller].endpoints.replicas.node
+        visit, calling = self.outcomes[step], reaching * call.probability
+        response_s = visit.spent_s + self.conditions.measured.wait_s.get(self.route.stops[step], 0.0)
+        is_bypassed_pool = stop.is_pool and caller != call.caller
+        if is_bypassed_pool:
+            visits = np.zeros((len(nodes), len(response_s)))
+        elif stop.is_pool:
             visits = np.diag(calling)
         else:
             visits = calling[:, None] * self._allowed_shares(step, (nodes, self.stops[caller].endpoints.replicas.pod))
             response_s = response_s + 2 * self.plan.node_s[np.ix_(nodes, stop.endpoints.replicas.node)]
         self.calls[step].append((caller, visits))
-        continuing, spent_s = visits @ self.continuing[step], (visits * response_s).sum(axis=1)
-        if _is_bypassed_on_failure(self.plan, self.route, step):
-            missed, further_s = self._call_steps(caller, step, (calling - visits.sum(axis=1)).clip(min=0.0))
-            return continuing + missed, spent_s + further_s
-        return continuing, spent_s
+        continuing, skipping = visits @ visit.continuing + (reaching - calling), visits @ visit.skipping
+        spent_s = (visits * response_s).sum(axis=1)
+        if is_bypassed_pool or step in self.route.bypassed:
+            missed = self._call_steps(caller, step, (calling - visits.sum(axis=1)).clip(min=0.0))
+            continuing, skipping, spent_s = np.add((continuing, skipping, spent_s), missed)
+        if call.bounds_hits:
+            return _Outcome(continuing + skipping, np.zeros(len(nodes)), spent_s)
+        return _Outcome(continuing, skipping, spent_s)
 
     def _allowed_shares(self, step: int, callers: ProcessLocations) -> NDArray:
         """Return the (callers, pods) share of calls that goes to each pod of *step* and that NetworkPolicies allow.

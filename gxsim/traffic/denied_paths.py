@@ -112,7 +112,6 @@ class _OutcomeProbabilities:
     def __init__(self, tree: CallTree):
         self.tree, self.route, self.stops, self.time_s = tree, tree.route, tree.stops, tree.conditions.time_s
         self.count = FIRST_DENIAL + len(DENIAL_KINDS) * len(self.stops)
-        self.parallel = {step for group in self.route.groups.values() for step in range(group.first, group.past)}
         self.visit_outcomes: dict[int, NDArray] = {}
         for step in reversed(range(len(self.stops))):
             self.visit_outcomes[step] = self._compute_visit_outcomes(step)
@@ -130,7 +129,7 @@ class _OutcomeProbabilities:
             outcomes = _apply_retries(
                 outcomes, retried, self._tries_within_patience(1 + station.retries.attempts, step)
             )
-        if station.passed_over and step + 1 < len(self.stops) and step not in self.parallel:
+        if step in self.route.bypassed:
             if self._tries_within_patience(2, step) == 1:
                 fails_here[[_outcome_column(step, CALL), _outcome_column(step, LOOKUP)]] = False
             missed = outcomes[:, fails_here].sum(axis=1, keepdims=True)
@@ -175,9 +174,8 @@ class _OutcomeProbabilities:
         """Return the outcome probabilities of a call to each pod of *step*, including its downstream calls."""
         stop, replicas = self.stops[step], self.stops[step].endpoints.replicas
         outcomes = self._downstream_outcomes((replicas.node, replicas.pod), step)
-        if step + 1 < len(self.stops) and step not in self.parallel:
-            outcomes *= 1 - stop.station.hit_ratio
-            outcomes[:, HIT] += stop.station.hit_ratio
+        outcomes *= 1 - stop.station.hit_ratio
+        outcomes[:, HIT] += stop.station.hit_ratio
         is_denied = any(denial.from_s <= self.time_s < denial.to_s for denial in stop.denied_dependencies)
         for replica, windows in stop.dependencies_up.items():
             if not within(np.array(self.time_s), windows):
@@ -188,18 +186,25 @@ class _OutcomeProbabilities:
 
     def _downstream_outcomes(self, callers: ProcessLocations, parent: int) -> NDArray:
         """Return the outcome probabilities when *callers* make the calls of the step *parent* in sequence."""
-        outcomes, past = np.zeros((len(callers[0]), self.count)), 0
+        outcomes = np.zeros((len(callers[0]), self.count))
         outcomes[:, CONTINUES] = 1.0
-        for step in (step for step, caller in enumerate(self.route.callers) if caller == parent and step >= past):
-            group = self.route.groups.get(step)
-            past = step + 1 if group is None else group.past
-            if self.stops[step].is_pool:
-                after = self._downstream_outcomes(callers, step)
-            else:
-                calls = [self.call_outcomes(callers, member) for member in range(step, past)]
-                after = calls[0] if group is None else _parallel_outcomes(calls, group.required)
+        for members, required in self.route.list_stages(parent):
+            calls = [self._outcomes_for_caller(callers, member) for member in members]
+            after = calls[0] if len(calls) == 1 else _parallel_outcomes(calls, required)
             continuing, outcomes[:, CONTINUES] = outcomes[:, [CONTINUES]], 0.0
             outcomes += continuing * after
+        return outcomes
+
+    def _outcomes_for_caller(self, callers: ProcessLocations, step: int) -> NDArray:
+        """Return the outcome probabilities of *step* as its *callers* see them, who may not call it or not wait."""
+        call = self.route.calls[step]
+        find_outcomes = self._downstream_outcomes if self.stops[step].is_pool else self.call_outcomes
+        awaited_share = call.probability if call.awaited else 0.0
+        outcomes = awaited_share * find_outcomes(callers, step)
+        outcomes[:, CONTINUES] += 1 - awaited_share
+        if call.bounds_hits:
+            outcomes[:, CONTINUES] += outcomes[:, HIT]
+            outcomes[:, HIT] = 0.0
         return outcomes
 
 

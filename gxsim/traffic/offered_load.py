@@ -6,7 +6,8 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.traffic.capacity import MeasuredLoad, demand_by_route
+from gxsim.model.spec.call_tree import is_awaited_by_user
+from gxsim.traffic.capacity import CORES, RESOURCES, WORKERS, MeasuredLoad, demand_by_route
 from gxsim.traffic.topology.routes import RouteStop, TrafficPlan
 from gxsim.util.kernels.intervals import at
 
@@ -15,13 +16,14 @@ from gxsim.util.kernels.intervals import at
 class OfferedLoad:
     """The load on the pods of one Service, edge proxy or connection pool, as (times, pods) arrays.
 
-    ``visits`` are calls per second. ``work`` counts the busy threads or cores, and ``servers`` the available ones. If
-    earlier steps are saturated, only the share ``reaching`` (times,) of that load arrives.
+    ``visits`` are calls per second. ``work`` counts the busy workers and ``servers`` the available ones, or the cores
+    where a pod ``is_cpu_bound``. If earlier steps are saturated, only the share ``reaching`` (times,) arrives.
     """
 
     visits: NDArray
     work: NDArray
     servers: NDArray
+    is_cpu_bound: NDArray
     reaching: NDArray
 
     @property
@@ -48,19 +50,29 @@ def offered_loads(
         for route, stop_index, per_request, per_request_s in demands:
             rate = rates[:, route, same_edge].sum(axis=1, keepdims=True)
             sent[stop_index] += rate * per_request
-            work[stop_index][route] = work[stop_index].get(route, 0.0) + rate * per_request_s
+            work[stop_index][route] = work[stop_index].get(route, 0.0) + rate * per_request_s[:, None]
     loads, passing = {}, np.ones((len(plan.routes), len(times_s), 1))
     for stop_index in plan.order or range(len(plan.stops)):
-        servers, by_route = _servers(plan.stops[stop_index], times_s), work[stop_index]
+        stop = plan.stops[stop_index]
+        workers, cores = _servers(stop, times_s), stop.cores_at(times_s)
+        needed = sum(work[stop_index].values(), np.zeros((len(RESOURCES), *shapes[stop_index])))
+        is_cpu_bound = needed[CORES] / cores > _share(needed[WORKERS], workers)
+        servers = np.where(is_cpu_bound, cores, workers)
+        by_route = {
+            route: np.where(is_cpu_bound, both[CORES], both[WORKERS]) for route, both in work[stop_index].items()
+        }
         total = sum(by_route.values(), np.zeros(shapes[stop_index]))
         arriving = sum(
             (route_work * passing[route] for route, route_work in by_route.items()), np.zeros(shapes[stop_index])
         )
         reaching = _share(arriving.sum(axis=1), total.sum(axis=1))
-        loads[stop_index] = OfferedLoad(visits=sent[stop_index], work=total, servers=servers, reaching=reaching)
+        loads[stop_index] = OfferedLoad(
+            visits=sent[stop_index], work=total, servers=servers, is_cpu_bound=is_cpu_bound, reaching=reaching
+        )
         served = np.minimum(1.0, _share(servers, arriving))
         for route, route_work in by_route.items():
-            passing[route, :, 0] *= _share((route_work * served).sum(axis=1), route_work.sum(axis=1))
+            if is_awaited_by_user(plan.routes[route].calls, plan.routes[route].stops.index(stop_index)):
+                passing[route, :, 0] *= _share((route_work * served).sum(axis=1), route_work.sum(axis=1))
     return [loads[stop_index] for stop_index in range(len(plan.stops))]
 
 
@@ -70,7 +82,7 @@ def _share(part: NDArray, total: NDArray) -> NDArray:
 
 
 def _servers(stop: RouteStop, times_s: NDArray) -> NDArray:
-    """Return the threads, cores or connections of the Service or pool *stop* as a (times, pods) array.
+    """Return the workers or connections of the Service or pool *stop* as a (times, pods) array.
 
     They are inf if scheduled ``changes`` in the Model set them.
     """

@@ -1,7 +1,7 @@
 """Simulate the requests of a run over the cluster's Timeline, with whichever engine the plan needs.
 
-The vectorized engine is faster and needs no compiler, so it is used unless requests feed back on each other. Random
-draws are hashes of the request's ID, so both engines give the same counts, however time is divided into chunks.
+The vectorized engine is faster and needs no compiler, so it is used unless requests feed back on each other or may wait
+for CPU. Random draws are hashes of the request's ID, so both engines give the same counts, however time is divided.
 """
 
 import dataclasses
@@ -58,8 +58,8 @@ ASSUMPTIONS = (
     "Users and edges follow externalTrafficPolicy, pods follow internalTrafficPolicy, and an `upstream` neither.",
     "A load balancer sends the users of an unhealthy node to the nearest healthy one.",
     "Connections to a dead pod are refused, those to an unreachable node time out, and a hung pod never responds.",
-    "CPU-bound pods get the serving container's CPU limit, or a share by requests if the node is short of CPU.",
-    "Service times of other pods do not grow with node load.",
+    "A CPU limit is a quota per 100ms. Pods share the cores of a busy node in proportion to their CPU requests.",
+    "Without `cpuTime` or `cpuBound`, a visit's CPU time follows from usage. Without usage, CPU never delays it.",
 )
 
 
@@ -106,13 +106,15 @@ def run_traffic(
     health: Health | None = None,
     clock_s: float = 0.0,
     until_s: float | None = None,
+    load_factor: float = 1.0,
     keep_writes: bool = False,
     progress: Callable[[float], None] | None = None,
 ) -> Traffic:
     """Send all requests from 0 to *until_s* (default: the horizon) and follow each to its end.
 
     *clock_s* is the time of day at the start. *keep_writes* fills ``writes_s`` for the ledger. Pass the *health* of the
-    run if it is already computed. *progress* is called with the simulated time.
+    run if it is already computed. *progress* is called with the simulated time. If *model* has more or fewer requests
+    than the run had, pass that *load_factor*, so that the CPU time of a visit stays the same.
 
     Queues are exact: time is processed in chunks only to bound memory. Requests in flight at the end are served as if
     nothing changed any more. Long steady periods are sampled, unless a ledger needs the time of every write.
@@ -122,7 +124,7 @@ def run_traffic(
     if not model.populations or not any(path.share > 0 for path in model.paths):
         raise ScenarioError("model", "no requests are configured; add populations, and paths with a share")
     end_s = timeline.horizon_s if until_s is None else until_s
-    plan = plan_traffic(model, timeline, health)
+    plan = plan_traffic(model, timeline, health, clock_s=clock_s, load_factor=load_factor)
     load = configured_load(model.populations, clock_s, end_s)
     time_slots = split_at_load_changes(divide_into_slots(plan, end_s), load)
     sources = [RequestSource(plan, timeline, index, clock_s, streams) for index in range(len(model.populations))]
@@ -134,7 +136,7 @@ def run_traffic(
     visits = rate * end_s * max(len(route.stops) for route in plan.routes)
     with ExitStack() as stack, step(SIMULATE, "requests") as requests:
         engine: VectorizedEngine | EventLoopEngine
-        if plan.has_feedback:
+        if plan.needs_event_loop:
             is_large = is_closed_loop or visits > COMPILED_LOOP_MIN_VISITS
             loop = EventLoopEngine(
                 plan, sources, streams, time_slots.edges_s, keep_writes=keep_writes, compiled=is_large
@@ -199,7 +201,7 @@ def load_curve(
         )
         until_s = min(baseline_s, REQUESTS_PER_LEVEL / (level * saturation_rate))
         scaled = dataclasses.replace(model, populations=populations)
-        traffic = run_traffic(scaled, timeline, Streams(seed), health=health, until_s=until_s)
+        traffic = run_traffic(scaled, timeline, Streams(seed), health=health, until_s=until_s, load_factor=factor)
         is_closed_loop = any(
             population.users for population in populations
         )  # closed-loop users send less as latency grows

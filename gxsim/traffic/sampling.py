@@ -107,6 +107,9 @@ class SteadyStateSampler:
             busy_s = self._by_slot(tally.held_s[tally.held[index]])[:, slot] if index in tally.held else sums[SERVICE]
             capacity_s = stop.total_capacity_s(np.array([begin_s]), np.array([end_s]))
             is_saturated = busy_s > MAX_UTILISATION * capacity_s
+            if stop.cpu is not None:
+                cores_s = stop.cores_at(np.array([begin_s]))[0] * (end_s - begin_s)
+                is_saturated |= sums[VISITS] * stop.cpu.visit_s > MAX_UTILISATION * cores_s
             is_slow = WINDOW_OVER_VISIT * (sums[WAIT] + busy_s) > sums[VISITS] * (end_s - begin_s)
             if (is_saturated | is_slow).any():
                 return False
@@ -154,7 +157,8 @@ def _changes(
     for stop in plan.stops:
         replicas = stop.endpoints.replicas
         times_s += [*stop.endpoints.times_s, *replicas.begin_s, *replicas.end_s]
-        times_s += [at_s for schedule in stop.server_schedules or () for at_s, _ in schedule]
+        schedules = stop.cpu.cores if stop.cpu and stop.cpu.may_bind else stop.server_schedules
+        times_s += [at_s for schedule in schedules or () for at_s, _ in schedule]
         yield from ((begin_s, math.inf) for begin_s in replicas.begin_s[stop.starts_cold])
     yield from ((at_s, at_s) for at_s in set(times_s))
     for source in sources:

@@ -144,50 +144,6 @@ def bounded(gaps: np.ndarray, services: np.ndarray, servers: int, places: int) -
     return departures
 
 
-def processor_sharing(gaps: np.ndarray, services: np.ndarray, servers: float) -> np.ndarray:
-    """Departures where everyone present is served at once; whoever comes or leaves makes all others look again."""
-    env = simpy.Environment()
-    left: dict[int, float] = {}
-    departures = np.full(len(gaps), np.nan)
-    looked_s = 0.0
-    woken: simpy.Process | None = None
-
-    def look() -> None:
-        nonlocal looked_s
-        rate = min(1.0, servers / len(left)) if left else 0.0
-        for number in left:
-            left[number] -= (env.now - looked_s) * rate
-        looked_s = env.now
-
-    def next_departure() -> Iterator[Any]:
-        first = min(left, key=lambda number: left[number])
-        try:
-            yield env.timeout(max(0.0, left[first]) / min(1.0, servers / len(left)))
-        except simpy.Interrupt:
-            return
-        look()
-        del left[first]
-        departures[first] = env.now
-        wait_again()
-
-    def wait_again() -> None:
-        nonlocal woken
-        woken = env.process(next_departure()) if left else None
-
-    def source() -> Iterator[Any]:
-        for number, gap in enumerate(gaps):
-            yield env.timeout(gap)
-            look()
-            left[number] = services[number]
-            if woken is not None:
-                woken.interrupt()
-            wait_again()
-
-    env.process(source())
-    env.run()
-    return departures
-
-
 def limit_requests(
     clock_ms: Sequence[int], keys: Sequence[int], *, rate_milli: int, burst: int, delay: int
 ) -> list[tuple[bool, int, int]]:

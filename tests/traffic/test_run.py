@@ -28,7 +28,7 @@ from gxsim.traffic.run import Traffic, run_traffic
 from gxsim.traffic.topology.link_faults import LinkFaults
 from gxsim.traffic.topology.routes import plan_traffic
 from gxsim.traffic.vectorized.arrivals import RequestSource
-from gxsim.traffic.vectorized.batches import RequestBatch
+from gxsim.traffic.vectorized.batches import OpenVisits, RequestBatch
 from gxsim.traffic.vectorized.entry import RequestIntake
 from gxsim.traffic.vectorized.flow import VectorizedEngine
 from gxsim.traffic.vectorized.network_delays import NetworkDelays
@@ -119,8 +119,8 @@ def test_a_stop_serves_what_arrives_in_a_piece_of_time_and_counts_it(tmp_path: P
     stage = build_stop_state(plan, short.stops[0], Streams(1), edges_s)
     at_s, zeros = np.array([0.0, 0.0, 0.0, 5.0]), np.zeros(4, np.int64)
     times = {"born_s": at_s, "left_s": at_s, "at_s": at_s}
-    places = {"key": zeros, "entry": zeros, "replica": zeros, "trail": ()}
-    stage.queues.inbox = [RequestBatch(route=1, step=0, here=0, ident=np.arange(4), **times, **places)]
+    places = {"key": zeros, "entry": zeros, "stack": (OpenVisits(0, zeros),)}
+    stage.queues.inbox = [RequestBatch(route=1, step=0, ident=np.arange(4), **times, **places)]
     tally = RequestCounts(plan, 1, edges_s)
     (visits,) = serve(stage, 1.0, tally)
     assert visits.at_s.tolist() == [0.035, 0.035, 0.07]
@@ -458,17 +458,13 @@ def test_writes_are_handed_on_when_the_last_step_has_done_them(tmp_path: Path) -
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("cpu", "wait_s"), [("1", 0.010), ("2", 0.010 * 0.25**2 / (1 - 0.25**2))])
-def test_visits_of_a_computing_pod_share_its_cpu_limit(tmp_path: Path, cpu: str, wait_s: float) -> None:
+def test_visits_of_a_computing_pod_share_the_cores_of_its_node(tmp_path: Path, cpu: str, wait_s: float) -> None:
     """50/s of 10 ms at each of two pods: M/M/c-PS, whose mean is that of M/M/c."""
-    case = small_world(tmp_path, limits={"cpu": cpu}, stations=_front(cpuBound=True, serviceTime="10ms", servers=64))
-    result = simulate(case)
-    streams = Streams(1)
-    plan = plan_traffic(case.model, result.timeline)
-    sources = [RequestSource(plan, result.timeline, number, 0.0, streams) for number in range(2)]
-    flow = VectorizedEngine(plan, sources, streams, np.array([0.0, 600.0]))
-    for end_s in range(3, 603, 3):  # visits that are not over go on in the next piece
-        flow.advance(float(end_s))
-    tally = flow.finish()
+    stations = _front(cpuBound=True, serviceTime="10ms", servers=64)
+    _, traffic = traffic_of(
+        small_world(tmp_path, hostUsage=[{"cpu": 8 - int(cpu), "memory": "1Gi"}], stations=stations)
+    )
+    plan, tally = traffic.plan, traffic.tally
     visits, _, waited_s, served_s = tally.steps[0][1].sum(axis=1)
     assert visits == tally.sent.sum() == tally.outcomes[0, ANSWERED].sum()
     assert served_s / visits == pytest.approx(0.010, rel=0.02)

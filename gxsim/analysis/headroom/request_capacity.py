@@ -23,7 +23,14 @@ from gxsim.loader.scenario.references import find_run_problems
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.spec.rates import peak_rate, write_rate
 from gxsim.simulation.dependencies.health import Health
-from gxsim.traffic.capacity import MAX_CONNECTIONS, MeasuredLoad, compute_capacity, demand_by_route, limiting_resource
+from gxsim.traffic.capacity import (
+    MAX_CONNECTIONS,
+    WORKERS,
+    MeasuredLoad,
+    compute_capacity,
+    demand_by_route,
+    limiting_resource,
+)
 from gxsim.traffic.topology.pool_sizes import step_connection_limit
 from gxsim.traffic.topology.routes import RouteStop, TrafficPlan, plan_traffic
 from gxsim.util.rng import Streams
@@ -66,19 +73,25 @@ def _plan_traffic(case: Case, health: Health) -> TrafficPlan | None:
 
 
 def _find_stop_limits(plan: TrafficPlan, state: ClusterState, scope: LoadScope) -> Iterator[RequestLimit]:
+    # Headroom compares usage with CPU limits and nodes itself, so that a station must not report the same shortage.
+    stops = tuple(stop if stop.station.cpu_bound else replace(stop, cpu=None) for stop in plan.stops)
+    plan = replace(plan, stops=stops)
     measured = MeasuredLoad(rates=np.array([users.rate for users in plan.model.populations]))
     capacity = compute_capacity(plan, measured)
     work_s, scoped_s = np.zeros(len(plan.stops)), np.zeros(len(plan.stops))
     for route, index, _, per_request_s in demand_by_route(plan, measured, 0.0):
         path = plan.routes[route].path
-        work_s[index] += path.share * per_request_s.sum()
-        scoped_s[index] += path.share * per_request_s.sum() * (path.name in scope.requests.paths)
+        work_s[index] += path.share * per_request_s[WORKERS].sum()
+        scoped_s[index] += path.share * per_request_s[WORKERS].sum() * (path.name in scope.requests.paths)
     for index, stop in enumerate(plan.stops):
         caller, _, called = stop.name.rpartition(POOL_ARROW) if stop.is_pool else (stop.name, "", stop.name)
         if not work_s[index] or any(other.station.assumed for other in plan.stops if other.name == called):
             continue
         resource = Resource.CONNECTION_POOL if stop.is_pool else Resource.STATION
-        if limiting_resource(stop, int(capacity.replica[index])) == MAX_CONNECTIONS:
+        if (
+            limiting_resource(stop, int(capacity.replica[index]), is_cpu_bound=capacity.is_cpu_bound[index])
+            == MAX_CONNECTIONS
+        ):
             resource = Resource.MAX_CONNECTIONS
         namespace, _, name = caller.rpartition("/")
         saturation_rate = float(capacity.saturation_rate[index])

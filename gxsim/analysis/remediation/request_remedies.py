@@ -64,8 +64,11 @@ def remedy_table(failures: Table, plan: TrafficPlan, health: Health) -> Table:
     dns = next((dependency.target.key for dependency in health.graph.direct_dependencies(DNS)), "")
     failed, causes = Counter[str](), defaultdict[str, set[str]](set)
     lost_in_flight = Counter[str]()
+    with_own_timeout = {stop.name for stop in plan.stops if stop.station.upstream or stop.station.retries}
     for row in failures.rows():
         step = dns if row["cause"] == "no_lookup" else row["step"]
+        if row["cause"] == "timed_out" and step not in with_own_timeout:
+            continue  # The step was slow, which says nothing about its endpoints.
         if row["cause"] in ENDPOINT_CAUSES and step:
             failed[step] += row["failed"]
             causes[step].add(row["cause"])

@@ -162,7 +162,9 @@ def _capacity_fix(step: Row, state: ClusterState | None) -> str:
     can_scale = state is not None and _can_add_replicas(state, step["pod"])
     or_replicas = ", or add replicas if it is stateless" if can_scale else ""
     if step["limit"] == CPU:
-        return f"Give each pod of {name} more than {needed:.3g} CPU{or_replicas}."
+        missing_milli = math.floor(1000 * max(needed - step["pod_servers"], 0.0) + 1e-6)
+        amount = f"over {missing_milli}m " if missing_milli else ""
+        return f"Give each pod of {name} {amount}more CPU (by its limit, or on its node){or_replicas}."
     if step["limit"] == POOL:
         return f"Raise the {name} above {counted(math.floor(needed + 1e-9), 'connection')}."
     return f"Raise the concurrency (servers) of {name} above {math.floor(needed + 1e-9)} per pod{or_replicas}."

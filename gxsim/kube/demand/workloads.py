@@ -181,6 +181,13 @@ class Demand:
                 factors[row] = self._under_load(row, total, following).max() / (total.max() or 1.0)
         return factors
 
+    def following_share(self, row: int) -> float:
+        """Return the share of the CPU of the workload in *row* that follows the load, at its busy time."""
+        if not self.following or row not in self.following.windows:
+            return 1.0
+        total, following = self.following.windows[row]
+        return float(following[total.argmax()] / total.max()) if total.any() else 1.0
+
     def loaded_series(self, row: int) -> CpuSeries:
         """Return the series of the workload in *row*, which must have one, under its load factor."""
         series = self.entries[row].series

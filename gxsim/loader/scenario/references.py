@@ -19,6 +19,7 @@ from gxsim.model.k8s.metrics import HostUsage, Usage
 from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.model import ConsensusGroup, Model
 from gxsim.model.spec.placement import Placement
+from gxsim.model.spec.request_paths import Path as RequestPath
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, Store
 from gxsim.model.spec.users import Edge, Population
 from gxsim.util.glob_patterns import GlobPatterns
@@ -135,7 +136,7 @@ def _find_step_problems(model: Model, known: KnownNames) -> Iterator[tuple[Path,
             if model.find_station(step) is None and step not in explained:
                 explained.add(step)
                 problem = f"step {step!r} has no service time; add an entry under stations"
-                yield ("paths", index, "steps", number), problem
+                yield ("paths", index, "tree") if route.tree else ("paths", index, "steps", number), problem
         first = next((edge for edge in model.edges if edge.name == route.steps[0]), None)
         for number, population in enumerate(model.populations if first and route.share > 0 else ()):
             if first and population.edge not in first.nodes and not any(find_unknown_references(first, known)):
@@ -177,6 +178,9 @@ def find_unknown_references(value: Any, known: KnownNames, path: Path = ()) -> I
     if isinstance(value, tuple):
         for index, item in enumerate(value):
             yield from find_unknown_references(item, known, (*path, index))
+    if isinstance(value, RequestPath) and value.tree:  # its steps only repeat the names in the tree
+        yield from find_unknown_references(value.tree, known, (*path, "tree"))
+        return
     for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
         part, field_path = getattr(value, field.name), (*path, yaml_name(field.name, field.metadata.get("name")))
         kind = field.metadata.get("names")

@@ -8,6 +8,7 @@ from dataclasses import replace
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.model.spec.call_tree import PathCall, count_calls
 from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.request_paths import DAY_S, Path
@@ -61,22 +62,24 @@ def trace_request_times_s(population: Population) -> NDArray:
     return times_s[times_s >= 0]
 
 
-def visits_by_step(model: Model) -> dict[str, float]:
-    """Return how often each step of the request paths is called per user request, on average without failures.
+def list_hit_ratios(model: Model, path: Path) -> list[float]:
+    """List the cache hit ratio of each step of *path*."""
+    return [station.hit_ratio if station else 0.0 for station in map(model.find_station, path.steps)]
 
-    The result follows from the paths' shares and repeats, and from cache hit ratios.
-    """
-    visits = defaultdict[str, float](float)
+
+def calls_by_step(model: Model) -> dict[str, list[tuple[PathCall, float]]]:
+    """List the calls to each step, with how often each is made per user request, on average without failures."""
+    calls = defaultdict[str, list[tuple[PathCall, float]]](list)
     total = sum(path.share for path in model.paths)
     for path in (path for path in model.paths if path.share > 0):
-        reaching = path.share / total
-        firsts = ((parallel.first_in(path.steps) or 0, len(parallel.steps)) for parallel in path.parallel)
-        together = {number for first, count in firsts for number in range(first, first + count)}
-        for number, step in enumerate(path.steps):
-            visits[step] += reaching * path.times_called(number)
-            if number not in together and (station := model.find_station(step)):
-                reaching *= 1 - station.hit_ratio
-    return dict(visits)
+        for call, count in zip(path.calls, count_calls(path.calls, list_hit_ratios(model, path)), strict=True):
+            calls[call.step].append((call, path.share / total * count))
+    return dict(calls)
+
+
+def visits_by_step(model: Model) -> dict[str, float]:
+    """Return how often each step of the request paths is called per user request, on average without failures."""
+    return {step: sum(count for _, count in calls) for step, calls in calls_by_step(model).items()}
 
 
 def peak_rate(population: Population) -> float:

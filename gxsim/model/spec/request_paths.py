@@ -2,17 +2,18 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from functools import cached_property
 
 from gxsim.model.base.fields import INFORMATIONAL, MAX_SERVERS, spec
 from gxsim.model.base.input_limits import LIMIT_FACTOR, RAISE_LIMIT_HINT
+from gxsim.model.spec.call_tree import MAX_VISITS, NO_GROUP, USER, Call, PathCall, flatten_tree
 from gxsim.util.kernels.choices import FINISHED, LOST, NEXT, POLICIES, RESTARTED, RESUMED
 from gxsim.util.kernels.service_times import DISTRIBUTIONS
 
 DAY_S = 86_400.0
-USER = -1  # the caller of a path's first step
+ANSWER_TIMEOUT_S = 60.0
 MAX_RETRIES = 10_000 * LIMIT_FACTOR  # per call; each retry is simulated
-MAX_VISITS = 1000  # per request
+CPU_BOUND_SERVERS = 1001  # of a cpuBound station that sets none: more than any node has cores
 MAX_POOL = 100_000  # connections per pod, which has 65,535 ports per destination
 
 
@@ -36,18 +37,6 @@ class Parallel:
         count = len(self.steps)
         starts = (i for i in range(1, len(steps)) if count and tuple(steps[i : i + count]) == self.steps)
         return next(starts, None)
-
-
-class PathCall(NamedTuple):
-    """A call to ``step`` by the call at index ``caller``.
-
-    ``together`` is its parallel group, which ``is_first`` starts.
-    """
-
-    step: str
-    caller: int
-    together: Parallel | None = None
-    is_first: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,14 +63,17 @@ class PodRateLimit:
     source: str = spec("", doc="Source of these values")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Path:
-    """A request path: an ordered list of steps. Each step is `namespace/service` or an edge such as `nginx`."""
+    """A request path: a list of steps or a tree of calls. A step is `namespace/service` or an edge such as `nginx`."""
 
     name: str = spec(doc="Name of the path")
     route: str = spec("", doc="URL prefix at the edge", no_effect=INFORMATIONAL)
     node_port: int = spec(0, doc="NodePort the edge forwards to", ge=0, le=65535, no_effect=INFORMATIONAL)
-    steps: tuple[str, ...] = spec(doc="Services that a request visits, in order", names="Service or edge")
+    steps: tuple[str, ...] = spec((), doc="Services that a request visits, in order", names="Service or edge")
+    tree: Call | None = spec(
+        None, doc="The user's call, with all calls that it causes. It replaces steps, callers, repeats and parallel"
+    )
     callers: Mapping[str, str] = spec(doc="Caller of each step, if it is not the previous step", factory=dict)
     repeats: Mapping[str, int] = spec(
         doc="Number of sequential calls to a step, including its downstream calls. A step can also be listed "
@@ -103,7 +95,11 @@ class Path:
     connect_timeout_s: float = spec(
         60.0, doc="Connection timeout for an unreachable endpoint. The default is nginx's", gt=0
     )
-    answer_timeout_s: float = spec(60.0, doc="Response timeout for a hung pod", gt=0)
+    answer_timeout_s: float = spec(
+        ANSWER_TIMEOUT_S,
+        doc="Response timeout, for a hung pod and for a whole request, including its time in queues",
+        gt=0,
+    )
     retries: int = spec(0, doc="Number of retries, each with a newly selected endpoint, up to 10,000", ge=0)
     rate_limits: tuple[PodRateLimit, ...] = spec(
         (), doc="Rate limits per pod of the first step, as for one Ingress. A request must pass all of them"
@@ -120,8 +116,10 @@ class Path:
     source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
+        if self.tree is not None:
+            self._take_steps_from(self.tree)
         if not self.steps:
-            raise ValueError("steps: must not be empty")
+            raise ValueError("steps: must not be empty; list the Services that a request visits, or give a tree")
         if self.retries > MAX_RETRIES:
             raise ValueError(f"retries: expected at most {MAX_RETRIES:,}, got {self.retries:,}{RAISE_LIMIT_HINT}")
         for step, caller in self.callers.items():
@@ -142,33 +140,41 @@ class Path:
                 problem = f"{', '.join(parallel.steps)} must be consecutive steps after the first"
                 raise ValueError(f"parallel: {problem}")
 
-    def calls(self) -> list[PathCall]:
-        """Return the call to each step, in order, with the index of its caller (-1 for the first step).
+    def _take_steps_from(self, tree: Call) -> None:
+        if not (tree.step and tree.is_unconditional):
+            raise ValueError("tree: must start with one step that is always called once; move the rest into its calls")
+        steps = tuple(call.step for call in self.calls)
+        if self.steps not in ((), steps) or self.callers or self.repeats or self.parallel:
+            raise ValueError("tree: cannot be combined with steps, callers, repeats or parallel; remove them")
+        object.__setattr__(self, "steps", steps)
 
-        A repeated step keeps its caller, and parallel steps share one.
+    @cached_property
+    def calls(self) -> tuple[PathCall, ...]:
+        """The call tree, with one call for each of ``steps``."""
+        return self._compile_steps() if self.tree is None else flatten_tree(self.tree)
+
+    def _compile_steps(self) -> tuple[PathCall, ...]:
+        """Build the tree of a list of steps, in which a cache hit ends the request or its parallel branch.
+
+        The previous step is the default caller. After the same step or a parallel one, it is that step's caller.
         """
-        groups = {
-            (parallel.first_in(self.steps) or 0) + n: parallel
-            for parallel in self.parallel
-            for n in range(len(parallel.steps))
-        }
-        calls: list[PathCall] = []
-        for position, step in enumerate(self.steps):
-            group, before = groups.get(position), self.steps[:position]
-            is_first = group is not None and groups.get(position - 1) is not group
-            named = [earlier for earlier, other in enumerate(before) if other == self.callers.get(step)]
-            caller = named[-1] if named and (group is None or is_first) else position - 1
-            if caller in groups or (not named and before[-1:] == (step,)):
-                caller = calls[caller].caller
-            calls.append(PathCall(step, caller, group, is_first))
-        return calls
-
-    def times_called(self, position: int) -> int:
-        """Return how often one request calls the step at *position*, given its own and its callers' ``repeats``."""
-        calls, count = self.calls(), 1
-        while position != USER:
-            count, position = count * self.repeats.get(calls[position].step, 1), calls[position].caller
-        return count
+        groups = {}
+        for parallel in self.parallel:
+            first = parallel.first_in(self.steps) or 0
+            groups.update(dict.fromkeys(range(first, first + len(parallel.steps)), (first, parallel.wait_for)))
+        calls, latest = [PathCall(self.steps[0], USER, bounds_hits=True)], {self.steps[0]: 0}
+        for position, step in enumerate(self.steps[1:], 1):
+            group, wait_for = groups.get(position, (NO_GROUP, 0))
+            if step in self.callers and group in (NO_GROUP, position):
+                caller = latest[self.callers[step]]
+            elif calls[-1].is_parallel or (calls[-1].step == step and position > 1):
+                caller = calls[-1].caller
+            else:
+                caller = position - 1
+            repeats = self.repeats.get(step, 1)
+            calls.append(PathCall(step, caller, group, wait_for, repeats, bounds_hits=group != NO_GROUP))
+            latest[step] = position
+        return tuple(calls)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -239,10 +245,12 @@ class CallRetries:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Station:
-    """The service time and capacity of the pods behind a step of a path."""
+    """The pods behind a step of a path: their workers, and how long a visit computes and waits."""
 
     step: str = spec(doc="Step, as namespace/service or the name of an edge. Shell patterns are allowed")
-    service_time_s: float = spec(doc="Mean service time per request", gt=0, le=DAY_S)
+    service_time_s: float = spec(
+        doc="Mean time of a visit with ample CPU, without queueing and downstream calls", gt=0, le=DAY_S
+    )
     assumed: bool = spec(
         False, doc="Whether the service time and servers are placeholders. If so, latency and capacity are not reported"
     )
@@ -252,7 +260,10 @@ class Station:
     )
     samples_s: tuple[float, ...] = spec((), doc="Measured service times for the empirical distribution", gt=0, le=DAY_S)
     hit_ratio: float = spec(
-        0.0, doc="Cache hit ratio: the fraction of requests that skip the following steps", ge=0, le=1
+        0.0,
+        doc="Cache hit ratio: the fraction of requests that skip the following steps, or in a tree its calls",
+        ge=0,
+        le=1,
     )
     pages: int = spec(
         0,
@@ -265,16 +276,22 @@ class Station:
     passed_over: bool = spec(
         False, doc="Whether a failed call counts as a cache miss, so that the caller continues to the next step"
     )
-    servers: int = spec(1, doc="Concurrent requests per pod, such as threads or connections", ge=1, le=MAX_SERVERS)
+    servers: int = spec(
+        None,
+        doc="Concurrent requests per pod, such as workers, threads or connections. The default is 1, but with "
+        "cpuBound and without holds only the CPU limits them",
+        ge=1,
+        le=MAX_SERVERS,
+    )
     holds: bool = spec(False, doc="Whether a server stays busy until its downstream calls return")
     places: int | None = spec(
         None, doc="Maximum queued and in-flight requests per pod. By default there is no limit", ge=1, le=MAX_SERVERS
     )
-    cpu_bound: bool = spec(False, doc="Whether requests are CPU-bound and share the pod's CPU")
+    cpu_bound: bool = spec(False, doc="Whether all of the service time is CPU time")
     cpu_time_s: float | None = spec(
         None,
-        doc="CPU time per request, for HPAs. Defaults to the service time if cpuBound is set, and is otherwise "
-        "derived from `usage`",
+        doc="Mean CPU time per visit. What exceeds the service time is background work. Defaults to the service "
+        "time if cpuBound is set, and is otherwise derived from usage",
         gt=0,
         le=DAY_S,
     )
@@ -314,10 +331,11 @@ class Station:
     source: str = spec("", doc="Source of these values")
 
     def __post_init__(self) -> None:
+        if self.servers is None:
+            is_unlimited = self.cpu_bound and not self.holds
+            object.__setattr__(self, "servers", (self.places or CPU_BOUND_SERVERS) if is_unlimited else 1)
         if self.places is not None and self.places < self.servers:
             raise ValueError(f"places: {self.places} is less than the {self.servers} servers; use at least as many")
-        if self.cpu_bound and self.places is not None:
-            raise ValueError("cpuBound: cannot be combined with places; remove places")
         if self.distribution == "empirical" and not self.samples_s:
             raise ValueError("samples: required for an empirical distribution; list the measured times")
         if self.pages and not self.hit_ratio:
@@ -326,18 +344,25 @@ class Station:
             raise ValueError("poolTimeout: requires pool, the number of connections")
         if self.upstream is not None and self.retries is not None:
             raise ValueError("retries: cannot be combined with upstream, which has its own tries; remove one of them")
-        self._check_kinds()
-
-    def _check_kinds(self) -> None:
-        """Raise ValueError for a combination of queue features that has no exact simulation method."""
-        kinds = {"cpuBound": self.cpu_bound, "holds": self.holds, "changes": bool(self.changes)}
-        names = [name for name, is_set in kinds.items() if is_set]
-        if len(names) > 1:
-            raise ValueError(f"{names[1]}: cannot be combined with {names[0]}; remove one of them")
-        if self.places is not None and (self.holds or self.changes):
-            raise ValueError(f"places: cannot be combined with {names[0]}; remove one of them")
+        if self.changes and self.holds:
+            raise ValueError("changes: cannot be combined with holds; remove one of them")
+        if self.changes and self.places is not None:
+            raise ValueError("places: cannot be combined with changes; remove one of them")
         if self.upstream is not None and (self.connections or self.balancing != "random"):
             raise ValueError("upstream: cannot be combined with balancing or connections; remove them")
+
+    @property
+    def threads(self) -> int:
+        """The number of ``servers``, or 1 if only the CPU limits them."""
+        return 1 if self.cpu_bound and self.servers == CPU_BOUND_SERVERS else self.servers
+
+    def visit_time_s(self, call: PathCall) -> float:
+        """Return the mean service time of *call* at this station."""
+        return call.service_time_s or self.service_time_s
+
+    def configured_cpu_s(self, call: PathCall) -> float | None:
+        """Return the mean CPU time of *call* at this station, or None if the Model gives none."""
+        return call.cpu_time_s or self.cpu_time_s or (self.visit_time_s(call) if self.cpu_bound else None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

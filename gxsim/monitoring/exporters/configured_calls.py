@@ -6,7 +6,8 @@ import numpy as np
 
 from gxsim.kube.controllers.hpa.load import ConfiguredLoad
 from gxsim.kube.state import ENDPOINT_READY
-from gxsim.model.spec.request_paths import USER, Path, PathCall
+from gxsim.model.spec.call_tree import call_stack, list_stages
+from gxsim.model.spec.request_paths import Path
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import ALWAYS, NEVER, Signal, combine, product, step_signal, sum_signals
 from gxsim.simulation.dependencies.graph import service_vertex
@@ -36,7 +37,7 @@ def success_share(run: MonitoredRun, path: Path, position: int) -> Signal:
     has_dependencies = _is_up(
         run.health.states_without_data_plane.from_dependencies(service_vertex(path.steps[position]))
     )
-    return product(_shares(run, path, position)[1], has_dependencies)
+    return product(sum_signals(list(_onward_outcomes(run, path, position))), has_dependencies)
 
 
 def _configured_rate(run: MonitoredRun) -> Signal:
@@ -75,28 +76,46 @@ def _outcomes(run: MonitoredRun, step: str) -> tuple[Signal, Signal]:
     return hits, hits.scaled(-1, 1) if station and station.passed_over else combine(np.subtract, answered, hits)
 
 
-def is_descendant(calls: list[PathCall], position: int, caller: int) -> bool:
-    """Return True if the call at *position* is made on behalf of the call at *caller*, directly or indirectly."""
-    while position not in (caller, USER):
-        position = calls[position].caller
-    return position == caller
+def _call_outcomes(run: MonitoredRun, path: Path, position: int) -> tuple[Signal, Signal]:
+    """Return the fractions of the callers of *position* that skip their later calls after a hit, and that continue."""
+    call = path.calls[position]
+    if not call.awaited:
+        return NEVER, ALWAYS
+    hits, misses = _outcomes(run, call.step)
+    onward_hits, onward = _onward_outcomes(run, path, position)
+    hits, continues = sum_signals([hits, product(misses, onward_hits)]), product(misses, onward)
+    if call.bounds_hits:
+        return NEVER, sum_signals([hits, continues]).scaled(call.probability, 1 - call.probability)
+    return hits, continues
 
 
-def _shares(run: MonitoredRun, path: Path, position: int) -> tuple[Signal, Signal]:
-    """Return the calls to entry *position* of *path* per user request, and the fraction whose onward calls succeed."""
-    calls, succeeds = path.calls(), ALWAYS
-    before = (_outcomes(run, call.step)[1] for call in calls[:position])
-    for later in range(len(calls) - 1, position, -1):
-        if is_descendant(calls, later, position):
-            hits, continues = _outcomes(run, calls[later].step)
-            succeeds = sum_signals([hits, product(continues, succeeds)])
-    return product(ALWAYS, *before).scaled(path.share * path.times_called(position)), succeeds
+def _onward_outcomes(run: MonitoredRun, path: Path, caller: int, before: int | None = None) -> tuple[Signal, Signal]:
+    """Combine the ``_call_outcomes`` of the calls that *caller* makes: all, or those that end *before* another."""
+    hits, continues = NEVER, ALWAYS
+    for stage in list_stages(path.calls, caller):
+        if before in stage:
+            break
+        for position in stage:
+            call_hits, call_continues = _call_outcomes(run, path, position)
+            hits, continues = sum_signals([hits, product(continues, call_hits)]), product(continues, call_continues)
+    return hits, continues
+
+
+def _count_arriving(run: MonitoredRun, path: Path, position: int) -> Signal:
+    """Return the calls to entry *position* of *path* per user request."""
+    arriving = ALWAYS.scaled(path.share)
+    for enclosing in call_stack(path.calls, position)[:-1]:
+        call = path.calls[enclosing]
+        _, misses = _outcomes(run, path.steps[call.caller])
+        _, continues = _onward_outcomes(run, path, call.caller, before=enclosing)
+        arriving = product(arriving, misses, continues).scaled(call.repeats * call.probability)
+    return arriving
 
 
 def _rates_per_endpoint(run: MonitoredRun, step: str) -> CallRates:
     """Return the successful and failed calls per second at each ready endpoint of the Service *step*."""
     occurrences = [(path, at) for path in run.case.model.paths for at, name in enumerate(path.steps) if name == step]
-    arriving = [_shares(run, *occurrence)[0] for occurrence in occurrences]
+    arriving = [_count_arriving(run, *occurrence) for occurrence in occurrences]
     good = [
         product(share, success_share(run, *occurrence)) for share, occurrence in zip(arriving, occurrences, strict=True)
     ]

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.model.spec.request_paths import USER
+from gxsim.model.spec.call_tree import USER
 from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun

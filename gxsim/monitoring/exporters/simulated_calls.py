@@ -6,10 +6,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.base.table import SOONEST_S
+from gxsim.model.spec.call_tree import call_stack
 from gxsim.model.spec.request_paths import Path
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal, step_signal
-from gxsim.monitoring.exporters.configured_calls import CallRates, configured_call_rates, is_descendant, success_share
+from gxsim.monitoring.exporters.configured_calls import CallRates, configured_call_rates, success_share
 from gxsim.traffic.run import Traffic
 from gxsim.traffic.vectorized.tally import ANSWERED, VISITS
 from gxsim.util.kernels.histogram import edges_s
@@ -101,12 +102,14 @@ def _determines_response(run: MonitoredRun, path: Path, positions: list[int]) ->
     *positions* are the indices of that Service on *path*. The traffic simulation records only the outcomes that users
     see.
     """
-    position, calls = positions[0], path.calls()
+    position, calls = positions[0], path.calls
+    enclosing = [calls[caller] for caller in call_stack(calls, position)]
     stations = [run.case.model.find_station(step) for step in path.steps[: position + 1]]
     return (
-        len(positions) == path.times_called(position) == 1
-        and all(is_descendant(calls, later, position) for later in range(position, len(calls)))
-        and not any(call.together for call in calls[: position + 1])
+        len(positions) == 1
+        and all(call.repeats == call.probability == 1 and call.awaited for call in enclosing)
+        and all(position in call_stack(calls, later) for later in range(position, len(calls)))
+        and not any(call.is_parallel for call in calls[: position + 1])
         and not any(station.hit_ratio or station.pages for station in stations[:-1] if station)
         and not any(station.passed_over for station in stations if station)
     )

@@ -28,6 +28,9 @@ def model_file_lines(case: Case) -> Iterator[str]:
     specs = (document.value["spec"] for document in case.own_documents if document.value["kind"] == "Model")
     configured: Mapping[str, Any] = next(specs, {})
     spec = {**configured, **{name: file_value(getattr(case.model, name)) for name in REQUEST_FIELDS}}
+    for path in spec["paths"]:
+        if "tree" in path:
+            del path["steps"]  # they follow from the tree
     yield from HOW_TO_CORRECT.splitlines()
     yield from (f"apiVersion: {API_VERSION}", "kind: Model", "metadata: {name: requests}", "spec:")
     yield from (f"  {line}" for line in _block(spec))

@@ -15,8 +15,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state.degradation import change_times
+from gxsim.model.spec.call_tree import USER, PathCall, list_stages
 from gxsim.model.spec.dependencies import ANSWER
-from gxsim.model.spec.request_paths import USER, Path, PathCall
+from gxsim.model.spec.request_paths import Path, Station
 from gxsim.model.spec.users import Population
 from gxsim.simulation.dependencies.dead_endpoints import DeadEndpoints
 from gxsim.simulation.dependencies.entry_nodes import active_populations, node_changes_s
@@ -315,39 +316,52 @@ class _Calls:
 
     def _serve_path(self, path: Path, *, has_outages: bool) -> _Success:
         vertex = Vertex(PATH, "", path.name)
-        success = self._make_calls(path, path.calls(), USER, has_outages=has_outages)
+        success = self._make_calls(path, USER, has_outages=has_outages)
         for edge in self._list_required(vertex):
             if edge.target == DNS:
                 success = success.times(self._follow(edge, ()))
         chance = np.where(self._errors.is_up(vertex), success.chance, 0.0 if has_outages else 1.0)
         return _Success(chance, success.sources)
 
-    def _make_calls(self, path: Path, calls: Sequence[PathCall], caller: int, *, has_outages: bool) -> _Success:
+    def _make_calls(self, path: Path, caller: int, *, has_outages: bool) -> _Success:
         """Return the success of the calls that the step at the position *caller* makes.
 
         They are taken from last to first, because a cache decides whether the later ones are made.
         """
-        later, together = self._always, list[_Success]()
-        for position in reversed([position for position, call in enumerate(calls) if call.caller == caller]):
-            call, station = calls[position], self._health.model.find_station(calls[position].step)
-            onward = self._make_calls(path, calls, position, has_outages=has_outages)
-            if station and (station.hit_ratio or station.passed_over) and not call.together:
-                on_miss = onward.times(later)
-                cache = self._call_step(path, call, self._always, has_outages=has_outages)
-                chance = cache.chance * (station.hit_ratio + (1 - station.hit_ratio) * on_miss.chance)
-                if station.passed_over:
-                    chance = chance + (1 - cache.chance) * on_miss.chance
-                later = _Success(chance, cache.sources | on_miss.sources)
+        later = self._always
+        for stage in reversed(list_stages(path.calls, caller)):
+            first = path.calls[stage[0]]
+            if not first.awaited:
                 continue
-            success = self._call_step(path, call, onward, has_outages=has_outages)
-            if not call.together:
-                later = later.times(_Success(success.chance ** path.repeats.get(call.step, 1), success.sources))
+            if self._find_cache(path, first) and not first.bounds_hits:
+                later = self._visit(path, stage[0], later, has_outages=has_outages)
                 continue
-            together.append(success)
-            if call.is_first:
-                later = later.times(_at_least(call.together.wait_for or len(together), together))
-                together = []
+            successes = []
+            for position in stage:
+                call = path.calls[position]
+                chance, sources = self._visit(path, position, self._always, has_outages=has_outages)
+                successes += [_Success(1 - call.probability + call.probability * chance, sources)] * call.repeats
+            for success in [_at_least(first.wait_for, successes)] if first.wait_for else successes:
+                later = later.times(success)
         return later
+
+    def _find_cache(self, path: Path, call: PathCall) -> Station | None:
+        station = self._health.model.find_station(call.step)
+        is_cache = station and (station.hit_ratio or station.passed_over)
+        return station if is_cache and (path.tree or not call.is_parallel) else None
+
+    def _visit(self, path: Path, position: int, later: _Success, *, has_outages: bool) -> _Success:
+        """Return the success of the call at *position*, its own calls, and the *later* ones that a hit would skip."""
+        call = path.calls[position]
+        onward = self._make_calls(path, position, has_outages=has_outages).times(later)
+        station = self._find_cache(path, call)
+        if station is None:
+            return self._call_step(path, call, onward, has_outages=has_outages)
+        cache = self._call_step(path, call, self._always, has_outages=has_outages)
+        chance = cache.chance * (station.hit_ratio + (1 - station.hit_ratio) * onward.chance)
+        if station.passed_over:
+            chance = chance + (1 - cache.chance) * onward.chance
+        return _Success(chance, cache.sources | onward.sources)
 
     def _call_step(self, path: Path, call: PathCall, onward: _Success, *, has_outages: bool) -> _Success:
         """Return the success of one *call* of *path*, whose own calls succeed as *onward* says."""

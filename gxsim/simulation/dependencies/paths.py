@@ -1,10 +1,13 @@
 """Dependencies implied by the request paths of a Model, for each path and each workload on it."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import accumulate
 
+from gxsim.model.spec.call_tree import USER, call_stack, count_calls, is_awaited_by_user
 from gxsim.model.spec.dependencies import ANSWER, ASYNCHRONOUS, DEGRADES
 from gxsim.model.spec.model import Model
+from gxsim.model.spec.rates import list_hit_ratios
 from gxsim.model.spec.request_paths import Path
 from gxsim.simulation.dependencies.graph import (
     CHANNEL,
@@ -22,12 +25,9 @@ Backends = Mapping[Vertex, Sequence[Vertex]]  # workloads by Service
 
 
 def calling_step(path: Path, step: str) -> str:
-    """Return the step of *path* that calls *step*; "" for the first step, which users call."""
-    position = path.steps.index(step)
-    for parallel in path.parallel:
-        if step in parallel.steps[1:] and step not in path.callers:
-            return calling_step(path, parallel.steps[0])
-    return path.callers.get(step, path.steps[position - 1] if position else "")
+    """Return the step of *path* that first calls *step*; "" for the first step, which users call."""
+    caller = path.calls[path.steps.index(step)].caller
+    return "" if caller == USER else path.steps[caller]
 
 
 def needs_lookup_per_call(model: Model, path: Path, step: str) -> bool:
@@ -88,17 +88,19 @@ def _step_vertex(model: Model, step: str) -> Vertex:
 def _path_edges(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]:
     """Yield the edges from *path* to its steps, to DNS, and to the channels that it writes to."""
     source, needed = Vertex(PATH, "", path.name), _required_steps(model, path)
-    fan_outs = {step: (number, p) for number, p in enumerate(path.parallel) if p.wait_for for step in p.steps}
+    quorums = _find_quorums(model, path)
+    awaited = {step for position, step in enumerate(path.steps) if is_awaited_by_user(path.calls, position)}
     for step in dict.fromkeys(path.steps):
-        number, parallel = fan_outs.get(step, (0, None))
+        group, enough = quorums[step] if step in quorums and step not in needed else ("", 1)
+        optional_kind = DEGRADES if step in awaited else ASYNCHRONOUS
         yield Dependency(
             source=source,
             target=_step_vertex(model, step),
-            kind=ANSWER if step in needed else DEGRADES,
+            kind=ANSWER if step in needed else optional_kind,
             origin=FROM_PATHS,
             why="step of the path",
-            group=f"parallel {number}" if parallel else "",
-            enough=parallel.wait_for if parallel else 1,
+            group=group,
+            enough=enough,
             certain=step not in path.inferred,
         )
     if has_dns and (resolved := steps_needing_lookup(model, path)):
@@ -111,28 +113,57 @@ def _path_edges(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependen
             yield Dependency(source=source, target=target, kind=ASYNCHRONOUS, origin=FROM_PATHS, why="writes to it")
 
 
+def _spare_groups(path: Path) -> dict[int, Counter[str]]:
+    """Count the calls to each step in the parallel groups of *path* that wait for only some of their responses."""
+    groups = defaultdict[int, Counter[str]](Counter)
+    for call in path.calls:
+        if call.wait_for:
+            groups[call.group][call.step] += call.repeats
+    return {first: counts for first, counts in groups.items() if path.calls[first].wait_for < counts.total()}
+
+
+def _find_certain_calls(model: Model, path: Path) -> list[int]:
+    """List the positions of the calls that every request makes and awaits, up to parallel calls that have spares."""
+    spare = _spare_groups(path)
+    calls = [call._replace(probability=float(call.awaited and call.probability == 1)) for call in path.calls]
+    ratios = zip(calls, list_hit_ratios(model, path), strict=True)
+    may_skip = [float(hit_ratio > 0 or call.group in spare) for call, hit_ratio in ratios]
+    return [position for position, count in enumerate(count_calls(calls, may_skip)) if count]
+
+
+def _find_quorums(model: Model, path: Path) -> dict[str, tuple[str, int]]:
+    """Map the parallel steps of which every request needs some to their group, and the fewest steps that suffice."""
+    quorums = {}
+    for number, (first, counts) in enumerate(_spare_groups(path).items()):
+        if first in _find_certain_calls(model, path):
+            responses = accumulate(sorted(counts.values(), reverse=True))
+            enough = 1 + sum(count < path.calls[first].wait_for for count in responses)
+            quorums.update(dict.fromkeys(counts, (f"parallel {number}", enough)))
+    return quorums
+
+
+def _required_calls(model: Model, path: Path) -> list[int]:
+    """List the positions of the calls that every request requires: nothing optional, and nothing behind a cache."""
+    spare, required = _spare_groups(path), []
+    for position in _find_certain_calls(model, path):
+        station = model.find_station(path.steps[position])
+        if path.calls[position].group not in spare and not (station and station.passed_over):
+            required.append(position)
+    return required
+
+
 def _required_steps(model: Model, path: Path) -> list[str]:
-    """Return the steps that every request of *path* requires: no optional cache, and nothing behind a cache."""
-    optional = {
-        step for parallel in path.parallel if 0 < parallel.wait_for < len(parallel.steps) for step in parallel.steps
-    }
-    needed = []
-    for step in path.steps:
-        station = model.find_station(step)
-        if step not in optional and not (station and station.passed_over):
-            needed.append(step)
-        if station and station.hit_ratio > 0:
-            break
-    return needed
+    return [path.steps[position] for position in _required_calls(model, path)]
 
 
-def _downstream_steps(path: Path, step: str) -> list[str]:
-    """Return the steps that *step* calls in *path*, directly or indirectly, except inferred ones."""
-    called = [step]
-    for later in path.steps[path.steps.index(step) + 1 :]:
-        if later not in called and calling_step(path, later) in called:
-            called.append(later)
-    return [later for later in called[1:] if later not in path.inferred]
+def _downstream_calls(path: Path, step: str) -> list[int]:
+    """List the positions of the calls that *step* causes in *path*, except inferred ones and calls back to a caller."""
+    positions = []
+    for position, call in enumerate(path.calls):
+        callers = [path.steps[caller] for caller in call_stack(path.calls, call.caller)]
+        if step in callers and call.step not in callers and call.step not in path.inferred:
+            positions.append(position)
+    return positions
 
 
 def _workload_edges(model: Model, workload: Vertex, step: str, paths: Sequence[Path]) -> Iterator[Dependency]:
@@ -143,26 +174,28 @@ def _workload_edges(model: Model, workload: Vertex, step: str, paths: Sequence[P
     station = model.find_station(step)
     if station and (station.passed_over or station.hit_ratio > 0):
         return  # a cache calls nothing; on a miss its caller continues
-    needed = [
-        [other for other in _downstream_steps(path, step) if other in _required_steps(model, path)] for path in paths
-    ]
-    direct = {
-        other: path
-        for path in reversed(paths)
-        for other in _downstream_steps(path, step)
-        if calling_step(path, other) == step
-    }
+    needed, direct, awaited = list[list[str]](), dict[str, Path](), set[str]()
+    for path in paths:
+        downstream = _downstream_calls(path, step)
+        positions = sorted(set(downstream).intersection(_required_calls(model, path))) if downstream else []
+        needed.append(list(dict.fromkeys(path.steps[position] for position in positions)))
+        for call in (path.calls[position] for position in downstream):
+            if path.steps[call.caller] == step:
+                direct.setdefault(call.step, path)
+                if call.awaited:
+                    awaited.add(call.step)
     always = [other for other in needed[0] if all(other in required for required in needed)]
     # every path requires one of the direct callees
     is_enough = not always and all(required and required[0] in direct for required in needed)
     for other, path in sorted(direct.items(), key=lambda pair: pair[0]):
+        optional_kind = DEGRADES if other in awaited else ASYNCHRONOUS
         yield Dependency(
             source=workload,
             target=_step_vertex(model, other),
-            kind=ANSWER if other in always else DEGRADES,
+            kind=ANSWER if other in always else optional_kind,
             origin=FROM_PATHS,
             why=f"path {path.name}",
-            group=f"paths through {step}" if is_enough else "",
+            group=f"paths through {step}" if is_enough and other in awaited else "",
         )
     for other in always if not direct.keys() & always else ():
         yield Dependency(

@@ -234,9 +234,8 @@ def _slow_disk_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool)
 
 
 def _cpu_stress_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
-    has_cpu_bound = any(station.cpu_bound for station in model.stations)
-    bound = "" if has_cpu_bound else " The Model has none, so no request is affected."
-    return f"CPU stress affects only cpuBound stations.{bound}{'' if has_traffic else ENABLE_TRAFFIC_HINT}"
+    caveat = "CPU stress delays only requests whose CPU time is known, from cpuTime, cpuBound or usage."
+    return f"{caveat}{'' if has_traffic else ENABLE_TRAFFIC_HINT}"
 
 
 def _clock_skew_caveat(faults: Sequence[Degradation], model: Model, has_traffic: bool) -> str:

@@ -12,6 +12,7 @@ from gxsim.model.base.input_limits import LIMIT_FACTOR
 from gxsim.model.spec.request_paths import Station
 from gxsim.model.spec.users import FAILURES
 from gxsim.traffic.loop import structs
+from gxsim.traffic.loop.build_cpu import add_cgroups
 from gxsim.traffic.loop.structs import (
     EndpointView,
     EventQueue,
@@ -68,6 +69,7 @@ from gxsim.util.kernels.uptime import Windows, intersect_windows
 from gxsim.util.rng import Streams
 
 MAX_CALLS = 5_000_000 * LIMIT_FACTOR  # in flight at once; each takes about 400 bytes
+MIN_BACKLOG, BACKLOG_TIMEOUTS = 20_000, 10  # assumed: see _max_backlog
 WRITE_BUFFER_SIZE = 1 << 16
 NO_FLOATS, NO_INTS, NO_FLAGS = np.empty(0), np.empty(0, np.int64), np.empty(0, bool)
 ALWAYS = TimeWindows(edges_s=NO_FLOATS)
@@ -92,6 +94,7 @@ def build_world(
     stages = [build_stop_state(plan, index, streams, tally.edges_s) for index in range(len(plan.stops))]
     addresses = np.cumsum([len(plan.node_names), *(source.population.clients for source in sources)]).tolist()
     stops = [_build_stop(plan, stage, tally) for stage in stages]
+    add_cgroups(plan, stops, streams)
     pods = 1 + max(int(stop.endpoints.replicas.pod.max(initial=0)) for stop in plan.stops)
     external = replace(blank(LoopReplica), node=OUTSIDE, pod=OUTSIDE, end_s=math.inf, hung_until_s=NO_FLOATS)
     routes = [_build_route(plan, index, stages, stops, tally) for index in range(len(plan.routes))]
@@ -174,13 +177,12 @@ def _build_stop(plan: TrafficPlan, stage: StopState, tally: RequestCounts) -> Lo
     loop_stop = LoopStop(
         replicas=[],
         service=_build_service_time(station, stage.salts.service),
-        is_plain=not (station.holds or station.changes or station.places or stop.cores is not None),
+        is_plain=not (station.holds or station.changes or station.places or stop.may_wait_for_cpu),
         is_pool=stop.is_pool,
         is_edge=stop.edge is not None,
         holds=station.holds,
-        shares_cpu=stop.cores is not None,
-        passed_over=station.passed_over,
         places=station.places or 0,
+        max_backlog=_max_backlog(plan, stop),
         wait_timeout_s=(station.pool_timeout_s if stop.is_pool else None) or math.inf,
         request_bytes=station.request_bytes,
         answer_bytes=station.answer_bytes,
@@ -201,6 +203,7 @@ def _build_stop(plan: TrafficPlan, stage: StopState, tally: RequestCounts) -> Lo
         busy_s=tally.busy_s[stop_index],
         last_s=tally.last_s[stop_index],
         worked_s=tally.moved_s[stop_index],
+        moved_visits=tally.moved_visits[stop_index],
         unserved=tally.unserved[stop_index],
         unlisted=tally.unlisted[stop_index],
     )
@@ -211,6 +214,18 @@ def _build_stop(plan: TrafficPlan, stage: StopState, tally: RequestCounts) -> Lo
     if station.upstream is not None and stop.edge is None:
         _add_balancers(plan, stage, loop_stop)
     return loop_stop
+
+
+def _max_backlog(plan: TrafficPlan, stop: planned.RouteStop) -> float:
+    """Return how many calls a pod that is short of CPU keeps, so that hours of overload fit in memory.
+
+    They are work for many times the response timeout, so any further call would time out too.
+    """
+    if stop.cpu is None or not stop.cpu.may_bind:
+        return math.inf
+    cores = max(cores for schedule in stop.cpu.cores for _, cores in schedule)
+    timeout_s = max(route.timeout_s for route in plan.routes)
+    return max(MIN_BACKLOG, stop.station.servers + BACKLOG_TIMEOUTS * timeout_s * cores / stop.cpu.visit_s)
 
 
 def _build_service_time(station: Station, salt: int) -> ServiceTime:
@@ -262,7 +277,7 @@ def _build_retry_policy(station: Station) -> RetryPolicy | None:
 def _build_replica(stage: StopState, stop: LoopStop, index: int, schedule: CoreSchedule | None) -> LoopReplica:
     """Build the struct for the pod lifetime with this *index* in the Service, edge proxy or pool *stop*.
 
-    *schedule* gives its cores or connections over time, or is None if they are constant. Unless the queue is plain
+    *schedule* gives its connections over time, or is None if they are constant. Unless the queue is plain
     FIFO, the end of the pod is scheduled as a change that drops all its calls.
     """
     replicas, station = stage.stop.endpoints.replicas, stage.stop.station
@@ -280,7 +295,6 @@ def _build_replica(stage: StopState, stop: LoopStop, index: int, schedule: CoreS
         change=replace(blank(LoopEvent), kind=structs.CHANGE),
         wake=replace(blank(LoopEvent), kind=structs.WAKE),
         ends_s=np.empty(station.servers if stop.is_plain else 0),
-        sharing=EventQueue(),
         pages=np.zeros(station.pages, bool) if stage.stop.starts_cold[index] else NO_FLAGS,
         hung_until_s=np.zeros(station.servers if stop.is_pool else 0),
     )
@@ -293,15 +307,15 @@ def _build_replica(stage: StopState, stop: LoopStop, index: int, schedule: CoreS
 
 
 def _server_changes(stage: StopState, replica: int, schedule: CoreSchedule | None) -> tuple[float, list[ServerChange]]:
-    """Return the threads, cores or connections that the pod with the index *replica* starts with, and later changes.
+    """Return the threads or connections that the pod with the index *replica* starts with, and later changes.
 
-    *schedule* gives its cores or connections over time, or is None if they are constant.
+    *schedule* gives its connections over time, or is None if they are constant.
     """
     if schedule is not None:
         (_, first), *later = schedule
         return first, [
-            ServerChange(time_s=at_s, until_s=at_s, servers=cores, work=structs.FINISHED, keeps_queue=True)
-            for at_s, cores in later
+            ServerChange(time_s=at_s, until_s=at_s, servers=servers, work=structs.FINISHED, keeps_queue=True)
+            for at_s, servers in later
         ]
     if stage.queues.disrupted is None:
         return stage.stop.station.servers, []
@@ -372,17 +386,25 @@ def _build_route(
         connect_timeout_s=path.connect_timeout_s,
         answer_timeout_s=path.answer_timeout_s,
         lookup_timeout_s=route.lookup_timeout_s,
+        timeout_s=route.timeout_s,
         patience_s=path.patience_s or math.inf,
         writes=path.writes,
         number=route_index,
     )
     ordered_events = _event_bits(structs.SEND) | _event_bits(structs.BACK) * (path.patience_s is not None)
     loop_route.user = replace(
-        loop_route.user, number=USER, route=loop_route, stop=stops[route.stops[0]], in_order=ordered_events
+        loop_route.user,
+        number=USER,
+        end=len(route.stops),
+        route=loop_route,
+        stop=stops[route.stops[0]],
+        in_order=ordered_events,
     )
-    groups = {step: group for group in route.groups.values() for step in range(group.first, group.past)}
+    detaching = {call.caller for call in route.calls if not call.awaited}
+    groups = {step: group for group in route.groups.values() for step in group.members}
     for step, stop in enumerate(stops[index] for index in route.stops):
-        group = groups.get(step)
+        group, call, called = groups.get(step), route.calls[step], plan.stops[route.stops[step]]
+        service_s, cpu_s = called.station.visit_time_s(call), called.cpu_time_s(call)
         loop_route.steps.append(
             LoopStep(
                 number=step,
@@ -390,8 +412,17 @@ def _build_route(
                 stop=stop,
                 caller=route.callers[step],
                 visit=route.stops[:step].count(route.stops[step]),
+                end=route.ends[step],
+                hit_end=route.hit_ends[step],
+                probability=call.probability,
+                is_awaited=call.awaited,
+                is_bypassed=step in route.bypassed,
+                writes=step == route.write_step,
+                time_scale=called.time_scale(call),
+                cpu_share=min(cpu_s / service_s, 1.0) if called.may_wait_for_cpu else 0.0,
+                background_s=max(cpu_s - service_s, 0.0),
                 is_parallel=group is not None,
-                past=group.past if group else step + 1,
+                past=group.past if group else route.ends[step],
                 required=group.required if group else 1,
                 workers=_count_workers(plan, route, step),
                 limits=[],
@@ -399,7 +430,7 @@ def _build_route(
                 views=_build_views(plan, route, step, stages[route.stops[step]]),
                 resolves=_resolution_windows(plan, route_index, step),
                 filter=_build_policy_filter(route.denials[step]) if step in route.denials else None,
-                in_order=_ordered_events(stop, is_joined=group is not None),
+                in_order=_ordered_events(stop, is_joined=group is not None, may_overtake=call.caller in detaching),
                 sums=tally.steps[route_index][step],
             )
         )
@@ -433,13 +464,14 @@ def _event_bits(*kinds: int) -> int:
     return sum(1 << kind for kind in kinds)
 
 
-def _ordered_events(stop: LoopStop, *, is_joined: bool) -> int:
+def _ordered_events(stop: LoopStop, *, is_joined: bool, may_overtake: bool) -> int:
     """Return a bit mask of the event kinds that affect other calls to the Service, edge proxy or pool *stop*.
 
-    These events must run in order of time. *is_joined* means that the caller also waits for parallel calls.
+    These events must run in order of time. *is_joined* means that the caller also waits for parallel calls, and
+    *may_overtake* that it may just have scheduled a call that it does not await.
     """
     matters = {
-        structs.SEND: len(stop.turns) or stop.tries is not None,
+        structs.SEND: len(stop.turns) or stop.tries is not None or (may_overtake and not is_joined),
         structs.SERVED: len(stop.page_shares),
         structs.DONE: stop.holds,
         structs.BACK: is_joined or stop.tries is not None,

@@ -18,7 +18,7 @@ def is_hit(call: LoopCall) -> bool:
     page = min(count_up_to(stop.page_shares, uniform(stop.hit_salt, draw_key(call), 1)), len(replica.pages) - 1)
     if replica.pages[page]:
         return True
-    call.cache, call.page = replica, page
+    call.cache, call.page, call.page_end = replica, page, call.step.hit_end
     return False
 
 

@@ -15,11 +15,11 @@ from gxsim.traffic.loop.links import is_lookup_denied, request_arrival_s, respon
 from gxsim.traffic.loop.queues import abandon_queue, enqueue, finish_service, release_server
 from gxsim.traffic.loop.rate_limits import apply_step_limits_s
 from gxsim.traffic.loop.structs import (
+    ABANDONED,
     ARRIVE,
     BACK,
     DONE,
     ENTER,
-    NOT_AWAITED,
     SEND,
     SERVED,
     LoopCall,
@@ -29,6 +29,7 @@ from gxsim.traffic.loop.structs import (
 )
 from gxsim.traffic.topology.endpoints import EMPTY, FILTERED, HANGING, REFUSED, SILENT, STALE
 from gxsim.traffic.topology.routes import USER
+from gxsim.traffic.vectorized.stages import CALL_DRAW
 from gxsim.traffic.vectorized.tally import (
     ANSWERED,
     DEAD_NODE,
@@ -69,16 +70,19 @@ def on_send(world: World, call: LoopCall, now_s: float) -> LoopCall:
     step, origin = call.step, call.origin
     stop, route, tries = step.stop, step.route, step.stop.tries
     call.cause, call.fails_itself, call.next_step = ANSWERED, True, step.number + 1
+    if call.is_bypassing:
+        return _bypass(world, call, now_s)
     if stop.is_pool:
         call.replica = stop.replicas[origin.number]
         return set_next_event(call, ARRIVE, now_s)
     if is_lookup_denied(call, now_s):
-        return fail_call(call, DENIED, now_s + route.lookup_timeout_s)
-    if len(step.resolves) and not is_within(step.resolves[origin.number], now_s):
+        return fail_call(call, DENIED, now_s + _excuse(world, call, route.lookup_timeout_s))
+    # The caller of a bypassed cache has no windows of its own, and takes those of one of the cache's pods.
+    if len(step.resolves) and not is_within(step.resolves[origin.number % len(step.resolves)], now_s):
         return fail_call(call, NO_LOOKUP, now_s)
     is_upstream = len(stop.balancers) > 0
     if tries is not None and not is_upstream and tries.timeout_s < math.inf:
-        reschedule_event(world.agenda, call.timer, now_s + tries.timeout_s)
+        set_timer(world, call, math.inf, now_s + tries.timeout_s)
     target = EMPTY
     for attempt in range(1 if stop.is_edge or is_upstream else route.retries + 1):
         target = pick_target(world, call, now_s, attempt)
@@ -87,20 +91,50 @@ def on_send(world: World, call: LoopCall, now_s: float) -> LoopCall:
         stop.unserved[call.key] += target != EMPTY
         stop.unlisted[call.key] += target == EMPTY and call.tried is None
         if target in (SILENT, FILTERED):
-            now_s += route.connect_timeout_s
+            now_s += _excuse(world, call, route.connect_timeout_s)
         elif target in (HANGING, STALE):
-            now_s += tries.timeout_s if tries is not None and is_upstream else route.answer_timeout_s
+            wait_s = tries.timeout_s if tries is not None and is_upstream else route.answer_timeout_s
+            now_s += _excuse(world, call, wait_s)
     if target < 0:
         return fail_call(call, _failure_cause(call, target), now_s)
     call.replica = stop.replicas[target]
     if stop.is_edge:
         return set_next_event(call, ARRIVE, now_s)
     if tries is not None and is_upstream:
-        reschedule_event(world.agenda, call.timer, now_s + tries.timeout_s)
+        set_timer(world, call, math.inf, now_s + tries.timeout_s)
+    elif tries is not None and tries.timeout_s == math.inf:
+        set_timer(world, call, now_s + route.timeout_s, math.inf)
     at_s = request_arrival_s(world, call, now_s, world.node_s[origin.node, call.replica.node])
     if at_s - now_s > route.answer_timeout_s:
         return fail_call(call, DEAD_NODE, now_s + route.answer_timeout_s)
     return set_next_event(call, ARRIVE, at_s)
+
+
+def set_timer(world: World, call: LoopCall, at_s: float, latest_s: float) -> None:
+    """Let *call* time out at *at_s* or *latest_s*, whichever is first. Excused time postpones only the former."""
+    call.latest_timeout_s = latest_s
+    reschedule_event(world.agenda, call.timer, min(at_s, latest_s))
+
+
+def _excuse(world: World, call: LoopCall, lost_s: float) -> float:
+    """Keep the time that *call* loses to a timeout from counting towards the path's response timeout, and return it.
+
+    All callers on a path share that timeout, so no retry or fallback after it could succeed otherwise.
+    """
+    call.excused_s += lost_s
+    parent = call.parent
+    while parent is not None and parent.turn == call.parent_turn:
+        if parent.timer.is_scheduled and parent.timer.at_s < parent.latest_timeout_s:
+            set_timer(world, parent, parent.timer.at_s + lost_s, parent.latest_timeout_s)
+        call, parent = parent, parent.parent
+    return lost_s
+
+
+def _bypass(world: World, call: LoopCall, now_s: float) -> LoopCall:
+    """Let the caller make the downstream calls of *call*, which goes to a failed cache or to a pool of that cache."""
+    call.is_bypassing, call.replica, call.peer = True, call.origin, NO_PEER
+    call.cause, call.next_step, call.left_s = ANSWERED, call.step.number + 1, now_s
+    return call_next_step(world, call, now_s)
 
 
 def _failure_cause(call: LoopCall, target: int) -> int:
@@ -126,7 +160,7 @@ def on_arrive(world: World, call: LoopCall, now_s: float) -> LoopCall | None:
             return set_next_event(call, DONE, now_s)
         if held_s > 0:
             return set_next_event(call, ENTER, now_s + held_s)
-    call.service_s = service_time_s(stop.service, draw_key(call))
+    call.service_s = service_time_s(stop.service, draw_key(call)) * call.step.time_scale
     served_s = enqueue(world, call, now_s)
     return set_next_event(call, SERVED, served_s) if served_s < math.inf else None
 
@@ -134,42 +168,73 @@ def on_arrive(world: World, call: LoopCall, now_s: float) -> LoopCall | None:
 def on_served(world: World, call: LoopCall, now_s: float) -> LoopCall:
     """Finish the pod's own work on *call*: check for errors and cache hits, then make its downstream calls."""
     finish_service(world, call, now_s)
-    step, replica, steps = call.step, call.replica, len(call.step.route.steps)
-    writes = step.route.writes and step.number + 1 == steps
+    step, replica = call.step, call.replica
     call.left_s = now_s
-    if call.cause == ANSWERED and writes and not is_within(replica.writable, now_s):
+    if call.cause == ANSWERED and step.writes and not is_within(replica.writable, now_s):
         call.cause = READ_ONLY
     if call.cause == ANSWERED and not is_within(replica.dependencies_up, now_s):
         call.cause = NEEDS_UNMET
-    if call.cause != ANSWERED or step.is_parallel:
+    if call.cause != ANSWERED:
         return set_next_event(call, DONE, now_s)
-    if writes and world.keeps_writes:
+    if step.writes and world.keeps_writes:
         count_write(world, call, now_s)
-    if step.stop.hit_ratio > 0 and step.number + 1 < steps and is_hit(call):
-        call.next_step = steps
+    if step.stop.hit_ratio > 0 and step.number + 1 < step.hit_end and is_hit(call):
+        call.next_step = step.hit_end
     return call_next_step(world, call, now_s)
 
 
 def call_next_step(world: World, call: LoopCall, now_s: float) -> LoopCall:
     """Start the next downstream call of *call* and return it, or return *call* itself as done if there is none.
 
-    Further parallel calls are scheduled directly. A call also makes the downstream calls of a cache that it bypassed.
+    Further parallel calls, and calls that are not awaited, are scheduled directly.
     """
-    steps = call.step.route.steps
-    if call.cause != ANSWERED or call.next_step == len(steps) or steps[call.next_step].caller < call.step.number:
-        return set_next_event(call, DONE, now_s)
-    step = steps[call.next_step]
-    call.responses_required, call.failures_tolerated = step.required, step.past - step.number - step.required
-    for number in range(step.number + 1, step.past):
-        schedule(world.agenda, _new_child_call(world, call, steps[number], now_s).event)
-    return _new_child_call(world, call, step, now_s)
+    while call.cause == ANSWERED and call.next_step < call.step.end:
+        step = call.step.route.steps[call.next_step]
+        call.next_step = step.past
+        if step.is_parallel:
+            first = _fork(world, call, step, now_s)
+            if first is not None:
+                return first
+            call.left_s = now_s
+        elif _is_called(call, step):
+            child = _new_child_call(world, call, step, now_s)
+            if step.is_awaited:
+                return child
+            child.parent = None
+            schedule(world.agenda, child.event)
+    return set_next_event(call, DONE, now_s)
+
+
+def _fork(world: World, call: LoopCall, step: LoopStep, now_s: float) -> LoopCall | None:
+    """Start the parallel calls that begin with *step*. Return the first, or None if the request makes none of them."""
+    first: LoopCall | None = None
+    number = step.number
+    call.responses_required, call.failures_tolerated = step.required, -step.required
+    while number < step.past:
+        member = step.route.steps[number]
+        number = member.end
+        call.failures_tolerated += 1
+        if not _is_called(call, member):
+            call.responses_required -= 1
+        elif first is None:
+            first = _new_child_call(world, call, member, now_s)
+        else:
+            schedule(world.agenda, _new_child_call(world, call, member, now_s).event)
+    return first
+
+
+def _is_called(parent: LoopCall, step: LoopStep) -> bool:
+    """Draw whether *parent* calls *step*."""
+    if step.probability == 1:
+        return True
+    return uniform(step.stop.hit_salt, parent.ident, CALL_DRAW + step.number) < step.probability
 
 
 def _new_child_call(world: World, parent: LoopCall, step: LoopStep, now_s: float) -> LoopCall:
     """Create the call that *parent* makes to *step*, ready to be sent at *now_s*."""
     call = acquire_related_call(world, parent)
     call.step, call.parent, call.parent_turn, call.origin = step, parent, parent.turn, parent.replica
-    call.first_sent_s = now_s
+    call.first_sent_s, call.is_bypassing = now_s, parent.is_bypassing and step.stop.is_pool
     if step.workers > 1:
         call.worker = int(uniform(0, call.ident, 0) * step.workers)
     return set_next_event(call, SEND, now_s)
@@ -180,11 +245,11 @@ def on_done(world: World, call: LoopCall, now_s: float) -> LoopCall:
     step, cache = call.step, call.cache
     if call.is_holding:
         release_server(world, call, now_s)
-    if cache is not None and call.cause == ANSWERED and call.next_step == len(step.route.steps):
+    if cache is not None and call.cause == ANSWERED and call.next_step >= call.page_end:
         store_page(cache, call.page, now_s)
         call.cache = None
     at_s, deadline_s = now_s, now_s + step.route.answer_timeout_s
-    if not step.stop.is_pool and not (step.stop.is_edge and step.caller == USER):
+    if not (step.stop.is_pool or call.is_bypassing or (step.stop.is_edge and step.caller == USER)):
         at_s = response_arrival_s(world, call, now_s, world.node_s[call.replica.node, call.origin.node])
     if call.cause == ANSWERED and (at_s > deadline_s or at_s > call.origin.end_s):
         call.cause, call.fails_itself = LOST, False
@@ -219,8 +284,14 @@ def on_timeout(world: World, call: LoopCall, now_s: float) -> LoopCall:
         call.step.number + 1,
     )
     is_unreached = call.fails_itself and call.cause in (DEAD_NODE, DENIED, HANGING_POD)
-    cause = TOO_LATE if call.step.number == USER else call.cause if is_unreached else TIMED_OUT
-    call.parent_turn, call.peer = NOT_AWAITED, NO_PEER
+    cause, tries = call.cause if is_unreached else TIMED_OUT, call.step.stop.tries
+    if call.step.number == USER:
+        cause = TOO_LATE if now_s >= call.latest_timeout_s else TIMED_OUT
+    elif tries is not None and tries.timeout_s == math.inf:
+        _excuse(world, stand_in, call.step.route.timeout_s)
+    elif tries is not None and tries.timeout_s >= call.step.route.timeout_s:
+        _excuse(world, stand_in, tries.timeout_s)
+    call.parent_turn, call.peer = ABANDONED, NO_PEER
     call.tried = None
     return fail_call(stand_in, cause, now_s)
 
@@ -228,22 +299,26 @@ def on_timeout(world: World, call: LoopCall, now_s: float) -> LoopCall:
 def on_response(world: World, call: LoopCall, now_s: float) -> LoopCall | None:
     """Deliver the outcome of *call* to its caller, and return the retry or the call that continues.
 
-    Return None if the caller still waits for parallel calls, or has already given up.
+    Return None if the caller still waits for parallel calls, has already given up, or never waited.
     """
     cancel(world.agenda, call.timer)
     parent, tries = call.parent, call.step.stop.tries
-    is_retryable = tries is not None and call.cause != ANSWERED and _is_retryable(tries, call)
+    has_failed = call.cause != ANSWERED and not call.is_bypassing
+    is_retryable = tries is not None and has_failed and _is_retryable(tries, call)
     had_peer = call.peer != NO_PEER
     if had_peer:
         release_peer(
             call.balancer, call.peer, now_s, is_retryable or (call.fails_itself and call.cause in ALWAYS_COUNTED)
         )
-    if parent is None or parent.turn != call.parent_turn:
+    is_wanted = call.parent_turn != ABANDONED and (parent is None or parent.turn == call.parent_turn)
+    has_another = had_peer or len(call.step.stop.balancers) == 0
+    if tries is not None and is_wanted and is_retryable and has_another and _can_retry(tries, call, now_s):
+        return _retry(world, call, tries, now_s)
+    if has_failed and call.fails_itself and call.step.is_bypassed and call.parent_turn != ABANDONED:
+        return _bypass(world, call, now_s)
+    if parent is None or not is_wanted:
         recycle_call(world, call)
         return None
-    has_another = had_peer or len(call.step.stop.balancers) == 0
-    if tries is not None and is_retryable and has_another and _can_retry(tries, call, now_s):
-        return _retry(world, call, tries, now_s)
     continues = _report_to_parent(parent, call, now_s)
     recycle_call(world, call)
     return call_next_step(world, parent, now_s) if continues else None
@@ -292,10 +367,8 @@ def _report_to_parent(parent: LoopCall, call: LoopCall, now_s: float) -> bool:
         if parent.responses_required > 0 and parent.failures_tolerated >= 0:
             return False
         parent.next_step, parent.left_s = step.past, now_s
-    elif cause != ANSWERED and call.fails_itself and step.stop.passed_over and call.next_step < len(step.route.steps):
-        cause, parent.left_s = ANSWERED, now_s
     if call.cache is not None:
-        parent.cache, parent.page = call.cache, call.page
+        parent.cache, parent.page, parent.page_end = call.cache, call.page, call.page_end
     parent.turn += 1
-    parent.cause, parent.fails_itself = cause, False
+    parent.cause, parent.fails_itself, parent.excused_s = cause, False, call.excused_s
     return True

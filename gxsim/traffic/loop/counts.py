@@ -23,20 +23,27 @@ def count_visit(call: LoopCall, service_s: float, now_s: float) -> None:
     step_sums[SERVICE, key] += service_s
 
 
-def count_work(world: World, replica: LoopReplica, from_s: float, to_s: float, servers: float) -> None:
-    """Record that this many *servers* (threads or cores) of the pod *replica* were busy from *from_s* to *to_s*.
+def count_work(world: World, replica: LoopReplica, from_s: float, to_s: float) -> None:
+    """Record that one worker of the pod *replica* was busy from *from_s* to *to_s*.
 
     The busy time is split over the reporting intervals that it overlaps.
     """
     stop, edges_s, number = replica.stop, world.edges_s, replica.number
-    stop.busy_s[number] += servers * (to_s - from_s)
+    stop.busy_s[number] += to_s - from_s
     stop.last_s[number] = max(stop.last_s[number], to_s)
     slot = slot_at(world, from_s)
     while slot + 1 < len(edges_s) and edges_s[slot + 1] < to_s:
-        stop.worked_s[number, slot] += servers * (edges_s[slot + 1] - from_s)
+        stop.worked_s[number, slot] += edges_s[slot + 1] - from_s
         slot += 1
         from_s = edges_s[slot]
-    stop.worked_s[number, slot] += servers * (to_s - from_s)
+    stop.worked_s[number, slot] += to_s - from_s
+
+
+def move_visit(world: World, call: LoopCall, now_s: float) -> None:
+    """Record that *call*, which is counted in the reporting interval of its request, was served at *now_s*."""
+    moved, number = call.step.stop.moved_visits, call.replica.number
+    moved[number, call.key % (len(world.edges_s) - 1)] -= 1
+    moved[number, slot_at(world, now_s)] += 1
 
 
 def slot_at(world: World, at_s: float) -> int:

@@ -3,12 +3,14 @@
 import math
 
 from gxsim.traffic.loop.calls import on_arrive, on_done, on_response, on_send, on_served, on_timeout
+from gxsim.traffic.loop.cpu import on_cpu_event
 from gxsim.traffic.loop.event_heap import cancel, reschedule_event, schedule
 from gxsim.traffic.loop.free_list import free_all_calls
-from gxsim.traffic.loop.queues import drop_calls, on_change, on_wake
+from gxsim.traffic.loop.queues import drop_calls, on_change, start_waiting_calls
 from gxsim.traffic.loop.structs import (
     BACK,
     CHANGE,
+    CPU_EVENT,
     DONE,
     IN_FLIGHT,
     SEND,
@@ -78,7 +80,9 @@ def _advance(world: World, times_s: Floats, idents: Ints, until_s: float) -> int
         if event.kind == CHANGE:
             on_change(world, event.replica, event.at_s)
         elif event.kind == WAKE:
-            on_wake(world, event.replica, event.at_s)
+            start_waiting_calls(world, event.replica, event.at_s)
+        elif event.kind == CPU_EVENT:
+            on_cpu_event(world, event.cgroup, event.at_s)
         else:
             _follow(world, event.call, event.kind)
     return sent

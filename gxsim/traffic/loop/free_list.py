@@ -24,7 +24,7 @@ def acquire_call(world: World) -> LoopCall:
     else:
         world.spare = call.later
     world.counts[IN_FLIGHT] += 1
-    call.tries, call.peer = 0, NO_PEER
+    call.tries, call.peer, call.is_bypassing = 0, NO_PEER, False
     call.tried = None
     call.cache = None
     return call
@@ -39,7 +39,7 @@ def acquire_related_call(world: World, call: LoopCall) -> LoopCall:
         call.key,
         call.born_s,
     )
-    related.ident, related.left_s = call.ident, call.left_s
+    related.ident, related.left_s, related.excused_s = call.ident, call.left_s, call.excused_s
     return related
 
 

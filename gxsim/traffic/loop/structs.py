@@ -14,20 +14,22 @@ from gxsim.util.kernels.upstream import Balancer, UpstreamPeers
 # The events of a call, in order: it leaves its caller, reaches a pod, passes the pod's rate limit, is served, has all
 # downstream responses, and is back at its caller. TIMEOUT means that the caller stops waiting.
 SEND, ARRIVE, ENTER, SERVED, DONE, BACK, TIMEOUT = range(7)
-CHANGE, WAKE = 7, 8  # events of a replica: its servers change; a pause ends or a call on a shared CPU completes
-NOT_AWAITED = -1
+CHANGE, WAKE = 7, 8  # events of a replica: its servers change; a pause ends
+CPU_EVENT = 9  # the event of a cgroup
+ABANDONED = -1
 
 Struct = TypeVar("Struct")
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class LoopEvent:
-    """An event due at ``at_s`` for a ``call`` or a ``replica``. While scheduled, it is a node of a pairing heap."""
+    """An event due at ``at_s`` for a ``call``, ``replica`` or ``cgroup``. While scheduled, it is in a pairing heap."""
 
     kind: int
     at_s: float
     call: LoopCall
     replica: LoopReplica
+    cgroup: LoopCgroup
     is_scheduled: bool
     number: int  # insertion order, which breaks ties
     child: LoopEvent | None
@@ -55,11 +57,13 @@ class LoopCall:
     step: LoopStep
     parent: LoopCall | None
     turn: int  # incremented whenever this object stops waiting, so that late responses are ignored
-    parent_turn: int  # the parent's `turn` when this call was sent, or NOT_AWAITED
+    parent_turn: int  # the parent's `turn` when this call was sent, or ABANDONED
     origin: LoopReplica  # the replica of the caller
     replica: LoopReplica
     is_inside: bool  # in the linked list of its replica
     is_holding: bool  # holds a server while it waits for downstream calls
+    is_computing: bool  # its event is in the heap of its cgroup
+    is_bypassing: bool  # its caller makes its downstream calls, because a cache has failed
     cause: int  # ANSWERED, or the cause of failure
     fails_itself: bool  # the failure is at this step, not downstream
     next_step: int  # the next step of the route to call
@@ -77,16 +81,20 @@ class LoopCall:
     arrived_s: float
     begun_s: float
     service_s: float
-    work_s: float  # the remaining service time
+    cpu_s: float  # the remaining service time on the CPU
+    waiting_s: float  # the remaining service time after that
+    excused_s: float  # the time that the request has lost to other timeouts, which does not count towards its own
+    latest_timeout_s: float  # how far such time can postpone ``timer``
     # Retries.
     tries: int  # earlier tries
     worker: int  # the caller's worker process
     balancer: Balancer
     peer: int  # chosen by the balancer, or NO_PEER
     tried: LoopCall | None  # a record of the previous try, with its own ``peer`` and ``tried``
-    # The cold cache that missed, and the page that it gains once the request succeeds.
+    # The cold cache that missed, and the page that it gains once the steps before ``page_end`` succeed.
     cache: LoopReplica | None
     page: int
+    page_end: int
     # Links in the list of a replica or in the free list, and in the list of all allocated calls.
     earlier: LoopCall | None
     later: LoopCall | None
@@ -95,7 +103,7 @@ class LoopCall:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class ServerChange:
-    """From ``time_s`` on, a pod has this many ``servers`` (threads or cores). It starts no work until ``until_s``."""
+    """From ``time_s`` on, a pod has this many ``servers``. It starts no work until ``until_s``."""
 
     time_s: float
     until_s: float
@@ -120,6 +128,48 @@ class TimeWindows:
     """Alternating start and end times of the windows in which a condition holds. If empty, it always holds."""
 
     edges_s: Floats
+
+
+@dataclass(slots=True, eq=False, kw_only=True)
+class LoopNode:
+    """The cores of a node, as in ``NodeCpu``. ``idle`` is what the other ``demands`` leave to its ``cgroups``."""
+
+    cgroups: list[LoopCgroup]
+    capacity: float
+    times_s: Floats
+    demands: Floats2
+    weights: Floats
+    idle: Floats
+    epoch: int = -1  # the index into ``times_s`` for which ``level`` holds
+    demand: float = 0.0  # of all cgroups
+    level: float = 0.0  # the most cores that a cgroup gets per unit of weight
+
+
+@dataclass(slots=True, eq=False, kw_only=True)
+class LoopCgroup:
+    """The CPU of a container, as in ``Cgroup``, and its state at ``updated_s``. Amounts without a unit are cores."""
+
+    node: LoopNode
+    limit: float
+    weight: float
+    bases: Floats
+    smoothing_s: float
+    event: LoopEvent
+    updated_s: float = 0.0
+    backlog_s: float  # background work that is yet to be done
+    # The current period: what work outside calls asks for, and the CPU time that is left for calls.
+    period_end_s: float
+    base: float = 0.0
+    background: float = 0.0
+    quota_s: float = 0.0
+    # What it asks of its node, and what its calls and its background work get.
+    demand: float = 0.0
+    cores: float = 0.0
+    background_cores: float = 0.0
+    # The calls on the CPU, by the ``virtual_s`` at which they are done. That clock counts CPU time per thread.
+    computing: EventQueue
+    threads: int = 0
+    virtual_s: float = 0.0
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -148,10 +198,8 @@ class LoopReplica:
     first: LoopCall | None = None
     last: LoopCall | None = None
     waiting: LoopCall | None = None  # the first call in that list without a server
-    # Processor sharing: calls by virtual completion time. ``virtual_s`` is the virtual time at ``moved_s``.
-    sharing: EventQueue
-    virtual_s: float = 0.0
-    moved_s: float = 0.0
+    holding: int = 0  # calls that have left that list, but keep their servers
+    cgroup: LoopCgroup | None = None  # None if calls never wait for CPU
     # A cold cache: the pages that it holds, and their share of all hits.
     pages: Flags
     warmth: float = 0.0
@@ -195,9 +243,8 @@ class LoopStop:
     is_pool: bool
     is_edge: bool
     holds: bool
-    shares_cpu: bool
-    passed_over: bool
     places: int
+    max_backlog: float  # calls per pod, beyond which new ones time out without being kept
     wait_timeout_s: float
     request_bytes: int
     answer_bytes: int
@@ -221,6 +268,7 @@ class LoopStop:
     busy_s: Floats
     last_s: Floats
     worked_s: Floats2
+    moved_visits: Floats2
     unserved: Ints
     unlisted: Ints
 
@@ -256,7 +304,16 @@ class LoopStep:
     stop: LoopStop
     caller: int
     visit: int  # earlier visits of the route to the same stop
-    is_parallel: bool  # called in parallel with the steps before ``past``, of which ``required`` must succeed
+    end: int  # the step after its downstream calls
+    hit_end: int  # the step after a cache hit
+    probability: float
+    is_awaited: bool
+    is_bypassed: bool  # a failure counts as a cache miss
+    writes: bool
+    time_scale: float  # on the service times of its stop
+    cpu_share: float  # of its service time; 0 if it never waits for CPU
+    background_s: float  # CPU time beyond its service time
+    is_parallel: bool  # called in parallel with its siblings before ``past``, of which ``required`` must succeed
     past: int
     required: int
     workers: int  # calling processes per node, each with its own balancer
@@ -279,6 +336,7 @@ class LoopRoute:
     connect_timeout_s: float
     answer_timeout_s: float
     lookup_timeout_s: float
+    timeout_s: float  # of a whole request
     patience_s: float
     writes: bool
     number: int

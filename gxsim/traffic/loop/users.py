@@ -2,17 +2,17 @@
 
 import math
 
-from gxsim.traffic.loop.calls import call_next_step, fail_call, retry_backoff_s, set_next_event
+from gxsim.traffic.loop.calls import call_next_step, fail_call, retry_backoff_s, set_next_event, set_timer
 from gxsim.traffic.loop.counts import count_response, slot_at
 from gxsim.traffic.loop.draws import exponential
-from gxsim.traffic.loop.event_heap import cancel, reschedule_event, schedule
+from gxsim.traffic.loop.event_heap import cancel, schedule
 from gxsim.traffic.loop.free_list import acquire_call, recycle_call
 from gxsim.traffic.loop.links import request_arrival_s, response_arrival_s
 from gxsim.traffic.loop.rate_limits import apply_limit_s
-from gxsim.traffic.loop.structs import BACK, NOT_AWAITED, SEND, LoopCall, LoopPopulation, World
+from gxsim.traffic.loop.structs import ABANDONED, BACK, SEND, LoopCall, LoopPopulation, World
 from gxsim.traffic.topology.load_balancers import SPREAD_DRAW
 from gxsim.traffic.vectorized.arrivals import ATTEMPT_BITS
-from gxsim.traffic.vectorized.tally import ANSWERED, EDGE_DOWN, LOST, RATE_LIMITED, TOO_LATE
+from gxsim.traffic.vectorized.tally import ANSWERED, EDGE_DOWN, LOST, RATE_LIMITED, TIMED_OUT, TOO_LATE
 from gxsim.util.kernels.arrays import count_up_to
 from gxsim.util.kernels.keyed import uniform
 
@@ -62,10 +62,10 @@ def on_user_send(world: World, request: LoopCall, now_s: float) -> LoopCall:
     else:
         node = _resolve_entry_node(population, request.client, now_s)
     request.replica, request.first_sent_s, request.left_s = world.entries[node], now_s, now_s
-    request.cause, request.fails_itself, request.next_step = ANSWERED, True, 0
+    request.cause, request.fails_itself, request.next_step, request.excused_s = ANSWERED, True, 0, 0.0
     world.attempts[_count_key(world, population, now_s)] += 1
     if route.patience_s < math.inf and _acts_on_failures(population):
-        reschedule_event(world.agenda, request.timer, now_s + route.patience_s)
+        set_timer(world, request, math.inf, now_s + route.patience_s)
     at_s, limit = request_arrival_s(world, request, now_s, population.delay_s[node]), population.limits[route.number]
     if at_s < math.inf and limit.rate_milli and not _is_down(world, node, at_s):
         held_s = apply_limit_s(limit, node, request.client, at_s)
@@ -75,6 +75,8 @@ def on_user_send(world: World, request: LoopCall, now_s: float) -> LoopCall:
         at_s += held_s
     if at_s == math.inf or _is_down(world, node, at_s):
         return fail_call(request, EDGE_DOWN, now_s + (population.connect_timeout_s or route.connect_timeout_s))
+    if route.timeout_s < route.patience_s and _acts_on_failures(population):
+        set_timer(world, request, now_s + route.timeout_s, now_s + route.patience_s)
     return call_next_step(world, request, at_s)
 
 
@@ -94,11 +96,13 @@ def on_user_response(world: World, request: LoopCall, now_s: float) -> LoopCall 
     """
     cancel(world.agenda, request.timer)
     population, route, tries = request.population, request.step.route, request.population.tries
-    if request.parent_turn == NOT_AWAITED:
+    if request.parent_turn == ABANDONED:
         recycle_call(world, request)
         return None
-    if request.cause == ANSWERED and now_s - request.first_sent_s > route.patience_s:
-        request.cause = TOO_LATE
+    timeout_s = min(route.timeout_s + request.excused_s, route.patience_s)
+    if request.cause == ANSWERED and now_s - request.first_sent_s > timeout_s:
+        request.cause = TOO_LATE if timeout_s == route.patience_s else TIMED_OUT
+        now_s = max(request.first_sent_s + timeout_s, world.now_s)  # the response may have run ahead of the timer
     if request.cause != ANSWERED and request.tries + 1 < tries.max_tries and tries.repeated[request.cause]:
         at_s = now_s + retry_backoff_s(world, request, tries)
         request.tries, request.ident = request.tries + 1, request.ident + 1

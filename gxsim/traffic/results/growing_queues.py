@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.spec.request_paths import USER
+from gxsim.model.spec.call_tree import USER, is_awaited_by_user
 from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.results.overloads import BRIEF_S, FULL_LOAD, Overloads
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_s, work_offered_s
@@ -62,6 +62,7 @@ class GrowingQueue:
     offered_rate: float
     served_rate: float
     endless: bool
+    is_cpu_bound: bool
 
     @property
     def excess_share(self) -> float:
@@ -128,6 +129,7 @@ def _find_in_stretch(overloads: Overloads, slots: NDArray) -> Iterator[GrowingQu
                 offered_rate=float(offered[replica]),
                 served_rate=float(served[replica]),
                 endless=int(slots[-1]) + 1 == len(traffic.slots.phase),
+                is_cpu_bound=overloads.is_cpu_bound(stop_index, replica, int(slots[-1])),
             )
 
 
@@ -153,7 +155,7 @@ def _is_bounded(plan: TrafficPlan, stop_index: int, growing: set[int]) -> bool:
 
     def is_throttled(route: RequestRoute, step: int) -> bool:
         callers = (route.stops[caller] for caller in route.return_path(step, USER)[1:])
-        return any(
+        return is_awaited_by_user(route.calls, step) and any(
             plan.stops[index].station.holds and (plan.stops[index].is_bounded or index in growing) for index in callers
         )
 
@@ -203,7 +205,9 @@ def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Tab
             {
                 "step": stop.name,
                 "pod": stop.replica_name(queue.replica),
-                "limit": limiting_resource(stop, queue.replica, float(edges_s[queue.slots[-1]])),
+                "limit": limiting_resource(
+                    stop, queue.replica, float(edges_s[queue.slots[-1]]), is_cpu_bound=queue.is_cpu_bound
+                ),
                 "phase": PHASES[traffic.slots.phase[queue.slots[0]]],
                 "from_s": float(edges_s[queue.slots[0]]),
                 "to_s": float(edges_s[queue.slots[-1] + 1]),
@@ -253,8 +257,9 @@ def _count_requests(
             grows = np.where(grows.any(axis=0, keepdims=True), grows, grows.max(axis=2, keepdims=True))
         share = (visits * grows).sum(axis=0) / visits.sum(axis=0).clip(min=1.0)
         for index, route in enumerate(traffic.plan.routes):
-            if stop_index in route.stops:
-                reaching = tally.steps[index][route.stops.index(stop_index)][VISITS].reshape(share.shape)
+            steps = (step for step, stop in enumerate(route.stops) if stop == stop_index)
+            if awaited := [step for step in steps if is_awaited_by_user(route.calls, step)]:
+                reaching = tally.steps[index][awaited, VISITS].max(axis=0).reshape(share.shape)
                 requests = np.minimum(reaching, tally.sent[index].reshape(share.shape))  # a call may be repeated
                 waiting[index] = np.maximum(waiting[index], share * requests)
     return waiting

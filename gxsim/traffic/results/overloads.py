@@ -12,7 +12,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.offered_load import OfferedLoad, offered_loads
 from gxsim.traffic.results.placeholders import is_limit_assumed
-from gxsim.traffic.results.replica_sums import replica_sums, work_done_by_slot_s
+from gxsim.traffic.results.replica_sums import cpu_by_slot_s, replica_sums, work_done_by_slot_s
 from gxsim.traffic.topology.configured_load import BURST, PROFILE, TRACE
 from gxsim.traffic.vectorized.tally import RATE_LIMITED, VISITS
 from gxsim.util.kernels.intervals import runs
@@ -93,6 +93,11 @@ class Overloads:
         weights = load.reaching * lengths_s / lengths_s.sum()
         return weights @ load.utilisation, weights @ load.visits
 
+    def is_cpu_bound(self, stop_index: int, replica: int, slot: int) -> bool:
+        """Return True if a pod is shorter of CPU than of workers in the reporting interval *slot*."""
+        load = self.loads.get(stop_index)
+        return load is not None and bool(load.is_cpu_bound[self.slot == slot, replica].any())
+
     def _compute_loads(self) -> dict[int, OfferedLoad]:
         """Compute the offered load of each Service, edge proxy or pool that is ever busy, by its index in the plan."""
         traffic, stretch = self.traffic, self.traffic.slots.stretch
@@ -100,7 +105,13 @@ class Overloads:
         loads = {}
         for stop_index in np.flatnonzero(is_busy.any(axis=1)).tolist():
             visits, work, servers = np.zeros((3, len(self.slot), len(self.busy[stop_index])))
-            loads[stop_index] = OfferedLoad(visits=visits, work=work, servers=servers, reaching=np.ones(len(self.slot)))
+            loads[stop_index] = OfferedLoad(
+                visits=visits,
+                work=work,
+                servers=servers,
+                is_cpu_bound=np.zeros(work.shape, bool),
+                reaching=np.ones(len(self.slot)),
+            )
         rates = self._admitted_shares()[:, :, None] * self.rates[:, None]
         epoch = np.searchsorted(self.changes_s, self.edges_s[:-1], side="right")
         for index in np.unique(stretch[is_busy.any(axis=0)]).tolist():
@@ -110,6 +121,7 @@ class Overloads:
                 for stop_index, load in loads.items():
                     load.visits[pieces], load.work[pieces] = parts[stop_index].visits, parts[stop_index].work
                     load.servers[pieces], load.reaching[pieces] = parts[stop_index].servers, parts[stop_index].reaching
+                    load.is_cpu_bound[pieces] = parts[stop_index].is_cpu_bound
         return loads
 
     def _admitted_shares(self) -> NDArray:
@@ -183,6 +195,7 @@ class Overloads:
             cause = START
         else:
             cause = rise[0] if rise and has_risen else LESS_CAPACITY
+        limit = limiting_resource(stop, replica, time_s, is_cpu_bound=load.is_cpu_bound[worst, replica])
         ended_by = None
         if past < len(sent):
             ended_by = LOAD_FALLS if (self.rates[past] < self.rates[past - 1]).any() else MORE_CAPACITY
@@ -201,11 +214,11 @@ class Overloads:
             "pods_at_start": int((stop.endpoints.target[0] >= 0).sum()),
             "pod": stop.replica_name(replica),
             "node": self.traffic.plan.node_names[stop.endpoints.replicas.node[replica]],
-            "limit": limiting_resource(stop, replica, time_s),
+            "limit": limit,
             "pod_servers": float(load.servers[worst, replica]),
             "taken_s": float(load.work[worst, replica] / load.visits[worst, replica]),
             "bounded": stop.is_bounded,
-            "assumed": is_limit_assumed(self.traffic.plan, stop, limiting_resource(stop, replica, time_s)),
+            "assumed": is_limit_assumed(self.traffic.plan, stop, limit),
         }
 
     def _busy_until_s(self, stop_index: int, past: int) -> float:
@@ -220,13 +233,15 @@ class Overloads:
 
 
 def _utilisation_by_slot(traffic: Traffic, stop_index: int) -> NDArray:
-    """Return the utilisation (0 to 1) of each pod of a Service or pool, as a (pods, reporting intervals) array."""
+    """Return the (pods, reporting intervals) utilisation of each pod's workers or CPU, whichever is higher."""
     stop, edges_s = traffic.plan.stops[stop_index], traffic.slots.edges_s
     done_s, capacity_s = (
         work_done_by_slot_s(traffic, stop_index),
         stop.capacity_per_interval_s(edges_s[:-1], edges_s[1:]),
     )
-    return np.divide(done_s, capacity_s, out=np.zeros(done_s.shape), where=capacity_s > 0)
+    cpu_s, cores_s = cpu_by_slot_s(traffic, stop_index)
+    workers = np.divide(done_s, capacity_s, out=np.zeros(done_s.shape), where=capacity_s > 0)
+    return np.maximum(workers, np.divide(cpu_s, cores_s, out=np.zeros(cpu_s.shape), where=cores_s > 0))
 
 
 def _sticky_visits(traffic: Traffic, slots: NDArray) -> dict[int, NDArray]:

@@ -3,7 +3,7 @@
 from collections.abc import Container, Iterable
 
 from gxsim.model.base.table import Table
-from gxsim.model.spec.request_paths import USER
+from gxsim.model.spec.call_tree import USER
 from gxsim.traffic.capacity import CPU
 from gxsim.traffic.topology.routes import RouteStop, TrafficPlan
 

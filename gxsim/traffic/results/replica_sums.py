@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.traffic.vectorized.tally import SERVICE
+from gxsim.traffic.vectorized.tally import SERVICE, VISITS
 
 if TYPE_CHECKING:
     from gxsim.traffic.run import Traffic
@@ -66,3 +66,27 @@ def work_done_by_slot_s(traffic: Traffic, stop_index: int) -> NDArray:
     )
     by_slot_s = offered_s.reshape(len(offered_s), len(traffic.plan.entry), slots).sum(axis=1)
     return (by_slot_s + tally.moved_s[stop_index][:, :slots]).clip(min=0.0)
+
+
+def cpu_by_slot_s(traffic: Traffic, stop_index: int) -> tuple[NDArray, NDArray]:
+    """Return the core-seconds that each pod's visits used and could have used, as (pods, reporting intervals) arrays.
+
+    Both are 0 if the CPU time is unknown.
+    """
+    stop, tally, edges_s = traffic.plan.stops[stop_index], traffic.tally, traffic.slots.edges_s
+    moved = tally.moved_visits[stop_index][:, :-1]
+    if stop.cpu is None:
+        return np.zeros(moved.shape), np.zeros(moved.shape)
+    visits = tally.replicas[stop_index][VISITS].reshape(len(moved), len(traffic.plan.entry), moved.shape[1]).sum(axis=1)
+    return (visits + moved) * stop.cpu.visit_s, stop.integrate(stop.cpu.cores, edges_s[:-1], edges_s[1:])
+
+
+def busiest_resource_s(traffic: Traffic, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:
+    """Return the used and available seconds of each pod's workers in *slots*, or of its cores if those are busier."""
+    stop, edges_s = traffic.plan.stops[stop_index], traffic.slots.edges_s
+    busy_s = work_done_s(traffic, stop_index, slots, taken=stop.station.holds)
+    capacity_s = stop.total_capacity_s(edges_s[:-1][slots], edges_s[1:][slots])
+    cpu_s, cores_s = (by_slot[:, slots].sum(axis=1) for by_slot in cpu_by_slot_s(traffic, stop_index))
+    if cpu_s.sum() * capacity_s.sum() > busy_s.sum() * cores_s.sum():
+        return np.minimum(cpu_s, cores_s), cores_s
+    return busy_s, capacity_s

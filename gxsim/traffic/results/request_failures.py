@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -10,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.spec.call_tree import call_stack, is_awaited_by_user
 from gxsim.simulation.dependencies.paths import is_lookup_certain
 from gxsim.traffic.capacity import call_tree_factory
 from gxsim.traffic.denied_paths import CALL, LOOKUP, denied_shares_by_step
@@ -46,6 +48,7 @@ LOAD_CAUSES = (tally.FULL, tally.TOO_LATE, tally.TIMED_OUT, tally.RATE_LIMITED) 
 MIN_SIGNIFICANT_FAILURES = 10  # assumed: with this many failures per slot, several slots without any are not random
 SURGE_FACTOR, SURGE_SHARE = 2.0, 0.05  # assumed: how far a failure share must exceed the baseline to be a surge
 SAMPLES = 16  # times per slot at which the state of the steps is sampled
+SLOW_SHARE = 0.01  # assumed: of the response timeout; a step that is faster on average explains no timeouts
 UNKNOWN_STEP = -1
 # The target codes that explain each cause of failure.
 TARGETS = {
@@ -192,12 +195,25 @@ class RequestFailures:
             if is_denied
             else self._step_weights(self.traffic.plan.routes[route_index], cause)
         )
+        if cause == tally.TIMED_OUT:
+            weights = np.where(weights.any(axis=0), weights, self._slowest_steps(route_index))
         for shift in (-1, 1):  # requests are counted when sent, but fail slightly later
             weights = np.where(weights.any(axis=0), weights, np.roll(weights, shift, axis=1))
         weights = np.where(weights.any(axis=0), weights, weights.sum(axis=1, keepdims=True))
         weights = np.vstack([~weights.any(axis=0), weights])
         parts = np.diff(np.rint(counts * weights.cumsum(axis=0) / weights.sum(axis=0)), axis=0, prepend=0)
         yield from ((step, part.astype(np.int64)) for step, part in enumerate(parts, UNKNOWN_STEP) if part.any())
+
+    def _slowest_steps(self, route_index: int) -> NDArray:
+        """Return a (steps, reporting intervals) mask of the step at which a path's requests spend the most time.
+
+        No step is marked while all are far from any timeout.
+        """
+        route, sums = self.traffic.plan.routes[route_index], self.traffic.tally.steps[route_index]
+        sums = sums.reshape(*sums.shape[:2], -1, len(self.slots.phase)).sum(axis=2)
+        mean_s = (sums[:, tally.WAIT] + sums[:, tally.SERVICE]) / sums[:, tally.VISITS].clip(min=1)
+        mean_s[[not is_awaited_by_user(route.calls, step) for step in range(len(mean_s))]] = 0.0
+        return (mean_s == mean_s.max(axis=0)) & (mean_s > SLOW_SHARE * route.timeout_s)
 
     def _denied_shares(self, route_index: int) -> NDArray:
         """Return the expected share of a path's requests that NetworkPolicies deny, by step and reporting interval."""
@@ -221,18 +237,22 @@ class RequestFailures:
         """
         plan, weights, reaching = self.traffic.plan, [], np.ones(self.times_s.shape)
         for step, stop in enumerate(plan.stops[index] for index in route.stops):
+            if not is_awaited_by_user(route.calls, step):
+                weights.append(np.zeros(len(self.times_s)))
+                continue
+            probability = math.prod(route.calls[enclosing].probability for enclosing in call_stack(route.calls, step))
             callers = None if is_external(plan, route, step) else plan.stops[route.stops[route.callers[step]]]
             shares = self._failure_shares(stop, callers)
             for window in stale_windows(plan, route.stops[step]):
                 for stale_cause in (tally.DEAD_NODE, tally.HANGING_POD, tally.TIMED_OUT):
                     shares[stale_cause] += within(self.times_s, window) / stop.endpoints.count.max(initial=1)
-            weights.append((reaching * shares.get(cause, 0.0)).mean(axis=1))
+            weights.append((reaching * probability * shares.get(cause, 0.0)).mean(axis=1))
             if cause == tally.LOST and not stop.is_pool:
                 weights[-1] = np.histogram(stop.endpoints.replicas.end_s - 1e-6, self.slots.edges_s)[0].astype(float)
             failing = sum(
                 share for other_cause, share in shares.items() if other_cause not in (tally.TIMED_OUT, tally.FULL)
             )
-            reaching = reaching * np.clip(1 - failing, 1e-6, 1)
+            reaching = reaching * np.clip(1 - probability * failing, 1e-6, 1)
         return np.array(weights)
 
     def _failure_shares(self, stop: RouteStop, callers: RouteStop | None) -> dict[int, NDArray]:

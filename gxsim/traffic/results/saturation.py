@@ -10,7 +10,7 @@ import numpy as np
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.traffic.capacity import LIMITS, MeasuredLoad, TrafficCapacity, compute_capacity, is_sticky, limiting_resource
 from gxsim.traffic.results.overloads import SATURATED
-from gxsim.traffic.results.replica_sums import replica_sums, work_done_s
+from gxsim.traffic.results.replica_sums import busiest_resource_s, replica_sums
 from gxsim.traffic.vectorized.tally import RATE_LIMITED, VISITS, WAIT
 
 if TYPE_CHECKING:
@@ -96,7 +96,7 @@ def _row(traffic: Traffic, capacities: TrafficCapacity, stop_index: int) -> dict
         "peak_to_s": peak_to_s,
         "pod": stop.replica_name(replica),
         "node": node_names[replicas.node[replica]],
-        "limit": limiting_resource(stop, replica),
+        "limit": limiting_resource(stop, replica, is_cpu_bound=capacities.is_cpu_bound[stop_index]),
         "pod_servers": float(capacities.replica_servers[stop_index]),
         "taken_s": float(capacities.taken_s[stop_index]),
         "rate_without_cache": without_cache if without_cache < rate * (1 - 1e-9) else None,
@@ -122,12 +122,11 @@ def measure_capacity(traffic: Traffic, *, at_peak: bool = False, baseline_s: flo
     begin_s, end_s = traffic.slots.edges_s[:-1][first], traffic.slots.edges_s[1:][first]
     wait_s, visits = {}, {}
     for stop_index, stop in enumerate(traffic.plan.stops):
-        station, (sums, _) = stop.station, replica_sums(traffic, stop_index, first)
+        sums, _ = replica_sums(traffic, stop_index, first)
         if not sums[VISITS].any():
             continue
-        if (
-            work_done_s(traffic, stop_index, first, station.holds) <= SATURATED * stop.total_capacity_s(begin_s, end_s)
-        ).all():
+        busy_s, capacity_s = busiest_resource_s(traffic, stop_index, first)
+        if (busy_s <= SATURATED * capacity_s).all():
             wait_s[stop_index] = float(sums[WAIT].sum() / sums[VISITS].sum())
         if is_sticky(stop):
             visits[stop_index] = sums[VISITS]

@@ -24,7 +24,7 @@ from gxsim.traffic.results.growing_queues import (
 )
 from gxsim.traffic.results.overloads import Overloads
 from gxsim.traffic.results.placeholders import hide_assumed_capacity, hide_assumed_latency
-from gxsim.traffic.results.replica_sums import replica_sums, work_done_s
+from gxsim.traffic.results.replica_sums import busiest_resource_s, replica_sums, work_done_s
 from gxsim.traffic.results.saturation import saturation_table
 from gxsim.traffic.topology.phases import DISPLAY_ORDER, PHASES, USER_PHASES, user_phases
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, VISITS, WAIT
@@ -50,7 +50,7 @@ FAILURES = {  # description of each cause, keyed by its column
     "full": "queue or pool full",
     "read_only": "disk full",
     "lost": "pod stopped mid-request",
-    "timed_out": "upstream timeout",
+    "timed_out": "response timeout",
     "too_late": "client timeout",
     "needs_unmet": "dependency down",
     "no_lookup": "DNS lookup failed",
@@ -456,13 +456,13 @@ def _population_slices(populations: list[str]) -> list[tuple[str, slice]]:
 def station_table(traffic: Traffic) -> Table:
     """Build the ``stations`` table: visits, utilisation, imbalance and waits, by step and phase."""
     rows, is_closed_loop = [], any(population.users for population in traffic.plan.model.populations)
+    with_own_times = {call.step for route in traffic.plan.routes for call in route.calls if call.service_time_s}
     for stop_index, stop in enumerate(traffic.plan.stops):
         station = stop.station
         for phase, slots in _phases(traffic):
             sums, alive_s = replica_sums(traffic, stop_index, slots)
-            capacity_s = stop.total_capacity_s(traffic.slots.edges_s[:-1][slots], traffic.slots.edges_s[1:][slots])
             visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
-            busy_s = work_done_s(traffic, stop_index, slots, taken=station.holds)
+            busy_s, capacity_s = busiest_resource_s(traffic, stop_index, slots)
             live = alive_s > 0
             unserved, unlisted = (
                 float(counts[stop_index].reshape(len(traffic.plan.entry), -1)[:, slots].sum() / lasts_s)
@@ -483,7 +483,8 @@ def station_table(traffic: Traffic) -> Table:
             expected_s = (
                 float(np.average(theory, weights=visits[live]))
                 if station.distribution == "auto"
-                and stop.cores is None
+                and not stop.may_wait_for_cpu
+                and stop.name not in with_own_times
                 and _is_textbook_queue(station)
                 and not is_closed_loop
                 else None

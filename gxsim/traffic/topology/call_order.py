@@ -4,7 +4,8 @@ from collections.abc import Mapping
 
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.spec.request_paths import MAX_VISITS, USER, Path, PathCall
+from gxsim.model.spec.call_tree import MAX_VISITS, USER, PathCall
+from gxsim.model.spec.request_paths import Path
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.health import Health
@@ -20,14 +21,14 @@ def expand_calls(path: Path, health: Health) -> list[PathCall]:
 
     Raise ScenarioError if there are too many, or if the path has a ``lookup`` but no DNS step.
     """
-    listed, calls = path.calls(), list[PathCall]()
+    listed, calls = path.calls, list[PathCall]()
 
     def make(position: int, caller: int) -> None:
         call = listed[position]
-        for _ in range(path.repeats.get(call.step, 1) * _count_queries(path, call, listed, health)):
+        for _ in range(call.repeats * _count_queries(path, call, health)):
             if len(calls) == MAX_VISITS:
                 raise ScenarioError("paths", f"{path.name}: a request makes more than {MAX_VISITS:,} calls")
-            calls.append(call._replace(caller=caller))
+            calls.append(call._replace(caller=caller, repeats=1))
             here = len(calls) - 1
             for later in (later for later, other in enumerate(listed) if other.caller == position):
                 make(later, here)
@@ -40,11 +41,11 @@ def expand_calls(path: Path, health: Health) -> list[PathCall]:
     return calls
 
 
-def _count_queries(path: Path, call: PathCall, listed: list[PathCall], health: Health) -> int:
+def _count_queries(path: Path, call: PathCall, health: Health) -> int:
     """Return the number of DNS queries that one *call* on a request *path* sends, or 1 if it is not a DNS lookup."""
     if not path.lookup or call.step not in DNS_SERVICES or call.caller == USER:
         return 1
-    state, pods = health.timeline.state, health.intrinsic.pods(service_vertex(listed[call.caller].step))
+    state, pods = health.timeline.state, health.intrinsic.pods(service_vertex(path.steps[call.caller]))
     if not pods:
         return 1
     return count_dns_queries(path.lookup, state.templates[state.pod_template[pods[0]]], health.intrinsic.services)

@@ -1,8 +1,9 @@
-"""Compute the CPU that a CPU-bound pod gets from its limit and its fair share of the node."""
+"""Compute the CPU that a busy pod gets beside neighbours with a given usage, and under CPU stress."""
 
 from collections.abc import Callable, Sequence
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.kube.demand.containers import cpu_limit_milli
 from gxsim.kube.demand.supply import HOST_WEIGHT, CpuModel, build_cpu_model
@@ -44,7 +45,7 @@ def replica_cores(
         cores = []
         for time_s in times_s.tolist():
             share = fair_share_milli(demand, timeline, (int(node), [int(pod)]), ceiling, time_s)
-            cores.append(share_under_stress(share, ceiling, threads, *_pod_stress(timeline, int(pod), time_s)) / 1000)
+            cores.append(share_under_stress(share, ceiling, threads, *pod_stress(timeline, int(pod), time_s)) / 1000)
         changes = np.flatnonzero(np.diff(cores, prepend=np.nan) != 0)
         schedules.append([(float(times_s[i]), cores[i]) for i in changes])
     return tuple(schedules)
@@ -60,15 +61,21 @@ def fair_share_milli(
     node, pods = group[0], list(group[1])
     neighbours = timeline.at("pod_running", time_s) & (timeline.at("pod_node", time_s) == node)
     neighbours[pods] = False
-    used, host = demand.used.astype(float), float(demand.host[node])
+    used, hosts = stressed_usage_milli(demand, timeline, time_s)
+    weights = np.array([demand.weight[pods].sum(), HOST_WEIGHT, *demand.weight[neighbours]])
+    return float(
+        fair_shares(float(demand.capacity[node]), np.array([wanted_milli, hosts[node], *used[neighbours]]), weights)[0]
+    )
+
+
+def stressed_usage_milli(demand: CpuModel, timeline: Timeline, time_s: float) -> tuple[NDArray, NDArray]:
+    """Return the millicores that each pod and each host asks for at *time_s*, including CPU stress."""
+    used, hosts = demand.used.astype(float), demand.host.astype(float)
     for stress in _active_stresses(timeline, time_s):
         stressed = list(stress.near.pods)
         used[stressed] = np.minimum(used[stressed] + 1000 * stress.amount, demand.limit[stressed])
-        host += 1000 * stress.amount * (node in stress.near.nodes)
-    weights = np.array([demand.weight[pods].sum(), HOST_WEIGHT, *demand.weight[neighbours]])
-    return float(
-        fair_shares(float(demand.capacity[node]), np.array([wanted_milli, host, *used[neighbours]]), weights)[0]
-    )
+        hosts[list(stress.near.nodes)] += 1000 * stress.amount
+    return used, hosts
 
 
 def _active_stresses(timeline: Timeline, time_s: float) -> list[Degradation]:
@@ -77,7 +84,7 @@ def _active_stresses(timeline: Timeline, time_s: float) -> list[Degradation]:
     ]
 
 
-def _pod_stress(timeline: Timeline, pod: int, time_s: float) -> tuple[float, float]:
+def pod_stress(timeline: Timeline, pod: int, time_s: float) -> tuple[float, float]:
     """Return the millicores that CPU stress faults demand inside *pod* at *time_s*, and their number of threads."""
     inside = [stress for stress in _active_stresses(timeline, time_s) if pod in stress.near.pods]
     return sum(1000 * stress.amount for stress in inside), sum(stress.spread for stress in inside)

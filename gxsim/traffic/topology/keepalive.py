@@ -115,9 +115,7 @@ def _mean_idle_s(plan: TrafficPlan, calls: list[tuple[RequestRoute, int]], conne
     entries = set(plan.entry.tolist() if all(users.edge for users in populations) else plan.balanced_nodes.tolist())
     per_request, holders = 0.0, set[int]()
     for route, step in calls:
-        per_request += route.path.share * math.prod(
-            1 - plan.stops[earlier].station.hit_ratio for earlier in route.stops[:step]
-        )
+        per_request += route.path.share * route.mean_calls[step]
         if is_external(plan, route, step):
             holders |= entries
             continue

@@ -108,7 +108,7 @@ def callers_by_step(model: Model) -> Mapping[str, list[str]]:
     """Map each called step to the names of its callers, including those on paths without requests."""
     callers: dict[str, list[str]] = {}
     for path in model.paths:
-        for step, caller in ((call.step, path.steps[call.caller]) for call in path.calls()[1:]):
+        for step, caller in ((call.step, path.steps[call.caller]) for call in path.calls[1:]):
             if caller not in callers.setdefault(step, []):
                 callers[step].append(caller)
     return callers

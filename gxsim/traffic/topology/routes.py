@@ -7,18 +7,21 @@ import dataclasses
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
+from graphlib import CycleError, TopologicalSorter
+from itertools import pairwise
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.errors import ScenarioError
+from gxsim.kube.controllers.hpa.load import ConfiguredLoad
 from gxsim.kube.state.degradation import Degradation
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
+from gxsim.model.spec.call_tree import NO_GROUP, USER, PathCall, count_calls, list_stages
 from gxsim.model.spec.dependencies import TELEMETRY
 from gxsim.model.spec.model import Model
-from gxsim.model.spec.request_paths import USER, Path, PathCall, Station
+from gxsim.model.spec.request_paths import ANSWER_TIMEOUT_S, Path, Station
 from gxsim.model.spec.users import Edge
 from gxsim.simulation.dependencies.delays import node_delays, user_delays
 from gxsim.simulation.dependencies.entry_nodes import node_changes_s, unreachable_nodes
@@ -28,7 +31,9 @@ from gxsim.simulation.dependencies.keepalive import keeps_connections
 from gxsim.simulation.dependencies.load_balancers import find_balanced_nodes
 from gxsim.simulation.dependencies.paths import needs_lookup_per_call
 from gxsim.traffic.topology.call_order import expand_calls
-from gxsim.traffic.topology.cpu_shares import CoreSchedule, replica_cores
+from gxsim.traffic.topology.cgroups import StopCpu, plan_cpu
+from gxsim.traffic.topology.cpu_costs import CalledService, CountedCall
+from gxsim.traffic.topology.cpu_shares import CoreSchedule
 from gxsim.traffic.topology.denials import EACH_CALL, EACH_CONNECTION, CallDenial, HopDenials, ServiceHop, evaluate_hop
 from gxsim.traffic.topology.dependencies import (
     connection_windows,
@@ -61,8 +66,8 @@ class RouteStop:
         The proxy, if the stop runs on nodes rather than in pods.
     host_column
         (nodes,) the position of each node among the hosts of the edge.
-    cores
-        For each replica of a CPU-bound station, the cores that its visits share over time. None for other stations.
+    cpu
+        The CPU that its visits need and that its replicas can get. None if their CPU time is unknown.
     writable
         When each replica accepts writes, for replicas whose disk fills up. Empty if no path writes to the stop.
     dependencies_up
@@ -84,7 +89,7 @@ class RouteStop:
     endpoints: EndpointHistory
     edge: Edge | None
     host_column: NDArray
-    cores: tuple[CoreSchedule, ...] | None
+    cpu: StopCpu | None = None
     writable: Mapping[int, Windows]
     dependencies_up: Mapping[int, Windows] = field(default_factory=dict)
     denied_dependencies: tuple[CallDenial, ...] = ()
@@ -111,18 +116,37 @@ class RouteStop:
         return self.station.places is not None or (self.is_pool and self.station.pool_timeout_s is not None)
 
     @property
+    def may_wait_for_cpu(self) -> bool:
+        """Whether a CPU limit or a busy node may delay visits."""
+        return self.cpu is not None and self.cpu.may_bind
+
+    def cpu_time_s(self, call: PathCall) -> float:
+        """Return the mean CPU time of *call* at this stop, or 0 if it is unknown."""
+        return 0.0 if self.cpu is None else self.station.configured_cpu_s(call) or self.cpu.derived_s
+
+    def time_scale(self, call: PathCall) -> float:
+        """Return the factor on the station's service times that gives those of *call*."""
+        return call.service_time_s / self.station.service_time_s if call.service_time_s else 1.0
+
+    def cores_at(self, times_s: NDArray) -> NDArray:
+        """Return the (times, pods) cores that visits can get, which are inf if their CPU time is unknown."""
+        cores = np.full((len(times_s), len(self.endpoints.replicas.node)), np.inf)
+        for replica, schedule in enumerate(self.cpu.cores if self.cpu else ()):
+            from_s, amounts = np.array(schedule).T
+            cores[:, replica] = amounts[np.searchsorted(from_s[1:], times_s, side="right")]
+        return cores
+
+    @property
     def initial_servers(self) -> NDArray:
-        """The threads or cores of each pod when it starts."""
-        if self.cores is None:
-            return np.full(len(self.endpoints.replicas.node), float(self.station.servers))
-        return np.array([schedule[0][1] for schedule in self.cores], float)
+        """The workers or connections of each pod when it starts."""
+        return np.full(len(self.endpoints.replicas.node), float(self.station.servers))
 
     @property
     def server_schedules(self) -> Sequence[CoreSchedule] | None:
-        """The (time, cores or pooled connections) pairs of each pod. None if these are constant."""
+        """The (time, pooled connections) pairs of each pod. None if these are constant."""
         sizes, replicas = self.pool_sizes, self.endpoints.replicas
         if sizes is None or not sizes.accepted.is_configured:
-            return self.cores
+            return None
         lifetimes = (
             (sizes.times_s >= begin_s) & (sizes.times_s < end_s)
             for begin_s, end_s in zip(replicas.begin_s, replicas.end_s, strict=True)
@@ -133,14 +157,18 @@ class RouteStop:
         ]
 
     def total_capacity_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
-        """Return each pod's thread-seconds or core-seconds, summed over the intervals from *begin_s* to *end_s*."""
+        """Return each pod's worker-seconds, summed over the intervals from *begin_s* to *end_s*."""
         return self.capacity_per_interval_s(begin_s, end_s).sum(axis=1)
 
     def capacity_per_interval_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
-        """Return the (pods, intervals) thread-seconds or core-seconds in each interval from *begin_s* to *end_s*."""
+        """Return the (pods, intervals) worker-seconds in each interval from *begin_s* to *end_s*."""
         replicas = self.endpoints.replicas
         fixed = [[(begin, servers)] for begin, servers in zip(replicas.begin_s, self.initial_servers, strict=True)]
-        schedules = self.server_schedules or fixed
+        return self.integrate(self.server_schedules or fixed, begin_s, end_s)
+
+    def integrate(self, schedules: Sequence[CoreSchedule], begin_s: NDArray, end_s: NDArray) -> NDArray:
+        """Integrate each pod's schedule of workers or cores over its life in each interval, as (pods, intervals)."""
+        replicas = self.endpoints.replicas
         capacity_s = np.zeros((len(replicas.node), len(begin_s)))
         for replica, schedule in enumerate(schedules):
             times_s = [time_s for time_s, _ in schedule[1:]]
@@ -150,35 +178,38 @@ class RouteStop:
                 capacity_s[replica] += cores * (np.minimum(to_s, end_s) - np.maximum(from_s, begin_s)).clip(min=0.0)
         return capacity_s
 
-    @property
-    def peak_servers(self) -> NDArray:
-        """The most threads or cores that each pod ever has."""
-        if self.cores is None:
-            return self.initial_servers
-        return np.array([max(cores for _, cores in schedule) for schedule in self.cores], float)
-
 
 @dataclass(frozen=True, slots=True)
 class ParallelCalls:
-    """The steps ``range(first, past)``, which are called in parallel. The caller waits for ``required`` responses."""
+    """The steps ``members``, called in parallel. After ``required`` responses, the request goes on at step ``past``."""
 
-    first: int
+    members: tuple[int, ...]
     past: int
     required: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestRoute:
-    """A request path resolved to indices. Its steps are numbered in call order and include connection pools.
+    """The call tree of a request path, resolved to indices.
+
+    Its steps are numbered depth first. Each repeat of a call and each connection pool is a step of its own.
 
     Attributes
     ----------
-    steps
-        The name of each step.
+    calls, steps, mean_calls
+        The call to each step, its name, and how often a request makes it on average without failures.
     stops
         The index of each step's stop in the plan.
     callers
         The step that calls each step, or ``USER`` for the first.
+    ends, hit_ends
+        The step that follows all downstream calls of each step, and the one that follows a cache hit there.
+    bypassed
+        The caches whose failure counts as a miss. Their callers then make their downstream calls.
+    write_step
+        The step at which a write takes effect, or None if the path only reads.
+    timeout_s
+        How long users wait for a response.
     groups
         The parallel calls, keyed by their first step.
     lookups
@@ -192,7 +223,14 @@ class RequestRoute:
     path: Path
     steps: tuple[str, ...]
     stops: tuple[int, ...]
+    calls: tuple[PathCall, ...]
+    mean_calls: tuple[float, ...]
     callers: tuple[int, ...]
+    ends: tuple[int, ...]
+    hit_ends: tuple[int, ...]
+    bypassed: frozenset[int]
+    write_step: int | None
+    timeout_s: float
     groups: Mapping[int, ParallelCalls]
     lookups: frozenset[int]
     client_ip_steps: frozenset[int] = frozenset()
@@ -202,6 +240,15 @@ class RequestRoute:
     def lookup_timeout_s(self) -> float:
         """The time that a caller waits for a DNS server that does not respond."""
         return min(RESOLVER_TIMEOUT_S, self.path.connect_timeout_s)
+
+    def list_stages(self, caller: int) -> list[tuple[tuple[int, ...], int]]:
+        """List what *caller* calls, in order: the steps that it calls at once, and how many responses it needs."""
+        stages, step = [], caller + 1
+        while step < self.ends[caller]:
+            group = self.groups.get(step) or ParallelCalls((step,), self.ends[step], 1)
+            stages.append((group.members, group.required))
+            step = group.past
+        return stages
 
     def return_path(self, step: int, caller: int) -> list[int]:
         """List the steps that a response passes from *step* (included) back to *caller* (excluded)."""
@@ -253,27 +300,27 @@ class TrafficPlan:
 
     @property
     def has_feedback(self) -> bool:
-        """Whether the outcome at a step can affect earlier steps or what users send, which requires the event loop."""
+        """Whether the outcome at a step can affect earlier steps or what users send."""
         stations = (stop.station for stop in self.stops)
         return (
             self.order is None
             or any(station.holds or station.upstream or station.retries or station.rate_limit for station in stations)
             or any(route.path.rate_limits for route in self.routes)
-            or any(_can_bypass_caller(route, step, self.stops) for route in self.routes for step in route.denials)
+            or any(route.callers[step] in route.bypassed for route in self.routes for step in route.denials)
             or any(population.retries or population.users for population in self.model.populations)
             or any(stop.starts_cold.any() for stop in self.stops)
         )
+
+    @property
+    def needs_event_loop(self) -> bool:
+        """Whether requests feed back on each other or may wait for CPU, which arrays cannot simulate."""
+        return self.has_feedback or any(stop.may_wait_for_cpu for stop in self.stops)
 
     def is_node_down(self, node: NDArray, at_s: NDArray) -> NDArray:
         """Return a (requests,) mask that is True where the node with row index *node* is down at *at_s*."""
         if not self.down.any():
             return np.zeros(len(node), bool)
         return self.down[np.searchsorted(self.down_s, at_s, side="right") - 1, node]
-
-
-def _can_bypass_caller(route: RequestRoute, step: int, stops: Sequence[RouteStop]) -> bool:
-    """Return True if the caller of *step* is bypassed when it fails, so that its own caller makes the call."""
-    return step > 0 and stops[route.stops[route.callers[step]]].station.passed_over
 
 
 def is_external(plan: TrafficPlan, route: RequestRoute, step: int) -> bool:
@@ -291,10 +338,13 @@ def endpoints_seen_from(plan: TrafficPlan, route: RequestRoute, step: int, node:
     return endpoints.for_callers(external=is_external(plan, route, step)).seen_from(node)
 
 
-def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None) -> TrafficPlan:
+def plan_traffic(
+    model: Model, timeline: Timeline, health: Health | None = None, *, clock_s: float = 0.0, load_factor: float = 1.0
+) -> TrafficPlan:
     """Build the plan for the paths of *model* that have a share of the requests, on the cluster in *timeline*.
 
-    Pass the *health* of the run if it is already computed. Raise ScenarioError if a path cannot be simulated.
+    Pass the *health* of the run if it is already computed. *clock_s* is the time of day at the start. *model* has
+    *load_factor* times the requests of the run. Raise ScenarioError if a path cannot be simulated.
     """
     health = health or Health(timeline, model)
     state = timeline.state
@@ -302,11 +352,12 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
     names = list(dict.fromkeys(step for path in paths for step in path.steps))
     written = {path.steps[-1] for path in paths if path.writes}
     stops_by_name = {name: _build_stop(model, health, name, written=name in written) for name in names}
-    path_calls = [_insert_pools(path, expand_calls(path, health), stops_by_name) for path in paths]
+    path_calls = [_insert_pools(expand_calls(path, health), stops_by_name) for path in paths]
     stops_by_name |= _limited_pools(model, timeline, stops_by_name)
-    index = {name: number for number, name in enumerate(stops_by_name)}
     stops = tuple(stops_by_name.values())
-    routes = tuple(_build_route(health, path, calls, index) for path, calls in zip(paths, path_calls, strict=True))
+    routes = tuple(_build_route(health, path, calls, stops) for path, calls in zip(paths, path_calls, strict=True))
+    cpu = plan_cpu(timeline, _called_services(routes, stops), ConfiguredLoad(model, clock_s), load_factor)
+    stops = tuple(dataclasses.replace(stop, cpu=cpu.get(stop.name)) for stop in stops)
     routes = _add_denials(health, routes, stops) if health.denials else routes
     down_s = node_changes_s(timeline)
     persistent_calls = {
@@ -357,9 +408,8 @@ def _build_stop(model: Model, health: Health, name: str, *, written: bool) -> Ro
     if edge is not None:
         column[[state.node_index[host] for host in edge.nodes]] = np.arange(len(edge.nodes))
         endpoints = edge_endpoints(timeline, edge)
-        return RouteStop(
-            name=name, station=station, endpoints=endpoints, edge=edge, host_column=column, cores=None, writable={}
-        )
+        station = dataclasses.replace(station, servers=station.threads)  # the CPU of hosts is not simulated
+        return RouteStop(name=name, station=station, endpoints=endpoints, edge=edge, host_column=column, writable={})
     service = _with_called_ports(health.intrinsic.services[name], health.graph)
     delay_s = model.callers.delay_s(station, headless=service.headless)
     endpoints = service_endpoints(
@@ -375,18 +425,12 @@ def _build_stop(model: Model, health: Health, name: str, *, written: bool) -> Ro
     writable = replica_writable_windows(timeline, endpoints.replicas) if written else {}
     dependencies_up, denied_dependencies = dependency_windows(health, endpoints.replicas)
     dependencies_up = {**dependencies_up, **replicas_without_data(health, endpoints.replicas)}
-    cores = None
-    if station.cpu_bound:
-        cores = replica_cores(
-            model, timeline, service.serving_container, replicas=endpoints.replicas, threads=station.servers
-        )
     return RouteStop(
         name=name,
         station=station,
         endpoints=endpoints,
         edge=None,
         host_column=column,
-        cores=cores,
         writable=writable,
         dependencies_up=dependencies_up,
         denied_dependencies=denied_dependencies,
@@ -394,6 +438,23 @@ def _build_stop(model: Model, health: Health, name: str, *, written: bool) -> Ro
         delay_s=delay_s,
         terminated_templates=terminated_templates(state, endpoints.replicas),
     )
+
+
+def _called_services(routes: Sequence[RequestRoute], stops: Sequence[RouteStop]) -> dict[str, CalledService]:
+    """Collect the calls of all *routes* to each Service among *stops*."""
+    services = {
+        stop.name: CalledService(stop.service, stop.station, stop.endpoints)
+        for stop in stops
+        if stop.service is not None and not stop.is_pool
+    }
+    total = sum(route.path.share for route in routes)
+    for route in routes:
+        share, uncached = route.path.share / total, count_calls(route.calls, [0.0] * len(route.calls))
+        for step, call in enumerate(route.calls):
+            if call.step in services:
+                counted = CountedCall(call, share * route.mean_calls[step], share * uncached[step])
+                services[call.step].calls.append(counted)
+    return services
 
 
 def _with_called_ports(service: Service, graph: Graph) -> Service:
@@ -430,8 +491,8 @@ def _apply_connection_limits(station: Station, endpoints: EndpointHistory) -> St
     return dataclasses.replace(station, servers=min(station.servers, limit), places=places)
 
 
-def _insert_pools(path: Path, calls: Sequence[PathCall], stops_by_name: dict[str, RouteStop]) -> list[PathCall]:
-    """Return the *calls* of *path* with a pool step before each pooled call, and add the pools to *stops_by_name*.
+def _insert_pools(calls: Sequence[PathCall], stops_by_name: dict[str, RouteStop]) -> list[PathCall]:
+    """Return *calls* with a pool step before each pooled call, and add the pools to *stops_by_name*.
 
     A connection pool is modelled as a queue inside the calling pod. A call holds one connection until its response
     arrives.
@@ -440,15 +501,14 @@ def _insert_pools(path: Path, calls: Sequence[PathCall], stops_by_name: dict[str
     for position, call in enumerate(calls):
         called, caller = stops_by_name[call.step].station, new_position[call.caller]
         if called.pool and caller != USER:
-            if call.together is not None:
-                problem = f"{call.step} is called in parallel with other steps; remove its pool"
-                raise ScenarioError("paths", f"{path.name}: {problem}")
             name = f"{expanded[caller].step} > {call.step}"
             stops_by_name.setdefault(name, _build_pool_stop(name, stops_by_name[expanded[caller].step], called))
-            expanded.append(PathCall(name, caller))
-            caller = len(expanded) - 1
-        new_position[position] = len(expanded)
-        expanded.append(call._replace(caller=caller))
+            expanded.append(call._replace(step=name, caller=caller, service_time_s=None, cpu_time_s=None))
+            pool = len(expanded) - 1
+            expanded.append(call._replace(caller=pool, group=NO_GROUP, wait_for=0, probability=1.0, awaited=True))
+        else:
+            expanded.append(call._replace(caller=caller))
+        new_position[position] = len(expanded) - 1
     return expanded
 
 
@@ -465,7 +525,7 @@ def _build_pool_stop(name: str, caller: RouteStop, called: Station) -> RouteStop
         source="pool",
     )
     return dataclasses.replace(
-        caller, name=name, station=connections, cores=None, dependencies_up={}, denied_dependencies=(), is_pool=True
+        caller, name=name, station=connections, dependencies_up={}, denied_dependencies=(), is_pool=True
     )
 
 
@@ -481,22 +541,34 @@ def _limited_pools(model: Model, timeline: Timeline, stops_by_name: Mapping[str,
     return limited
 
 
-def _build_route(health: Health, path: Path, calls: Sequence[PathCall], stop_index: Mapping[str, int]) -> RequestRoute:
-    """Resolve the *calls* of the request *path* to indices.
-
-    *stop_index* maps step names to indices of ``plan.stops``.
-    """
+def _build_route(health: Health, path: Path, calls: Sequence[PathCall], stops: Sequence[RouteStop]) -> RequestRoute:
+    """Resolve the *calls* of the request *path*, which are listed depth first, to indices."""
     model, steps = health.model, tuple(call.step for call in calls)
-    parallel = {position: call.together for position, call in enumerate(calls) if call.together and call.is_first}
+    stop_index = {stop.name: index for index, stop in enumerate(stops)}
+    stations = [stops[stop_index[step]].station for step in steps]
+    ends = list(range(1, len(calls) + 1))
+    for step in range(len(calls) - 1, 0, -1):
+        ends[calls[step].caller] = max(ends[calls[step].caller], ends[step])
+    hit_ends, bypassed = list[int](), set[int]()
+    for step, call in enumerate(calls):
+        hit_ends.append(ends[step] if call.bounds_hits else hit_ends[call.caller])
+        has_fallback = step + 1 < hit_ends[step] or (path.tree is not None and step > 0)
+        if stations[step].passed_over and has_fallback:
+            bypassed.add(step)
+    last_step = max(step for step, name in enumerate(steps) if name == path.steps[-1])
     return RequestRoute(
         path=path,
         steps=steps,
         stops=tuple(stop_index[step] for step in steps),
+        calls=tuple(calls),
+        mean_calls=tuple(count_calls(calls, [station.hit_ratio for station in stations])),
         callers=tuple(call.caller for call in calls),
-        groups={
-            first: ParallelCalls(first, first + len(group.steps), group.wait_for or len(group.steps))
-            for first, group in parallel.items()
-        },
+        ends=tuple(ends),
+        hit_ends=tuple(hit_ends),
+        bypassed=frozenset(bypassed),
+        write_step=last_step if path.writes else None,
+        timeout_s=_request_timeout_s(path, stations),
+        groups=_find_groups(calls, ends),
         lookups=frozenset(
             position
             for position, step in enumerate(steps)
@@ -506,6 +578,25 @@ def _build_route(health: Health, path: Path, calls: Sequence[PathCall], stop_ind
             position for position, call in enumerate(calls) if _sees_client_ip(health, path, call)
         ),
     )
+
+
+def _find_groups(calls: Sequence[PathCall], ends: Sequence[int]) -> dict[int, ParallelCalls]:
+    groups = {}
+    for caller in dict.fromkeys(call.caller for call in calls if call.is_parallel):
+        for members in list_stages(calls, caller):
+            first = calls[members[0]]
+            if first.is_parallel:
+                groups[members[0]] = ParallelCalls(tuple(members), ends[members[-1]], first.wait_for or len(members))
+    return groups
+
+
+def _request_timeout_s(path: Path, stations: Sequence[Station]) -> float:
+    """Return the response timeout of *path*. Its default does not cut short a longer timeout of one of *stations*."""
+    if path.answer_timeout_s != ANSWER_TIMEOUT_S:
+        return path.answer_timeout_s
+    timeouts_s = [station.upstream.read_timeout_s for station in stations if station.upstream]
+    timeouts_s += [station.retries.timeout_s or 0.0 for station in stations if station.retries]
+    return max([ANSWER_TIMEOUT_S, *timeouts_s])
 
 
 def _add_denials(
@@ -533,7 +624,7 @@ def _add_denials(
         if name in route.path.indirect:
             return None
         chain = [step]  # the step, its caller, and the steps that make the call when that caller is bypassed
-        while chain[-1] > 0 and (len(chain) == 1 or _can_bypass_caller(route, chain[-2], stops)):
+        while chain[-1] > 0 and (len(chain) == 1 or chain[-1] in route.bypassed):
             chain.append(route.callers[chain[-1]])
         is_persistent = name in route.path.steps and keeps_connections(health.model, route.path, name)
         if step in route.lookups:
@@ -567,10 +658,11 @@ def _sort_stops(routes: Sequence[RequestRoute], stop_count: int) -> tuple[int, .
 
     Return their indices, or None if the calls form a cycle.
     """
-    import networkx as nx  # imported late: as slow to import as numpy, and only needed for requests
-
-    graph = nx.DiGraph()
-    graph.add_nodes_from(range(stop_count))
+    sorter = TopologicalSorter[int](dict.fromkeys(range(stop_count), ()))
     for route in routes:
-        nx.add_path(graph, route.stops)
-    return tuple(nx.lexicographical_topological_sort(graph)) if nx.is_directed_acyclic_graph(graph) else None
+        for earlier, later in pairwise(route.stops):
+            sorter.add(later, earlier)
+    try:
+        return tuple(sorter.static_order())
+    except CycleError:
+        return None

@@ -66,15 +66,12 @@ class RequestIntake:
             batch = RequestBatch(
                 route=route,
                 step=USER,
-                here=USER,
                 born_s=sent.times_s[rows],
                 left_s=sent.times_s[rows],
                 at_s=reached_s[rows] + held_s[rows],
                 key=key[rows],
                 entry=node[rows],
-                replica=node[rows],
                 ident=sent.ident[rows],
-                trail=(),
             )
             yield batch, passes[rows]
 

@@ -1,12 +1,10 @@
 """Compute when messages arrive between users, nodes and pods, including the effect of network faults."""
 
-from collections.abc import Sequence
-
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.traffic.topology.link_faults import LinkFaults, ProcessLocations, outside_rows
-from gxsim.traffic.topology.routes import USER, RequestRoute, TrafficPlan
+from gxsim.traffic.topology.routes import TrafficPlan
 from gxsim.traffic.vectorized.batches import RequestBatch
 from gxsim.traffic.vectorized.stages import StopState
 
@@ -34,15 +32,11 @@ class NetworkDelays:
         )
 
     def to_users(self, batch: RequestBatch, at_s: NDArray) -> NDArray:
-        """Return when responses that leave the first step at *at_s* reach their users."""
+        """Return when responses that leave their entry nodes at *at_s* reach their users."""
         route = self.plan.routes[batch.route]
-        first, trail = self.plan.stops[route.stops[0]], (*batch.trail, batch.replica)
+        first = self.plan.stops[route.stops[0]]
         base_s = self.plan.user_s[batch.key // self.slots, batch.entry]
         external, size_bytes = outside_rows(batch.entry), first.station.answer_bytes
-        if first.edge is None:
-            at_s = self.arrival_s(
-                at_s, self.locate(route, 0, trail), (batch.entry, external), size_bytes, (batch.ident, 3)
-            )
         if not self.link_faults:
             return at_s + base_s
         sizes = np.full(len(at_s), size_bytes)
@@ -50,14 +44,13 @@ class NetworkDelays:
             at_s, base_s, (batch.entry, external), (external, external), sizes, (batch.ident, TO_USERS)
         )
 
-    def to_caller(self, batch: RequestBatch, step: int, at_s: NDArray) -> NDArray:
-        """Return when responses that leave *step* at *at_s* reach its caller."""
-        route = self.plan.routes[batch.route]
-        caller, stop = route.callers[step], self.plan.stops[route.stops[step]]
-        if caller == USER:
+    def to_caller(self, batch: RequestBatch) -> NDArray:
+        """Return when the responses that leave the innermost visits of *batch* at ``at_s`` reach their callers."""
+        step, at_s = batch.stack[-1].step, batch.at_s
+        stop = self.plan.stops[self.plan.routes[batch.route].stops[step]]
+        if step == 0 and stop.edge is not None:
             return at_s
-        trail = (*batch.trail, batch.replica)
-        sender, receiver = self.locate(route, step, trail), self.locate(route, caller, trail)
+        sender, receiver = self.locate(batch), self.locate(batch, outwards=1)
         return self.arrival_s(at_s, sender, receiver, stop.station.answer_bytes, (batch.ident, 2 * step + 3))
 
     def to_replica(
@@ -102,10 +95,10 @@ class NetworkDelays:
             self.link_faults.is_severed(at_s[connected], (caller[0][connected], caller[1][connected]), ends)
         ]
 
-    def locate(self, route: RequestRoute, step: int, trail: Sequence[NDArray]) -> ProcessLocations:
-        """Return the node and pod rows of each request at *step*.
-
-        *trail* has the index of its pod at each step so far.
-        """
-        replicas = self.plan.stops[route.stops[step]].endpoints.replicas
-        return replicas.node[trail[step]], replicas.pod[trail[step]]
+    def locate(self, batch: RequestBatch, outwards: int = 0) -> ProcessLocations:
+        """Return the node and pod rows of each request's innermost visit, or of the one so many callers *outwards*."""
+        if outwards == len(batch.stack):
+            return batch.entry, outside_rows(batch.entry)
+        step, replica = batch.stack[-1 - outwards]
+        replicas = self.plan.stops[self.plan.routes[batch.route].stops[step]].endpoints.replicas
+        return replicas.node[replica], replicas.pod[replica]

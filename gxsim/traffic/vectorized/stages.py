@@ -14,8 +14,9 @@ from gxsim.util.kernels.balancing import pick_random, pick_round_robin
 from gxsim.util.kernels.disruption import DisruptedStation, make_customers
 from gxsim.util.kernels.keyed import draw_salt, keyed_service_times, uniforms
 from gxsim.util.kernels.queueing import Loop, bounded_any_order, by_replica, fifo_lanes, idle_servers
-from gxsim.util.kernels.sharing import ProcessorSharingStation
 from gxsim.util.rng import Streams
+
+CALL_DRAW = 2  # plus the step: the draw of ``Salts.hit`` that decides whether a call is made
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,13 +34,12 @@ class ReplicaQueues:
     """The queue state of all pods of a Service or edge proxy. Its queueing discipline decides which list is used.
 
     ``free`` holds the times at which FIFO threads become free, or the latest departures if the queue is bounded.
-    ``sharing`` is set for CPU-bound pods, and ``disrupted`` for those with scheduled changes. ``turns`` (nodes,) counts
+    ``disrupted`` is set for pods with scheduled changes. ``turns`` (nodes,) counts
     connections for round-robin balancing. ``inbox`` holds calls that are yet to be served, and ``in_flight`` those that
     have arrived but not finished.
     """
 
     free: list[NDArray]
-    sharing: list[ProcessorSharingStation] | None = None
     disrupted: list[DisruptedStation] | None = None
     turns: NDArray | None = None
     inbox: list[RequestBatch] = field(default_factory=list)
@@ -59,20 +59,25 @@ class StopState:
     stop: RouteStop
     salts: Salts
     pinned: dict[bool, PinnedConnections]  # keyed by whether callers are external
+    time_scales: dict[tuple[int, int], float]  # on the service times, by route and step
     queues: ReplicaQueues
     compiled: Loop | None = None  # the compiled FIFO queue, in large runs
 
-    def service_times_s(self, ident: NDArray) -> NDArray:
-        """Draw the service time of each request ID."""
+    def service_times_s(self, batches: list[RequestBatch]) -> NDArray:
+        """Draw the service time of each call in *batches*."""
         station = self.stop.station
-        return keyed_service_times(
+        services_s = keyed_service_times(
             self.salts.service,
-            ident,
+            concat_column(batches, "ident"),
             station.service_time_s,
             scv=station.scv,
             distribution=station.distribution,
             samples=np.array(station.samples_s),
         )
+        scales = [self.time_scales[batch.route, batch.step] for batch in batches]
+        if any(scale != 1 for scale in scales):
+            services_s *= np.repeat(scales, [len(batch.ident) for batch in batches])
+        return services_s
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,11 +106,6 @@ def build_stop_state(plan: TrafficPlan, stop_index: int, streams: Streams, slot_
     salts = Salts(*(draw_salt(streams.take(f"traffic/{name}/{stop.name}")) for name in names))
     replicas = len(endpoints.replicas.node)
     queues = ReplicaQueues(free=[idle_servers(station.places or station.servers) for _ in range(replicas)])
-    if stop.cores is not None:
-        queues.sharing = [
-            ProcessorSharingStation(schedule[0][1], list(schedule[1:]), marks=np.minimum(slot_edges_s, end_s).tolist())
-            for schedule, end_s in zip(stop.cores, endpoints.replicas.end_s, strict=True)
-        ]
     if station.changes:
         rng = streams.take(f"traffic/changes/{stop.name}")
         queues.disrupted = [
@@ -113,7 +113,13 @@ def build_stop_state(plan: TrafficPlan, stop_index: int, streams: Streams, slot_
         ]
     if station.balancing == "roundRobin":
         queues.turns = np.zeros(nodes, np.int64)
-    return StopState(number=stop_index, stop=stop, salts=salts, pinned=pinned, queues=queues)
+    scales = {
+        (number, step): stop.time_scale(call)
+        for number, route in enumerate(plan.routes)
+        for step, call in enumerate(route.calls)
+        if route.stops[step] == stop_index
+    }
+    return StopState(number=stop_index, stop=stop, salts=salts, pinned=pinned, time_scales=scales, queues=queues)
 
 
 # ---- picking endpoints ----------------------------------------------------------------------------------------------
@@ -165,12 +171,10 @@ def serve_batches(stage: StopState, batches: list[RequestBatch], until_s: float)
 
     *batches* must hold all calls that arrive before *until_s*.
     """
-    if stage.queues.sharing is not None:
-        return _serve_processor_sharing(stage, batches, until_s)
     if stage.queues.disrupted is not None:
         return _serve_with_changes(stage, batches, until_s)
-    at_s, replica, ident = (concat_column(batches, name) for name in ("at_s", "replica", "ident"))
-    services = stage.service_times_s(ident)
+    at_s, replica = concat_column(batches, "at_s"), concat_column(batches, "replica")
+    services = stage.service_times_s(batches)
     starts, departures = _serve_fifo(stage, at_s, services, replica)
     return ServedVisits(
         batches=batches, services=services, starts=starts, departures=departures, lost=np.zeros(len(at_s), bool)
@@ -188,40 +192,11 @@ def concat_column(batches: list[RequestBatch], name: str) -> NDArray:
     return np.concatenate([np.empty(0, kind), *(getattr(batch, name) for batch in batches)])
 
 
-def _serve_processor_sharing(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
-    """Serve calls at the CPU-bound Service *stage*, and return those that finish before *until_s*.
-
-    Slowdown counts as waiting. The other calls stay in flight, because later arrivals can still slow them down.
-    """
-    assert stage.queues.sharing is not None
-    at_s, replica, ident = (concat_column(batches, name) for name in ("at_s", "replica", "ident"))
-    services = stage.service_times_s(ident)
-    idents, departures_s = [np.empty(0, np.int64)], [np.empty(0)]
-    for index, sharing in enumerate(stage.queues.sharing):
-        rows = np.flatnonzero(replica == index)
-        rows = rows[np.argsort(at_s[rows], kind="stable")]
-        last_s = _serve_until_s(stage, index, until_s)
-        left = sharing.advance(at_s[rows], services[rows], ident[rows], last_s)
-        idents.append(left[0])
-        departures_s.append(left[1])
-    stage.queues.in_flight += batches
-    finished, position = take_finished(stage, np.concatenate(idents))
-    departures = np.concatenate(departures_s)[position]
-    needed = stage.service_times_s(concat_column(finished, "ident"))
-    return ServedVisits(
-        batches=finished,
-        services=needed,
-        starts=departures - needed,
-        departures=departures,
-        lost=np.zeros(len(departures), bool),
-    )
-
-
 def _serve_with_changes(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
     """Serve calls at a Service whose threads pause, crash or change in number. Return those done before *until_s*."""
     assert stage.queues.disrupted is not None
     at_s, replica, ident = (concat_column(batches, name) for name in ("at_s", "replica", "ident"))
-    services = stage.service_times_s(ident)
+    services = stage.service_times_s(batches)
     left = []
     for index, disrupted in enumerate(stage.queues.disrupted):
         rows = np.flatnonzero(replica == index)

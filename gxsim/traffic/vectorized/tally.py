@@ -54,6 +54,8 @@ class RequestCounts:
     moved_s
         By stop, the (replicas, slots + 1) correction from work by send slot to work by the slot in which it was done.
         The last column is the time after the run.
+    moved_visits
+        The same correction for the number of visits, at stops where they may wait for CPU.
     unserved, unlisted
         By stop, (keys,) calls whose endpoint hung, refused or was unreachable, and calls that found no endpoint.
     warm_s
@@ -76,6 +78,7 @@ class RequestCounts:
         self.held_s = [np.zeros((len(stop.endpoints.replicas.node), keys)) for stop in plan.stops if stop.station.holds]
         self.held = {stop_index: position for position, stop_index in enumerate(_holding_stops(plan))}
         self.moved_s = [np.zeros((len(stop.endpoints.replicas.node), len(edges_s))) for stop in plan.stops]
+        self.moved_visits = [np.zeros_like(moved_s) for moved_s in self.moved_s]
         self.unserved = [np.zeros(keys, np.int64) for _ in plan.stops]
         self.unlisted = [np.zeros(keys, np.int64) for _ in plan.stops]
         self.warm_s = [np.full(len(stop.endpoints.replicas.node), np.inf) for stop in plan.stops]
@@ -167,17 +170,6 @@ class RequestCounts:
         for slot, part_s in ((key % slots, -work_s), (first, head_s), (last, tail_s)):
             moved_s += np.bincount(replica * shape[1] + slot, part_s, moved_s.size).reshape(shape)
 
-    def shift_shared_work(self, stop: int, replica: int, noted_s: list[float], done_s: float) -> None:
-        """Move the work of one CPU-bound pod to the reporting intervals in which it was done.
-
-        *stop* and *replica* are the indices of the Service and the pod. *noted_s* is the pod's cumulative work at each
-        interval boundary passed so far, and *done_s* its total.
-        """
-        upto_s = np.full(len(self.edges_s), done_s)
-        upto_s[: len(noted_s)] = noted_s
-        by_request_s = self.replicas[stop][SERVICE, replica].reshape(-1, len(self.edges_s) - 1).sum(axis=0)
-        self.moved_s[stop][replica, :-1] = np.diff(upto_s) - by_request_s
-
     def check(self, plan: TrafficPlan) -> None:
         """Raise InvariantError unless every request has ended exactly once and no pod has exceeded its capacity."""
         ended = self.outcomes.sum(axis=1)
@@ -185,7 +177,7 @@ class RequestCounts:
             raise InvariantError(f"{int(self.sent.sum())} requests were sent and {int(ended.sum())} ended")
         for stop, busy_s, last_s in zip(plan.stops, self.busy_s, self.last_s, strict=True):
             replicas = stop.endpoints.replicas
-            capacity_s = stop.peak_servers * (np.minimum(last_s, replicas.end_s) - replicas.begin_s).clip(min=0.0)
+            capacity_s = stop.initial_servers * (np.minimum(last_s, replicas.end_s) - replicas.begin_s).clip(min=0.0)
             if (busy_s > capacity_s * (1 + 1e-9) + 1e-9).any():
                 raise InvariantError(f"{stop.name} works more than its servers can")
 

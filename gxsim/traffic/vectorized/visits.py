@@ -62,8 +62,7 @@ def _count_departures(stage: StopState, ended: ServedVisits, tally: RequestCount
         sums = (batch.at_s - batch.left_s, starts[part] - batch.at_s, services[part])
         cell = batch.replica * tally.keys + batch.key
         tally.count_visits(batch.route, batch.step, stage.number, cell, sums)
-        if stage.queues.sharing is None:
-            tally.shift_work(stage.number, batch.replica, batch.key, starts[part], departures[part], services[part])
+        tally.shift_work(stage.number, batch.replica, batch.key, starts[part], departures[part], services[part])
         finished.append(Departures(batch, departures[part], {LOST: lost[part], FULL: rejected[part]}))
     return finished
 

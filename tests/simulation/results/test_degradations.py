@@ -59,7 +59,7 @@ def test_a_fault_that_lasts_for_ever_is_listed_to_the_horizon(tmp_path: Path) ->
         ("NetworkChaos", "delay", {"latency": "1ms"}, "node heartbeats"),
         ("NetworkChaos", "delay", {"latency": "1ms"}, "dataPlane: [traffic]"),
         ("IOChaos", "disk-slow", {"latency": "50ms"}, "database queries"),
-        ("StressChaos", "cpu-stress", {"workers": 4}, "The Model has none"),
+        ("StressChaos", "cpu-stress", {"workers": 4}, "whose CPU time is known"),
         ("TimeChaos", "clock-skew", {"offset": "500ms"}, "node monitor grace period"),
         ("TimeChaos", "clock-skew", {"offset": "-20m"}, "20m of skew, etcd members log a warning; API servers"),
     ],

@@ -20,6 +20,7 @@ from tests.support.small_world import EAST, path, small_world
 FRONT, BACK = "default/front", "default/back"
 SCALED = "default/Deployment/front"
 ON_BACK = {"kind": "PodChaos", "selector": {"namespaces": ["default"], "labelSelectors": {"app": "back"}}, "at": "100s"}
+PATIENT = {"answerTimeout": "1h"}
 
 
 def problem(tables, kind):
@@ -113,7 +114,9 @@ def test_users_who_wait_send_as_the_machine_repairman_model_says(tmp_path: Path,
 
 @pytest.mark.slow
 def test_fifty_workers_get_what_their_pools_give(tmp_path: Path) -> None:
-    tables = played(tmp_path, [FRONT, BACK], station(BACK, "1.2s", pool=2, scv=0), populations=users(users=500))
+    tables = played(
+        tmp_path, [FRONT, BACK], station(BACK, "1.2s", pool=2, scv=0), of_path=PATIENT, populations=users(users=500)
+    )
     assert row(tables, "stations", step=BACK)["visits_per_second"] == pytest.approx(2 * 2 / 1.2, rel=0.3)
     assert row(tables, "stations", step=f"{FRONT} > {BACK}")["utilisation_percent"] > 97
 
@@ -243,7 +246,7 @@ def test_failures_of_a_pod_without_connections_begin_with_that_pod(tmp_path: Pat
 def test_requests_lost_in_a_rollout_without_a_missing_endpoint_do_not_fail_from_the_start(tmp_path: Path) -> None:
     restart = {"kind": "Operation", "action": "rollout-restart", "selector": {"workloads": [SCALED]}, "at": "60s"}
     slow = station(FRONT, "10s", acceptsWhileStopping=True, endpointDelay="0s")
-    (failures,) = played(tmp_path, [FRONT], slow, populations=users(rate=20), faults=[restart])[
+    (failures,) = played(tmp_path, [FRONT], slow, of_path=PATIENT, populations=users(rate=20), faults=[restart])[
         "request_failures"
     ].rows()
     assert (failures["cause"], failures["from_start"], 60 < failures["from_s"] < 70) == ("lost", False, True)

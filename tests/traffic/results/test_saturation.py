@@ -84,9 +84,9 @@ def test_one_kept_connection_leads_all_requests_to_one_pod(tmp_path: Path) -> No
 
 def test_a_step_that_is_visited_twice_saturates_at_half_the_rate(tmp_path: Path) -> None:
     case = world(tmp_path)
-    plan = plan_traffic(case.model, simulate(case).timeline)
-    twice = dataclasses.replace(plan.routes[0], stops=(0, 1, 2, 2), callers=(-1, 0, 1, 1))
-    assert compute_capacity(dataclasses.replace(plan, routes=(twice,))).saturation_rate[2] == pytest.approx(400)
+    twice = dataclasses.replace(case.model.paths[0], repeats={"default/back": 2})
+    plan = plan_traffic(dataclasses.replace(case.model, paths=(twice,)), simulate(case).timeline)
+    assert compute_capacity(plan).saturation_rate[2] == pytest.approx(400)
 
 
 @pytest.mark.slow

@@ -15,7 +15,6 @@ from gxsim.traffic.run import run_traffic
 from gxsim.traffic.topology.cpu_shares import replica_cores
 from gxsim.traffic.topology.routes import plan_traffic
 from gxsim.util.kernels.shares import fair_shares, share_under_stress
-from gxsim.util.kernels.sharing import ProcessorSharingStation
 from gxsim.util.rng import Streams
 from tests.support.builders import dump_yaml
 from tests.support.small_world import small_world
@@ -58,54 +57,6 @@ def test_threads_of_one_pod_weigh_the_same() -> None:
     assert share_under_stress(1000.0, 1000.0, 1, stress=0.0, stressing=0) == 1000.0
 
 
-# ---- servers that change --------------------------------------------------------------------------------------------
-
-
-def test_a_visit_takes_longer_while_there_is_less_of_a_processor() -> None:
-    """One second of work: 0.4 s at full speed, then half speed for one second, then full speed again."""
-    sharing = ProcessorSharingStation(1.0, [(1.4, 0.5), (2.4, 1.0)])
-    _, left = sharing.advance(np.array([1.0]), np.array([1.0]), np.array([0]))
-    assert left.tolist() == [pytest.approx(2.5)]
-
-
-def stepped(arrivals: np.ndarray, services: np.ndarray, changes: list[tuple[float, float]], servers: float) -> list:
-    """Departures by small steps of time."""
-    step_s, now_s, present, departures = 1e-4, 0.0, {}, [np.nan] * len(arrivals)
-    coming, pending = 0, list(changes)
-    while np.isnan(departures).any():
-        while pending and pending[0][0] <= now_s:
-            servers = pending.pop(0)[1]
-        while coming < len(arrivals) and arrivals[coming] <= now_s:
-            present[coming] = services[coming]
-            coming += 1
-        rate = min(1.0, servers / len(present)) if present else 0.0
-        now_s += step_s
-        for who in list(present):
-            present[who] -= step_s * rate
-            if present[who] <= 0:
-                departures[who] = now_s
-                del present[who]
-    return departures
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4))
-def test_changing_servers_agree_with_small_steps_and_cuts_change_no_bit(seed: int) -> None:
-    rng = np.random.default_rng(seed)
-    arrivals, services = np.cumsum(rng.exponential(0.3, 20)), rng.exponential(0.4, 20)
-    changes = [(1.0, 0.4), (2.5, 2.0), (4.0, 0.7)]
-    who, left = ProcessorSharingStation(1.5, changes.copy()).advance(arrivals, services, np.arange(20))
-    whole = np.empty(20)
-    whole[who] = left
-    assert whole.tolist() == pytest.approx(stepped(arrivals, services, changes, 1.5), abs=5e-3)
-    cut, pieces = ProcessorSharingStation(1.5, changes.copy()), np.empty(20)
-    for begin_s, end_s in ((0.0, 1.0), (1.0, 2.2), (2.2, 4.0), (4.0, np.inf)):
-        mine = np.flatnonzero((arrivals >= begin_s) & (arrivals < end_s))
-        who, left = cut.advance(arrivals[mine], services[mine], mine, end_s)
-        pieces[who] = left
-    assert pieces.tobytes() == whole.tobytes()
-
-
 # ---- in a run -------------------------------------------------------------------------------------------------------
 
 
@@ -113,16 +64,17 @@ def front_cores(folder: Path, limits: dict[str, str] | None, fault: dict[str, An
     """Cores over time of the front pod on each node, while *fault* lasts from 200 s to 400 s."""
     stations = [
         {"step": "proxy", "serviceTime": "1ms", "servers": 16, "source": "chosen"},
-        {"step": "default/*", "serviceTime": "10ms", "servers": 1, "cpuBound": True, "source": "chosen"},
+        {"step": "default/front", "serviceTime": "10ms", "cpuBound": True},
+        {"step": "default/back", "serviceTime": "10ms"},
     ]
     fault = {"kind": "StressChaos", "action": "cpu-stress", "at": "200s", "duration": "200s", **fault}
     result = simulate(small_world(folder, limits=limits, stations=stations, faults=[fault]))
     plan = plan_traffic(result.case.model, result.timeline)
     stop = plan.stops[1]
     assert stop.name == "default/front"
-    assert stop.cores is not None
+    assert stop.cpu is not None
     names = [node.name for node in result.state.nodes]
-    return {names[node]: own for node, own in zip(stop.endpoints.replicas.node, stop.cores, strict=True)}
+    return {names[node]: own for node, own in zip(stop.endpoints.replicas.node, stop.cpu.cores, strict=True)}
 
 
 def test_a_busy_host_leaves_a_pod_its_request_over_the_sum(tmp_path: Path) -> None:
@@ -161,7 +113,8 @@ def test_the_limit_is_that_of_the_container_which_serves(tmp_path: Path, app, si
     def resources(limit: str | None) -> dict:
         return {"resources": {"requests": {"cpu": "200m" if limit == "2" else "50m"}, "limits": {"cpu": limit}}}
 
-    small_world(tmp_path, stations=[{"step": "*", "serviceTime": "1ms", "cpuBound": True, "source": "chosen"}])
+    front = {"step": "default/front", "serviceTime": "1ms", "cpuBound": True}
+    small_world(tmp_path, stations=[front, {"step": "*", "serviceTime": "1ms"}])
     documents = list(yaml.safe_load_all((tmp_path / "cluster.yaml").read_text()))
     for document in documents:
         if document["kind"] == "Deployment":
@@ -171,7 +124,7 @@ def test_the_limit_is_that_of_the_container_which_serves(tmp_path: Path, app, si
             spec |= resources(pod) if pod else {}
     (tmp_path / "cluster.yaml").write_text(dump_yaml(documents))
     result = simulate(tmp_path / "scenario.yaml")
-    assert plan_traffic(result.case.model, result.timeline).stops[1].cores == ([(0.0, cores)], [(0.0, cores)])
+    assert plan_traffic(result.case.model, result.timeline).stops[1].cpu.cores == ([(0.0, cores)], [(0.0, cores)])
 
 
 def test_a_stress_inside_a_pod_competes_by_threads(tmp_path: Path) -> None:
@@ -181,15 +134,15 @@ def test_a_stress_inside_a_pod_competes_by_threads(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_requests_wait_as_in_a_queue_that_serves_so_much_more_slowly(tmp_path: Path) -> None:
-    """50/s of 10 ms at five eighths of a core: M/M/1-PS with a service time of 16 ms, so 80 ms in all."""
+    """50/s of 10 ms on the 8/11 of a core that a busy host leaves: M/M/1-PS with a service time of 13.75 ms."""
     stations = [
         {"step": "proxy", "serviceTime": "1ms", "servers": 16, "source": "chosen"},
         {"step": "default/front", "serviceTime": "10ms", "cpuBound": True, "source": "chosen"},
         {"step": "default/back", "serviceTime": "1ms", "servers": 50, "source": "chosen"},
     ]
-    stress = {"name": "f", "kind": "StressChaos", "action": "cpu-stress", "selector": FRONT, "duration": "600s"}
-    stress |= {"parameters": {"cores": "375m"}}
+    stress = {"name": "f", "kind": "StressChaos", "action": "cpu-stress", "duration": "600s"}
+    stress |= {"selector": {"nodes": ["one", "two"]}, "parameters": {"workers": 100}}
     result = simulate(small_world(tmp_path, limits={"cpu": "1"}, stations=stations, faults=[stress]))
     traffic = run_traffic(result.case.model, result.timeline, Streams(1))
     visits, _, waited_s, served_s = traffic.tally.steps[0][1].sum(axis=1)
-    assert (waited_s + served_s) / visits == pytest.approx(0.016 / (1 - 0.8), rel=0.06)  # 30 000 at each of two pods
+    assert (waited_s + served_s) / visits == pytest.approx(0.01375 / (1 - 0.6875), rel=0.06)

@@ -17,7 +17,6 @@ from gxsim.util.kernels.queueing import (
     idle_servers,
 )
 from gxsim.util.kernels.service_times import service_times
-from gxsim.util.kernels.sharing import ProcessorSharingStation
 from tests.reference import stations
 
 
@@ -171,31 +170,6 @@ def test_a_bounded_station_in_any_order_and_cut_anywhere_is_the_same(
     for part in (shuffle[shuffle < cut], shuffle[shuffle >= cut]):
         _, departures[part], last = bounded_any_order(arrivals[part], services[part], last, servers)
     assert np.array_equal(departures, expected, equal_nan=True)
-
-
-@pytest.mark.slow
-@settings(max_examples=30)
-@given(st.integers(0, 1000), st.sampled_from([0.7, 1.0, 2.5]), st.lists(st.floats(0.0, 700.0), max_size=6))
-def test_processor_sharing_cut_anywhere_is_the_same(seed: int, servers: float, cuts: list[float]) -> None:
-    gaps, services = draws(seed, 600, 1, 0.6)
-    arrivals, tickets = np.cumsum(gaps), np.arange(600)
-    sharing, departures, begin = ProcessorSharingStation(servers), np.full(600, np.nan), 0
-    for until in [*sorted(cuts), np.inf]:
-        past = int(np.searchsorted(arrivals, until))
-        who, when = sharing.advance(arrivals[begin:past], services[begin:past], tickets[begin:past], until)
-        assert (when < until).all()
-        departures[who], begin = when, past
-    who, whole = ProcessorSharingStation(servers).advance(arrivals, services, tickets)
-    assert np.array_equal(departures[who], whole)
-
-
-@pytest.mark.slow_variations
-@pytest.mark.parametrize("servers", [1, 1.5, 3])
-def test_processor_sharing_agrees_with_an_event_loop_over_remaining_work(servers: float) -> None:
-    gaps, services = draws(17, 1500, servers, 0.8)
-    who, departures = ProcessorSharingStation(servers).advance(np.cumsum(gaps), services, np.arange(1500))
-    # The loop subtracts from everyone's work at every event, the kernel adds to one virtual time: they round apart.
-    assert departures == pytest.approx(stations.processor_sharing(gaps, services, servers)[who], abs=1e-8)
 
 
 @pytest.mark.parametrize("scv", [0.0, 0.25, 0.5, 1.0, 2.0, 6.0])

@@ -9,7 +9,6 @@ import pytest
 from gxsim.util.kernels.keyed import uniform
 from gxsim.util.kernels.queueing import IDLE, bounded_any_order, fifo_rows, idle_servers
 from gxsim.util.kernels.service_times import service_times
-from gxsim.util.kernels.sharing import ProcessorSharingStation
 from gxsim.util.kernels.waiting import erlang_b, erlang_c, mean_wait
 from tests.reference.dispatch import Call, Dispatch, Rules
 from tests.reference.upstream import RANDOM_TWO, Balancer
@@ -215,17 +214,3 @@ def test_fork_join_of_two_m_m_1_takes_seven_services() -> None:
     branches = [rng.standard_exponential((STEPS, LANES)) for _ in range(2)]
     sojourns = [starts_of(1, arrivals, services) + services - arrivals for services in branches]
     agrees(steady(np.maximum(*sojourns)), 7.0)
-
-
-@pytest.mark.slow
-def test_processor_sharing_gives_each_size_its_share() -> None:
-    """M/G/1-PS: a customer of size x stays x / (1 - rho), whatever the distribution."""
-    rng = np.random.default_rng(9)
-    stays = []
-    for _ in range(30):
-        services = service_times(rng, 10_000, 1.0, scv=2.0)
-        arrivals = np.cumsum(rng.standard_exponential(10_000) / 0.7)
-        customer, departures = ProcessorSharingStation(1).advance(arrivals, services, np.arange(10_000))
-        sojourns = departures - arrivals[customer]
-        stays.append((sojourns / services[customer])[2000:].mean())
-    agrees(np.array(stays), 1 / 0.3)

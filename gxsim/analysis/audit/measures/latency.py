@@ -27,6 +27,7 @@ from gxsim.analysis.audit.subject import AuditSubject
 from gxsim.analysis.scenario.request_model import complete_request_model
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import suggest_name
+from gxsim.model.spec.call_tree import Call
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.request_paths import Station
 from gxsim.simulation.dependencies.delays import node_delays
@@ -197,6 +198,7 @@ def _with_minimum_latency(model: Model) -> Model:
         Station(
             step=station.step,
             service_time_s=INSTANT_S,
+            cpu_time_s=INSTANT_S,
             hit_ratio=station.hit_ratio,
             passed_over=station.passed_over,
             upstream=station.upstream,
@@ -210,12 +212,20 @@ def _with_minimum_latency(model: Model) -> Model:
         network=with_minimum_delays(model.network),
         edges=tuple(replace(edge, rate_limit=None) for edge in model.edges),
         stations=tuple(stations),
-        paths=tuple(replace(path, share=1 / len(paths), rate_limits=()) for path in paths),
+        paths=tuple(
+            replace(path, share=1 / len(paths), rate_limits=(), tree=path.tree and _without_times(path.tree))
+            for path in paths
+        ),
         populations=tuple(
             replace(population, rate=rate, users=0, think_s=0.0, profile=(), bursts=(), trace=None, retries=None)
             for population in model.populations
         ),
     )
+
+
+def _without_times(call: Call) -> Call:
+    calls, parallel = tuple(map(_without_times, call.calls)), tuple(map(_without_times, call.parallel))
+    return replace(call, service_time_s=None, cpu_time_s=None, calls=calls, parallel=parallel)
 
 
 def _mean_latencies(subject: AuditSubject, is_fastest: bool) -> dict[tuple[str, str], float]:

@@ -17,6 +17,7 @@ from gxsim.model.k8s.hpa import RESOURCE_SOURCES, UTILIZATION, HorizontalPodAuto
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.rates import (
+    calls_by_step,
     profile_changes_s,
     rate_change_times_s,
     request_rates,
@@ -36,17 +37,19 @@ NO_REQUEST = "a container has no CPU request, so Kubernetes cannot compute utili
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServiceLoad:
-    """A Service on a request path, with its ``visits`` per user request and any known CPU time per visit."""
+    """A Service on a request path, with its ``visits`` per user request and the mean times of a visit."""
 
     service: Service
     station: Station
     visits: float
+    service_time_s: float
     cpu_time_s: float | None
+    is_cpu_configured: bool
 
     @property
     def max_rate(self) -> float:
-        """The maximum visits per second that one pod can serve, or inf if only its CPU limits it."""
-        return math.inf if self.station.cpu_bound else self.station.servers / self.station.service_time_s
+        """The maximum visits per second that the workers of one pod can serve."""
+        return self.station.servers / self.service_time_s
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -93,6 +96,7 @@ class ConfiguredLoad:
 
     def __init__(self, model: Model, began_unix_s: float):
         self.model, self.clock_s, self.visits = model, began_unix_s % DAY_S, visits_by_step(model)
+        self._calls = calls_by_step(model)
         self.populations = [_with_rates(population) for population in model.populations]
         self._traces = [
             (rate_change_times_s(population), np.array(trace.rates) * trace.speed)
@@ -197,10 +201,21 @@ class ConfiguredLoad:
         for service in state.cluster.services if self.populations else ():
             name = service.key
             if self.visits.get(name) and service.reaches(template) and (station := self.model.find_station(name)):
-                cpu_time_s = station.cpu_time_s or (station.service_time_s if station.cpu_bound else None)
-                visits = self._count_visits(state, name)
-                steps.append(ServiceLoad(service=service, station=station, visits=visits, cpu_time_s=cpu_time_s))
+                steps.append(self._service_load(state, service, station))
         return tuple(steps)
+
+    def _service_load(self, state: ClusterState, service: Service, station: Station) -> ServiceLoad:
+        calls = [(call, count / self.visits[service.key]) for call, count in self._calls[service.key]]
+        is_configured = all(station.configured_cpu_s(call) for call, _ in calls)
+        cpu_time_s = sum(share * (station.configured_cpu_s(call) or 0.0) for call, share in calls)
+        return ServiceLoad(
+            service=service,
+            station=station,
+            visits=self._count_visits(state, service.key),
+            service_time_s=sum(share * station.visit_time_s(call) for call, share in calls),
+            cpu_time_s=cpu_time_s if is_configured else None,
+            is_cpu_configured=is_configured,
+        )
 
     def _count_visits(self, state: ClusterState, step: str) -> float:
         """Return the visits to *step* per request, less a change of load, which each workload's own factor adds."""
@@ -216,13 +231,13 @@ class ConfiguredLoad:
         if all(step.cpu_time_s for step in steps):
             times = listed([human_duration(time_s) for time_s in {step.cpu_time_s or 0.0: None for step in steps}])
             return steps, f"a request uses {times} of CPU according to its station, and an idle pod uses none"
-        rate = self._baseline_rate(at_start=entry.is_measured) * sum(step.visits for step in steps) if entry else 0.0
+        rate = self.baseline_rate(at_start=entry.is_measured) * sum(step.visits for step in steps) if entry else 0.0
         if not (entry and entry.total_milli and rate):
             return steps, ""
         source = f"CPU is proportional to the request rate, based on {_describe(entry)} at {rate:.4g} requests/s"
         return tuple(replace(step, cpu_time_s=entry.total_milli / 1000 / rate) for step in steps), source
 
-    def _baseline_rate(self, *, at_start: bool) -> float:
+    def baseline_rate(self, *, at_start: bool) -> float:
         """Return the requests per second without bursts: the daily average, or the initial rate if *at_start*.
 
         Traces always contribute their initial rate.
@@ -302,7 +317,7 @@ def _cpu_problem(metric: HpaMetric, steps: tuple[ServiceLoad, ...], template: Po
         return NO_REQUEST
     if not all(step.cpu_time_s for step in steps):
         return "CPU per request is unknown; set cpuTime on its station"
-    is_configured = all(step.station.cpu_time_s or step.station.cpu_bound for step in steps)
+    is_configured = all(step.is_cpu_configured for step in steps)
     if metric.container and not is_configured and len(long_running_containers(template)) > 1:
         return f"CPU usage of container {metric.container} is unknown; set cpuTime on its station"
     return ""

@@ -1,0 +1,60 @@
+"""Derive the CPU time of a visit to a Service from the usage of the pods that it selects."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kube.demand.supply import NO_ROW, CpuModel
+
+
+class MeasuredVisits(NamedTuple):
+    """The load on the endpoints ``pods`` of a Service while their usage was measured.
+
+    ``rate`` counts the visits per second whose CPU time is unknown. The other visits used ``known_cores``.
+    """
+
+    pods: NDArray[np.int64]
+    rate: float
+    known_cores: float
+
+
+class VisitCpu(NamedTuple):
+    """The CPU seconds per visit to each Service with known usage, and the (pods,) cores that follow no visits."""
+
+    visit_s: dict[str, float]
+    base_cores: NDArray[np.float64]
+
+
+def derive_visit_cpu(cpu: CpuModel, running: NDArray[np.bool_], services: Mapping[str, MeasuredVisits]) -> VisitCpu:
+    """Divide the usage of the endpoints of *services*, less its base, by their visits. Load factors change neither.
+
+    *running* marks all pods that run. Visits to one pod through several Services are assumed to cost the same.
+    """
+    pod_rates, known_cores = np.zeros((2, len(running)))
+    for pods, rate, cores in services.values():
+        pod_rates[pods] += rate / len(pods)
+        known_cores[pods] += cores / len(pods)
+    is_visited = (pod_rates > 0) & (cpu.rows != NO_ROW)
+    unloading = 1 / np.where(cpu.demand.factors > 0, cpu.demand.factors, 1.0)
+    used_cores = np.nan_to_num(cpu.wanted_milli(is_visited, unloading)) / 1000
+    base_cores = np.zeros(len(running))
+    for row in np.unique(cpu.rows[is_visited]).tolist():
+        entry, is_member = cpu.demand.entries[row], cpu.rows == row
+        visited = np.flatnonzero(is_member & is_visited)
+        stands_for = max(entry.pods, 1) / len(visited)  # measured pods per visited pod
+        pod_cores = used_cores[visited] / (stands_for if entry.shares_work else 1.0)
+        is_partly_selected = (is_member & running & ~is_visited).any()
+        is_interchangeable = entry.shares_work and entry.workload.kind != "StatefulSet"
+        if entry.workload.kind == "DaemonSet" or (is_partly_selected and not is_interchangeable):
+            stands_for = 1.0
+        following_share = cpu.demand.following_share(row)
+        base_cores[is_member] = pod_cores.mean() * (1 - following_share)
+        used_cores[visited] = pod_cores * stands_for * following_share
+    visit_s = {}
+    for name, (pods, rate, _) in services.items():
+        if rate and len(measured := pods[is_visited[pods]]):
+            unexplained_cores = (used_cores - known_cores)[measured].clip(min=0.0)
+            visit_s[name] = float(np.mean(unexplained_cores / pod_rates[measured]))
+    return VisitCpu(visit_s, base_cores)

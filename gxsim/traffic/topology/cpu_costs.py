@@ -1,0 +1,132 @@
+"""Work out how much CPU the requests of a Model need at each Service."""
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kube.controllers.hpa.load import ConfiguredLoad
+from gxsim.kube.demand.supply import NO_ROW, CpuModel
+from gxsim.kube.demand.visit_cpu import MeasuredVisits, VisitCpu, derive_visit_cpu
+from gxsim.kube.state.timeline import Timeline
+from gxsim.model.k8s.cluster import Service
+from gxsim.model.spec.call_tree import PathCall
+from gxsim.model.spec.model import Model
+from gxsim.model.spec.rates import peak_rate
+from gxsim.model.spec.request_paths import Station
+from gxsim.traffic.topology.endpoints import EndpointHistory
+from gxsim.traffic.topology.kube_proxy import ANYWHERE
+
+
+class CountedCall(NamedTuple):
+    """A ``call``, and how often it is made per user request: on average, and if every cache misses."""
+
+    call: PathCall
+    mean_count: float
+    uncached_count: float
+
+
+@dataclass(frozen=True, slots=True)
+class CalledService:
+    """A Service, and the ``calls`` to it on all request paths."""
+
+    service: Service
+    station: Station
+    endpoints: EndpointHistory
+    calls: list[CountedCall] = field(default_factory=list)
+
+    @property
+    def is_evenly_balanced(self) -> bool:
+        """Whether each endpoint is sure to get the same share of the calls."""
+        is_local = self.endpoints.policy != ANYWHERE or self.endpoints.outside or self.endpoints.views
+        return not (is_local or self.station.connections or self.station.upstream)
+
+
+class CpuCost(NamedTuple):
+    """The CPU seconds that the pods of a Service use.
+
+    Attributes
+    ----------
+    visit_s
+        The mean per visit.
+    request_s, background_s
+        The mean per user request, and the part of it that exceeds the service times.
+    peak_foreground_s, peak_background_s
+        The parts within and beyond the service times, per user request that misses every cache.
+    burst_s
+        The size of a large visit's foreground part: the mean, with each visit weighted by its size.
+    """
+
+    visit_s: float
+    request_s: float
+    background_s: float
+    peak_foreground_s: float
+    peak_background_s: float
+    burst_s: float
+
+
+def measure_visit_cpu(
+    cpu: CpuModel, timeline: Timeline, services: Mapping[str, CalledService], load: ConfiguredLoad, load_factor: float
+) -> VisitCpu:
+    """Derive the CPU times that the Model omits from usage, which belongs to the *load* before any factor."""
+    measured = {}
+    has_rate = not any(population.users for population in load.populations)
+    for name, called in services.items() if has_rate else ():
+        targets = called.endpoints.target
+        first = targets[np.argmax((targets >= 0).any(axis=1))]
+        pods = called.endpoints.replicas.pod[first[first >= 0]]
+        entries = [cpu.demand.entries[row] for row in cpu.rows[pods].tolist() if row != NO_ROW]
+        if not entries:
+            continue
+        rate = load.baseline_rate(at_start=entries[0].is_measured)
+        rate /= load_factor * (timeline.state.cluster.load.steps.get(name) or 1.0)
+        unknown_visits = known_s = 0.0
+        for call, count, _ in called.calls:
+            if cpu_s := called.station.configured_cpu_s(call):
+                known_s += count * cpu_s
+            else:
+                unknown_visits += count
+        measured[name] = MeasuredVisits(pods, rate * unknown_visits, rate * known_s)
+    return derive_visit_cpu(cpu, timeline.at("pod_running", 0.0), measured)
+
+
+def sum_cpu_cost(station: Station, calls: Sequence[CountedCall], derived_s: float) -> CpuCost:
+    """Add up the CPU of the *calls* to *station*. Those without a configured CPU time use *derived_s*."""
+    cpu_s = np.array([station.configured_cpu_s(call) or derived_s for call, _, _ in calls])
+    foreground_s = np.minimum(cpu_s, [station.visit_time_s(call) for call, _, _ in calls])
+    counts, uncached = np.array([(call.mean_count, call.uncached_count) for call in calls]).T
+    if station.distribution == "empirical":
+        spread = max(station.samples_s) / station.service_time_s
+    else:
+        spread = 1 + station.scv
+    return CpuCost(
+        visit_s=float(np.average(cpu_s, weights=counts if counts.any() else None)),
+        request_s=float(counts @ cpu_s),
+        background_s=float(counts @ (cpu_s - foreground_s)),
+        peak_foreground_s=float(uncached @ foreground_s),
+        peak_background_s=float(uncached @ (cpu_s - foreground_s)),
+        burst_s=float(foreground_s.max() * spread),
+    )
+
+
+def bound_request_rate(model: Model) -> float:
+    """Return the most requests per second that the pods can get, or inf if retries, pauses or users decide that."""
+    if any(station.retries or station.changes for station in model.stations):
+        return math.inf
+    rate = 0.0
+    for users in model.populations:
+        if users.users or users.retries or (users.trace and not users.trace.rates):
+            return math.inf
+        rate += peak_rate(users) * math.prod(max(burst.factor, 1.0) for burst in users.bursts)
+    return rate
+
+
+def endpoint_shares(endpoints: EndpointHistory, times_s: NDArray) -> NDArray:
+    """Return the (times, replicas) share of the calls that each live pod gets as an endpoint, if evenly balanced."""
+    count = endpoints.count[np.searchsorted(endpoints.times_s, times_s, side="right") - 1]
+    replicas = endpoints.replicas
+    is_alive = (replicas.begin_s <= times_s[:, None]) & (times_s[:, None] < replicas.end_s)
+    return is_alive / count.clip(min=1)[:, None]
