@@ -5,6 +5,7 @@ If a cell has an image path, its last expression must be a figure, which is save
 """
 
 import ast
+import gc
 import io
 import json
 import sys
@@ -31,5 +32,6 @@ def run_cell(source: str, image: str, variables: dict[str, Any]) -> str:
 
 
 if __name__ == "__main__":
+    gc.set_threshold(100_000, 20, 20)  # as for a command
     notebook: dict[str, Any] = {"__name__": "__main__"}
     json.dump([run_cell(source, image, notebook) for source, image in json.load(sys.stdin)], sys.stdout)

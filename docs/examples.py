@@ -6,14 +6,21 @@ of a page run like the cells of one notebook. A ``text`` block right after a cel
 after a cell is the figure that it returns. Other blocks, such as ``sh``, are not run.
 """
 
+import gc
+import io
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
+from contextlib import chdir, redirect_stderr, redirect_stdout
 from pathlib import Path
+from unittest.mock import patch
+
+from gxsim import cli
 
 DOCS = Path(__file__).resolve().parent
 ROOT = DOCS.parent
@@ -24,6 +31,7 @@ CELL = re.compile(
     re.MULTILINE,
 )
 FILE_NAME = re.compile(r"# ([\w-]+\.\w+)\n")
+PLAIN_COMMAND = re.compile(r"gxsim (?:[\w ./,:=%+-]|'[^']*')+")  # needs nothing of a shell but its quoting
 ENVIRONMENT = {
     "COLUMNS": "100",
     "GIT_AUTHOR_EMAIL": "docs@example.com",
@@ -102,6 +110,33 @@ def _with_cell_outputs(text: str, folder: Path, page_folder: Path | None) -> str
 
 def _transcript(command: str, folder: Path) -> str:
     """Run *command* in *folder*. Exit code 1 is an answer, such as an outage, and any other failure is an error."""
+    if PLAIN_COMMAND.fullmatch(command):  # most answers take less time than importing gxsim again
+        output, code = _run_gxsim(shlex.split(command), folder)
+    else:
+        output, code = _run_shell(command, folder)
+    if code not in (0, 1):
+        raise RuntimeError(f"{command} exited with {code}:\n{output}")
+    return f"$ {command}\n{output}"
+
+
+def _run_gxsim(words: list[str], folder: Path) -> tuple[str, int]:
+    """Run the command line in this process, and return its output and exit code."""
+    output = io.StringIO()
+    with (
+        chdir(folder),
+        patch.dict(os.environ, ENVIRONMENT),
+        patch.object(sys, "argv", words),
+        redirect_stdout(output),
+        redirect_stderr(output),
+    ):
+        try:
+            cli.main()
+        except SystemExit as end:
+            return output.getvalue(), int(end.code or 0)
+    return output.getvalue(), 0
+
+
+def _run_shell(command: str, folder: Path) -> tuple[str, int]:
     process = subprocess.run(
         ["bash", "-c", command],
         cwd=folder,
@@ -111,11 +146,10 @@ def _transcript(command: str, folder: Path) -> str:
         encoding="utf-8",
         check=False,
     )
-    if process.returncode not in (0, 1):
-        raise RuntimeError(f"{command} exited with {process.returncode}:\n{process.stdout}")
-    return f"$ {command}\n{process.stdout}"
+    return process.stdout, process.returncode
 
 
 if __name__ == "__main__":
+    gc.set_threshold(100_000, 20, 20)  # as for a command
     for path in [Path(name) for name in sys.argv[1:]] or pages_with_examples():
         path.write_text(with_current_output(path, saves_figures=True), "utf-8")
