@@ -18,6 +18,7 @@ import gxsim
 from gxsim import cli
 from gxsim.cli.common.crash_report import write_report
 from gxsim.errors import InvariantError
+from tests.support.loading import two_scheduling_orders
 from tests.support.paths import ROOT
 
 NODE_LOSS = ROOT / "scenarios" / "node-loss.yaml"
@@ -359,6 +360,7 @@ def test_no_report_draws_no_page(run: Run, shop: Path) -> None:
 
 
 @pytest.mark.slow
+@two_scheduling_orders()
 def test_the_documented_node_loss_gives_the_same_bytes_twice(run: Run, shop: Path) -> None:
     for name in ("one", "two"):
         code, out, _ = run("run", str(NODE_LOSS), "--out", name, "-q")
@@ -369,6 +371,7 @@ def test_the_documented_node_loss_gives_the_same_bytes_twice(run: Run, shop: Pat
 
 
 @pytest.mark.slow
+@two_scheduling_orders()
 def test_a_bundled_scenario_runs_by_its_name(run: Run) -> None:
     by_name, by_path = (run("run", one, "--json", "--no-advise") for one in ("gx/node-loss", str(NODE_LOSS)))
     assert by_name[:2] == (0, by_path[1])
@@ -473,7 +476,7 @@ def test_the_help_ends_with_how_to_begin(run: Run) -> None:
 def test_the_help_prints_all_that_is_written(run: Run, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     printed = "".join(run(name, "--help")[1].split())
-    command = typer.main.get_command(cli.app).commands[name]
+    command = typer.main.get_command(cli.build_app([name])).commands[name]
     for parameter in command.params:
         assert "".join((parameter.help or "").split()) in printed
 

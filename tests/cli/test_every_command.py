@@ -8,6 +8,7 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
+from tests.support import builders
 from tests.support.paths import ROOT, TESTS
 
 SNAPSHOT = "-f stored/snapshot.json"
@@ -25,7 +26,7 @@ WITH_TABLES = {
     "forecast": f"{SNAPSHOT} --growth 10%/month --horizon 180d --paths 100",
     "graph": SNAPSHOT,
     "headroom": SNAPSHOT,
-    "ledger": "gx/pod-crash --rate 5",
+    "ledger": "ten-minutes.yaml --rate 5",
     "lose": f"worker-2 {SNAPSHOT} --for 10m",
     "optimise": SNAPSHOT,
     "paths": "-f stored/loss.yaml --rate 1 --no-advise",
@@ -47,6 +48,7 @@ def invoke(tmp_path, monkeypatch):
     """Return a function that runs a command line among the example documents, and returns its output."""
     monkeypatch.chdir(shutil.copytree(TESTS / "released" / "documents", tmp_path / "documents"))
     Path("out").mkdir()
+    builders.write_yaml("ten-minutes.yaml", [builders.document("Scenario", base="gx", horizon="10m")])
 
     def run(line):
         result = CliRunner().invoke(app, line.split(), catch_exceptions=False)

@@ -15,9 +15,11 @@ from gxsim.cli import app
 from gxsim.cli.common.answers import show_answer
 from gxsim.cli.common.view import Format, View
 from gxsim.report.common.answer import Answer
+from tests.support.loading import two_scheduling_orders
 from tests.support.paths import ROOT
 
 GX = "gx/node-loss"
+SHOP = str(ROOT / "docs/example/shop.yaml")
 DEVNET = str(ROOT / "scenarios/gx/overlays/devnet")
 COMMANDS = {
     "headroom": (["headroom", "-f", GX], 0, ["headroom", "nodes", "domains", "shapes"]),
@@ -51,6 +53,7 @@ class Outcome:
 
 
 @cache
+@two_scheduling_orders()
 def answer(command: str) -> Outcome:
     """The answer of one of COMMANDS, computed once."""
     answers: list[Answer] = []
@@ -95,12 +98,13 @@ def test_one_thing_at_a_time_is_asked_for(run: CliRunner) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", [["survive", "--no-score", "--max-losses", "1"], ["drain", "srv1117946"]])
+@pytest.mark.parametrize("command", [["survive", "--no-score", "--max-losses", "1"], ["drain", "worker-1"]])
 def test_json_may_be_asked_for_as_of_run(run: CliRunner, command: list[str]) -> None:
-    assert json.loads(run.invoke(app, [*command, "-f", GX, "--json"]).stdout)["apiVersion"] == "gxsim/v1alpha1"
+    assert json.loads(run.invoke(app, [*command, "-f", SHOP, "--json"]).stdout)["apiVersion"] == "gxsim/v1alpha1"
 
 
 @pytest.mark.slow
+@two_scheduling_orders()
 def test_a_scheduler_configuration_decides_where_a_drained_pod_goes(run: CliRunner, tmp_path: Path) -> None:
     """Packing, the fullest of the nodes that are left takes them; by default the emptiest does."""
     strategy = {"type": "MostAllocated", "resources": [{"name": "cpu", "weight": 1}, {"name": "memory", "weight": 1}]}

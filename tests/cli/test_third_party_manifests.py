@@ -4,6 +4,7 @@
 a folder beside it.
 """
 
+import re
 import shlex
 from pathlib import Path
 
@@ -13,11 +14,14 @@ from typer.testing import CliRunner
 from gxsim.cli import app
 from tests.support.manifest_sets import VARIABLES
 from tests.support.paths import SHARED, TESTS
+from tests.support.sampling import in_turn
 
 TRANSCRIPTS = TESTS / "testdata" / "other_peoples_manifests"
 TWO_CLUSTERS = "manifests/third_party/np-guard+netpol-analyzer"  # refused as a whole: each of its folders is one
 PATTERNS = ("manifests/third_party/*/", f"{TWO_CLUSTERS}/tests/*/", "truth/connectivity/*/manifests")
 FOLDERS = sorted({str(path.relative_to(SHARED)) for name in PATTERNS for path in SHARED.glob(name)} - {TWO_CLUSTERS})
+# These come in groups with the same transcript, whose NetworkPolicies differ. A quick run tries each group.
+VARIANTS = [name for name in FOLDERS if re.search("/(multiple_topology|semanticDiff|with_end_port)", name)]
 COMMANDS = (
     "place",
     "headroom",
@@ -45,7 +49,7 @@ def transcript(folder: Path) -> str:
 
 @pytest.mark.slow
 @pytest.mark.skipif(not FOLDERS, reason="other people's manifests are not beside this checkout")
-@pytest.mark.parametrize("name", FOLDERS)
+@pytest.mark.parametrize("name", [name for name in FOLDERS if name not in VARIANTS] + in_turn(VARIANTS, 0))
 def test_every_command_answers_as_in_the_transcript(
     name: str, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
 ) -> None:

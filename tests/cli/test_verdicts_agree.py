@@ -43,16 +43,17 @@ COMMANDS = [
     pytest.param("paths --rate 5", lambda path: gxsim.paths(path, rate=5), id="paths", marks=slow),
 ]
 OTHER_COMMANDS = [
-    pytest.param("quorum", "gx", gxsim.quorum, id="quorum"),
-    pytest.param("ledger", "gx/node-loss", gxsim.ledger, id="ledger"),
-    pytest.param("alerts", "gx/node-loss", gxsim.alerts, id="alerts"),
+    pytest.param("quorum", False, gxsim.quorum, id="quorum"),
+    pytest.param("ledger", True, gxsim.ledger, id="ledger"),
+    pytest.param("alerts", True, gxsim.alerts, id="alerts"),
     pytest.param(
         "can-i get secrets --as jane",
-        "gx",
+        False,
         lambda path: gxsim.can_i(path, "get", "secrets", as_user="jane"),
         id="can-i",
     ),
 ]
+NODE_STOP = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["srv1089618"]}, "at": "1m"}
 
 
 def assert_formats_agree(words, path, result):
@@ -88,9 +89,12 @@ def test_run(tmp_path, cluster):
 
 
 @slow
-@pytest.mark.parametrize(("words", "example", "ask"), OTHER_COMMANDS)
-def test_commands_on_a_bundled_example(words, example, ask):
-    assert_formats_agree(words, example, ask(example))
+@pytest.mark.parametrize(("words", "has_fault", "ask"), OTHER_COMMANDS)
+def test_commands_on_a_bundled_example(tmp_path, words, has_fault, ask):
+    faults = [NODE_STOP | {"duration": "15m"}] if has_fault else []
+    scenario = builders.document("Scenario", base="gx", horizon="25m", faults=faults)
+    path = builders.write_yaml(tmp_path / "scenario.yaml", [scenario])
+    assert_formats_agree(words, path, ask(path))
 
 
 @slow

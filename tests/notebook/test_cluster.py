@@ -181,9 +181,11 @@ def test_names_stay_text_in_a_notebook(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("question", ["place", "headroom", "graph", "quorum"])
-def test_what_a_function_returns_shows_itself_as_the_method_does(question):
-    cluster = gxsim.cluster("gx")
+@pytest.mark.parametrize(
+    ("question", "example"), [("place", "gx"), ("headroom", "gx/busy-shop"), ("graph", "gx"), ("quorum", "gx")]
+)
+def test_what_a_function_returns_shows_itself_as_the_method_does(question, example):
+    cluster = gxsim.cluster(example)
     answer, reply = getattr(gxsim, question)(cluster), getattr(cluster, question)()
     assert (str(answer), answer._repr_html_()) == (str(reply), reply._repr_html_())
     assert type(answer).__name__ not in str(answer)
@@ -195,11 +197,10 @@ def test_each_way_to_show_an_answer_takes_the_answer_of_that_name():
         assert re.search(rf"\b{name}\b", str(first.annotation))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("growth", "hint"), [(0.2, '"20%" or "0.2x"'), (20, '"20%" or "20x"')])
-def test_a_growth_that_may_mean_two_things_is_refused(growth, hint):
+def test_a_growth_that_may_mean_two_things_is_refused(cluster, growth, hint):
     with pytest.raises(gxsim.ScenarioError, match=hint):
-        gxsim.cluster("gx").grow(growth)
+        cluster().grow(growth)
 
 
 @pytest.mark.slow

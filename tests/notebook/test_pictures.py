@@ -30,6 +30,7 @@ from gxsim.util.units import human_duration
 from tests.support import builders
 from tests.support.cases.usage import cluster, history, written
 from tests.support.figures import assert_fits, figure_texts, plotted_bars, plotted_lines
+from tests.support.loading import two_scheduling_orders
 from tests.support.paths import ROOT
 
 GI = 2**30
@@ -193,6 +194,7 @@ def test_a_loss_over_time_has_its_moments_and_the_outage_of_the_table(shop: Any)
 
 
 @pytest.mark.slow
+@two_scheduling_orders()
 def test_a_loss_over_time_lists_users_with_an_outage_before_users_with_errors() -> None:
     lines = drawn(gxsim.cluster("gx").lose("srv1089624", hours=1, advise=False).answer)
     assert lines.index("americas (users)") < lines.index("asia (users)") < lines.index("backend-mainnet/api-gateway")

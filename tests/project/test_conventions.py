@@ -1,14 +1,12 @@
 """Source conventions that ruff and import-linter do not cover. Each rule has an example that violates it."""
 
-import ast
 import re
 import sys
-from collections import defaultdict
 
 import pytest
 
-from gxsim.util.gc_tuning import collector_paused
 from tests.support.paths import ROOT, TESTS
+from tests.support.source_files import Source, read_sources
 
 LIBRARY_OWNERS = {
     "simpy": "gxsim/simulation",
@@ -39,26 +37,6 @@ UNFINISHED = re.compile(r"\b(TODO|FIXME)\b|NotImplementedError")
 TEST_IMPORT = re.compile(r"^ *(?:from|import) tests\b.*\btest_\w+", re.MULTILINE)
 
 
-class Source:
-    def __init__(self, path, text):
-        tree, nodes = ast.parse(text), defaultdict(list)
-        for node in ast.walk(tree):
-            nodes[type(node)].append(node)
-        self.path = path
-        self.docstring = ast.get_docstring(tree)
-        self.functions = nodes[ast.FunctionDef]
-        self.calls = [dotted_name(call.func) for call in nodes[ast.Call]]
-        self.imports = [alias.name for node in nodes[ast.Import] for alias in node.names]
-        for_annotations = [
-            node for block in nodes[ast.If] if dotted_name(block.test) == "TYPE_CHECKING" for node in block.body
-        ]
-        self.imports += [node.module for node in nodes[ast.ImportFrom] if node not in for_annotations]
-
-
-def dotted_name(node):
-    return f"{dotted_name(node.value)}.{node.attr}" if isinstance(node, ast.Attribute) else getattr(node, "id", "?")
-
-
 def kernel_dependencies(source):
     if not source.path.startswith(KERNELS):
         return []
@@ -73,10 +51,9 @@ def misplaced_libraries(source):
 def state_beside_timeline(source):
     """A state that is passed beside a Timeline may belong to another run, or to another moment."""
     if not source.path.startswith(TIMELINE_WRITERS):
-        for function in source.functions:
-            parameters = (*function.args.posonlyargs, *function.args.args, *function.args.kwonlyargs)
-            if {"state", "timeline"} <= {parameter.arg for parameter in parameters}:
-                yield function.name
+        for name, parameters in source.functions:
+            if {"state", "timeline"} <= parameters:
+                yield name
 
 
 def banned_calls(source):
@@ -118,10 +95,8 @@ def test_rules_name_existing_paths():
 @pytest.mark.slow
 def test_source_follows_the_rules():
     violations = set()
-    with collector_paused():
-        for path in ROOT.glob("gxsim/**/*.py"):
-            source = Source(path.relative_to(ROOT).as_posix(), path.read_text())
-            violations |= {(source.path, name) for rule in RULES for name in rule(source)}
+    for source in read_sources():
+        violations |= {(source.path, name) for rule in RULES for name in rule(source)}
     assert violations == EXCEPTIONS
 
 

@@ -1,6 +1,5 @@
 """Each field that an input can set is read, or listed as without effect."""
 
-import ast
 import dataclasses
 import json
 import os
@@ -32,6 +31,7 @@ from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.faults.degradations import INDEPENDENT
 from gxsim.simulation.faults.kinds import list_fault_kinds
 from tests.support.small_world import small_world
+from tests.support.source_files import read_sources
 
 SOURCE = Path(gxsim.__file__).parent
 PROBES = {"startup_probe", "readiness_probe", "liveness_probe"}  # the kubelet reads them by a variable name
@@ -52,10 +52,8 @@ def names_read() -> set[str]:
     """
     api = {name for value in vars(kubernetes).values() for name in getattr(value, "__struct_fields__", ())}
     found = PROBES | OF_NODES | FROM_DOCUMENT
-    for path in SOURCE.rglob("*.py"):
-        nodes = ast.walk(ast.parse(path.read_text(encoding="utf-8")))
-        names = {node.attr for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Load)}
-        found |= names - api if path.is_relative_to(SOURCE / "loader") else names
+    for source in read_sources():
+        found |= source.attributes_read - api if source.path.startswith("gxsim/loader/") else source.attributes_read
     return found
 
 

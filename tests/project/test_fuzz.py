@@ -9,7 +9,7 @@ from tests.support.fuzz import Search, limited_memory, outcome, smallest
 from tests.support.fuzz_inputs import Command, documents
 from tests.support.sampling import examples
 
-EXAMPLES = examples(250)
+EXAMPLES = examples(250, few=40)
 
 
 @pytest.mark.slow

@@ -12,6 +12,7 @@ import yaml
 import gxsim
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.kinds import bundled_folder, find_scenario, incident_names, read_kind
+from tests.support.answers import assert_fits_screen, screen
 from tests.support.loading import judge_expectations
 from tests.support.paths import ROOT
 
@@ -37,6 +38,12 @@ def test_the_incidents_agree_with_the_record_but_for_those_named_with_a_reason(r
 @pytest.mark.slow
 def test_the_page_is_current(runs):
     assert PAGE.PATH.read_text() == PAGE.page(runs), "run `make history`"
+
+
+@pytest.mark.slow
+def test_every_replay_fits_the_screen(runs):
+    for result in runs.values():
+        assert_fits_screen(screen(result))
 
 
 def test_each_of_the_27_incidents_is_replayed_or_listed_and_at_least_15_are_replayed():

@@ -12,6 +12,8 @@ from tests.support.paths import ROOT
 
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
 MAX_IMAGE_BYTES = 150_000  # in Base64
+# Collect garbage as rarely as a command does, and repeat a node failure in one other scheduling order only.
+KERNEL_SETUP = "import gc; gc.set_threshold(100_000, 20, 20); from gxsim.analysis.core import races; races.MAX_RUNS = 2"
 
 
 @pytest.fixture(params=NOTEBOOKS, ids=lambda path: path.name)
@@ -51,6 +53,7 @@ def test_it_has_no_output_widget(notebook: nbformat.NotebookNode) -> None:
 
 @pytest.mark.slow
 def test_it_runs_from_top_to_bottom(notebook: nbformat.NotebookNode, tmp_path: Path) -> None:
+    notebook.cells.insert(0, nbformat.v4.new_code_cell(KERNEL_SETUP))
     client = NotebookClient(notebook, timeout=120, resources={"metadata": {"path": str(tmp_path)}})
     client.execute()
     shown = [output for cell in notebook.cells if cell.cell_type == "code" for output in cell.outputs]

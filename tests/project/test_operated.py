@@ -2,7 +2,7 @@
 
 import math
 import re
-from dataclasses import replace
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -10,12 +10,16 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.analysis.scenario.channels import build_channels
 from gxsim.cli import app
+from gxsim.fabric.capacity_tables import stage_capacities
 from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.base.notes import NO_EFFECT
 from gxsim.report.render import render
+from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.probe_controller import ProbeController
-from tests.support.loading import scenario_case, scenario_result
+from gxsim.util.rng import Streams
+from tests.support.loading import scenario_case, scenario_result, two_scheduling_orders
 
 OPERATED = "gx/operated"
 FILES = sorted((bundled_folder() / "gx" / "overlays" / "operated").rglob("*.yaml"))
@@ -43,31 +47,38 @@ def test_nothing_that_is_written_is_without_effect() -> None:
     assert [note.subject for note in scenario_result(OPERATED).notes if note.category == NO_EFFECT] == []
 
 
-def lose_the_worker(cluster: str) -> tuple[int, str]:
+@cache
+@two_scheduling_orders()
+def lose_for_an_hour(node: str):
+    return gxsim.lose(scenario_case(OPERATED), node, duration_s="1h", advise=False)
+
+
+def lose_the_worker(cluster: str, duration: str) -> tuple[int, str]:
     """The exit code and the first line."""
-    ended = CliRunner().invoke(app, ["lose", "srv1117946", "--for", "4h", "-f", cluster, "-q", "--no-advise"])
+    ended = CliRunner().invoke(app, ["lose", "srv1117946", "--for", duration, "-f", cluster, "-q", "--no-advise"])
     return ended.exit_code, ended.stdout.splitlines()[0]
 
 
 @pytest.mark.slow
 def test_the_documented_cluster_survives_the_loss_of_its_worker() -> None:
-    assert lose_the_worker("gx")[0] == 0
+    assert lose_the_worker("gx", "4h")[0] == 0
 
 
 @pytest.mark.slow
+@two_scheduling_orders()
 def test_without_its_worker_the_operated_cluster_answers_no_request() -> None:
-    code, line = lose_the_worker(OPERATED)
+    code, line = lose_the_worker(OPERATED, "10m")
     assert code == 1
     assert line.startswith("OUTAGE")
-    failing = gxsim.lose(scenario_case(OPERATED), "srv1117946", duration_s="4h", advise=False).tables["failing"]
-    down = {row["object"] for row in failing.rows() if row["kind"] == "Path" and row["failing_s"] >= 4 * 3600}
+    failing = lose_for_an_hour("srv1117946").tables["failing"]
+    down = {row["object"] for row in failing.rows() if row["kind"] == "Path" and row["failing_s"] >= 3600}
     assert down == {path.name for path in scenario_case(OPERATED).model.paths}
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("node", NODES)
 def test_the_loss_of_any_node_stops_all_commits_for_its_whole_hour(node: str) -> None:
-    failing = gxsim.lose(scenario_case(OPERATED), node, duration_s="1h", advise=False).tables["failing"]
+    failing = lose_for_an_hour(node).tables["failing"]
     [channel] = [row for row in failing.rows() if row["kind"] == "Channel"]
     assert channel["failing_s"] >= 3600
 
@@ -88,9 +99,10 @@ def test_a_lost_disk_loses_all_rows_of_the_database() -> None:
 
 @pytest.mark.slow
 def test_one_submitter_that_waits_for_each_commit_limits_the_channel() -> None:
-    case = scenario_case(OPERATED)
-    stages = gxsim.ledger(replace(case, scenario=replace(case.scenario, horizon_s=600.0))).tables["ledger_capacity"]
-    slowest = min(stages.rows(), key=lambda row: row["per_s"])
+    result = scenario_result(OPERATED)
+    health = Health(result.timeline, result.case.model)
+    (channel,) = build_channels(result.case, health, result.histories, Streams(result.seed))
+    slowest = min(stage_capacities(channel).rows(), key=lambda row: row["per_s"])
     assert slowest["limit"] == "submitter"
     assert slowest["per_s"] < 1  # a block of one transaction is cut after a second
 
@@ -205,6 +217,7 @@ def test_a_drain_asks_for_no_capacity_where_a_node_selector_holds_the_pods(worke
 
 
 @pytest.mark.slow
+@two_scheduling_orders()
 def test_a_long_list_of_outages_names_the_root_cause_before_its_dependants() -> None:
     result = gxsim.lose(scenario_case(OPERATED), "srv1117946", duration_s="10m", advise=False)
     services = [cells[0].text for cells in render(result).table.rows if "backend-mainnet" in cells[0].text]

@@ -38,7 +38,7 @@ def test_from_a_file_to_tables_a_figure_and_files(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_table_that_is_not_there_is_the_users_error() -> None:
-    result = gxsim.simulate("gx/pod-crash")
+    result = gxsim.simulate(ROOT / "docs" / "example" / "shop.yaml")
     with pytest.raises(gxsim.ScenarioError, match=r"^table: there is no table 'service'; did you mean 'services'\?$"):
         result.table("service")
 

@@ -11,7 +11,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.scenario.kinds import bundled_folder, incident_names, scenario_names
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.loading import judge_expectations, scenario_case, scenario_result
-from tests.support.sampling import slow_except
+from tests.support.sampling import in_turn, slow_except
 
 NODES = ("srv1089618", "srv1089624", "srv1092158", "srv1117946")
 NAMES = [name for name in scenario_names() if name not in incident_names()]  # incidents have their own tests
@@ -19,6 +19,7 @@ NAMES = [name for name in scenario_names() if name not in incident_names()]  # i
 QUICK = ("gx/node-loss",)
 WITHOUT_PHASES = ("gx/nodes-loss-", "gx/slow-network")  # pairs repeat the single losses; no node is silent
 PLACED_BY_SEED = "gx/from-scratch"  # another seed may put the database on the node that fails
+COSTLY = ("gx/improved-node-loss", "gx/disk-full", "gx/no-space", "gx/two-node-loss", "gx/noisy-neighbour")
 MEASURED_ON_TRAFFIC = {"p99", "answered", "attempts"}
 MEASURED_ON_LEDGERS = {"stood_still", "outbox", "projector_lag", "commit_p99", "applied_twice"}
 
@@ -76,13 +77,10 @@ def test_a_scenario_meets_its_expectations_and_fits_the_screen(name: str) -> Non
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", incident_names())
-def test_the_replay_of_an_incident_fits_the_screen(name: str) -> None:
-    assert_fits_screen(screen(scenario_result(name)))
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in NAMES if not name.startswith((*WITHOUT_PHASES, PLACED_BY_SEED))])
+@pytest.mark.parametrize(
+    "name",
+    [name for name in NAMES if not name.startswith((*WITHOUT_PHASES, PLACED_BY_SEED, *COSTLY))] + in_turn(COSTLY, 0),
+)
 def test_expectations_do_not_hang_on_the_phases_of_leases_and_loops(name: str) -> None:
-    """Those of the second seed are others."""
+    """A second seed has other phases. A quick run tries it on a third of the costly scenarios."""
     assert missed(judge_expectations(with_expected_data_plane(scenario_case(name)).with_seed(2))) == []

@@ -1,10 +1,12 @@
 """Load manifests as a bare Cluster, and share expensive results between the tests of a process."""
 
 import pickle
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
+from unittest.mock import patch
 
 from gxsim.analysis.core.case import load
 from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
@@ -37,6 +39,13 @@ def scenario_case(name: str) -> Case:
 @cache
 def scenario_result(name: str) -> Result:
     return simulate(scenario_case(name))
+
+
+@contextmanager
+def two_scheduling_orders() -> Iterator[None]:
+    """Repeat a run once instead of up to 31 times, for a test that reads the tables of the first run."""
+    with patch("gxsim.analysis.core.races.MAX_RUNS", 2):
+        yield
 
 
 def judge_expectations(case: Case) -> tuple[ExpectationResult, ...]:
