@@ -118,7 +118,7 @@ class Reply(TableAttributes, Generic[ResultT]):
     def _repr_html_(self) -> str:
         from gxsim.report.html import answer_html
 
-        names = [name for name, table in self.answer.tables.items() if len(table)]
+        names = [name for name, table in self.answer.tables.items() if table.is_deferred or len(table)]
         return answer_html(self._report, footer=frames_html(names))
 
 

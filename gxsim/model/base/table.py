@@ -169,6 +169,11 @@ class Table:
         """A one-sentence description of a row."""
         return self.schema.about
 
+    @property
+    def is_deferred(self) -> bool:
+        """True if the cells are yet to be computed. Even ``len`` would compute them."""
+        return self._build is not None
+
     @classmethod
     def stacked(cls, tables: Sequence[Table]) -> Table:
         """Concatenate the rows of tables that have the same columns."""

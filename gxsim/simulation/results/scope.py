@@ -66,7 +66,11 @@ class NamespaceScope:
         """Return the rows of *table* that are in scope. A deferred table is not computed for that."""
         if not self.namespace or not table.schema.subject_columns:
             return table
-        return table.schema.deferred(lambda: table.select([self.has_row(subjects) for subjects in table.subjects()]))
+
+        def select() -> Table:
+            return table.select([self.has_row(subjects) for subjects in table.subjects()])
+
+        return table.schema.deferred(select) if table.is_deferred else select()
 
     def filter_tables(self, tables: Mapping[str, Table]) -> dict[str, Table]:
         """Return *tables* with only the rows that are in scope."""

@@ -10,7 +10,9 @@ import pytest
 import gxsim
 from gxsim.analysis.headroom import situations
 from gxsim.analysis.scenario import quorum_tables
+from gxsim.analysis.survive.fleet import _headroom_cells
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
+from gxsim.notebook.reply import Reply
 from gxsim.simulation.results.scope import NamespaceScope
 from tests.support import builders, small_runs
 
@@ -48,6 +50,15 @@ def test_a_namespace_does_not_build_the_table():
     table = NamespaceScope(namespace="shop").filter_table(SCHEMA.deferred(build))
     build.assert_not_called()
     assert table.columns["pod"] == ["shop/web"]
+    assert not NamespaceScope(namespace="shop").filter_table(TABLE).is_deferred
+
+
+def test_the_footer_of_a_notebook_cell_names_the_table_without_building_it(tmp_path):
+    build = Mock(return_value=TABLE)
+    result = gxsim.place(builders.write_yaml(tmp_path / "cluster.yaml", [builders.node("a")]))
+    with patch.object(type(result), "tables", {**result.tables, "costly": SCHEMA.deferred(build)}):
+        assert ".costly" in Reply(result)._repr_html_()
+    build.assert_not_called()
 
 
 def test_quorum_simulates_hidden_elections_later_and_alike_in_any_order(tmp_path, monkeypatch):
@@ -74,3 +85,12 @@ def test_headroom_fails_pairs_of_nodes_only_for_its_full_table(tmp_path):
     assert fits == {"now": 9, "peak": 8, "n-1": 5, "n-2": 1}  # a rollout surges by one pod
     assert result.main_rows == tuple(row for row in result.fits.typed_rows() if row["situation"] != "n-2")
     assert str(restored) == report
+
+
+def test_a_fleet_report_fails_no_pairs_of_nodes(tmp_path):
+    objects = [*(builders.node(name, cpu="4") for name in "abc"), builders.deployment("shop/web", 3, cpu="1")]
+    path = builders.write_yaml(tmp_path / "cluster.yaml", objects)
+    with patch.object(situations, "simulate_rescheduling", wraps=situations.simulate_rescheduling) as simulate:
+        cells = _headroom_cells(gxsim.load(path))
+    assert {len(call.args[1]) for call in simulate.call_args_list} == {1}
+    assert (cells["room"], type(cells["room_limited_by"])) == (5, str)
