@@ -73,6 +73,13 @@ def scale_to_peak(state: ClusterState, profile: SchedulerProfile = DEFAULT_PROFI
     return Peak(state=growth.state, pending=growth.unplaced, autoscalers=table)
 
 
+def with_added_pods(state: ClusterState, wanted: dict[int, int], profile: SchedulerProfile) -> ClusterState | None:
+    """Return a copy of *state* with the *wanted* further pods by owner index, or None unless they all fit."""
+    growth = _ScaleUp(trial_state(state), profile)
+    growth.add(wanted)
+    return None if growth.unplaced else growth.state
+
+
 def find_autoscaled_workloads(state: ClusterState) -> Iterator[tuple[int, HorizontalPodAutoscaler]]:
     """Yield the owner index and HPA of each autoscaled workload, except those scaled to 0.
 

@@ -1,8 +1,10 @@
 """Parse and validate a CronJob's schedule and time zone, as ``robfig/cron`` does."""
 
+import math
 import re
 import zoneinfo
 from functools import lru_cache
+from itertools import pairwise, product
 from typing import NamedTuple
 
 from gxsim.util.units import duration_s
@@ -54,6 +56,18 @@ def starts_per_day(schedule: str) -> float:
     both = by_month * by_week
     share = both if days.star or weekdays.star else by_month + by_week - both
     return len(minutes.numbers) * len(hours.numbers) * share * len(months.numbers) / 12
+
+
+@lru_cache(maxsize=1024)
+def min_interval_s(schedule: str) -> float:
+    """Return the shortest time between two starts if the schedule ran every day, or inf if it is invalid."""
+    if schedule_problem(schedule):
+        return math.inf
+    if schedule.startswith(EVERY):
+        return max(1.0, duration_s(schedule.removeprefix(EVERY)))
+    minutes, hours, *_ = parse_schedule(schedule)
+    starts_s = sorted(3600 * hour + 60 * minute for hour, minute in product(hours.numbers, minutes.numbers))
+    return min(later - earlier for earlier, later in pairwise([*starts_s, starts_s[0] + 86_400]))
 
 
 def _parse_field(text: str, bounds: tuple[int, int, tuple[str, ...], int]) -> CronField:

@@ -106,3 +106,34 @@ def test_a_failure_is_affected_if_only_some_nodes_have_the_image_of_a_replacemen
     model = b.write_yaml(tmp_path / "model.yaml", [b.document("Model", kubelet={"imagePull": "1m"})])
     assert review(suite(TARGET), model)[1] == "acd"
     assert review(suite(TARGET), model, mail=app("mail", image="example.org/legacy:1"))[1] == "abcd"
+
+
+def cron_job(pool, cpu, **spec):
+    job = {"template": on_pool(pool, "report", cpu=cpu, restartPolicy="Never")["spec"]["template"]}
+    return b.live(b.resource("CronJob", "shop/report", spec={"jobTemplate": {"spec": job}, **spec}))
+
+
+def test_a_moved_pod_may_leave_no_capacity_once_a_job_runs(review, tmp_path):
+    """Move batch to e, the only other node for queue. Without the Job, two pods of queue would still fit there."""
+    model = b.write_yaml(tmp_path / "model.yaml", [b.document("Model", kubelet={"run": "10m"})])
+    nodes = [b.node(name, ready=True, labels={"pool": name, "disk": "ssd"}) for name in "ef"]
+    queue = serving(app("queue", cpu="1", nodeSelector={"disk": "ssd"}, tolerations=tolerating(40)), "f")
+    report = cron_job("e", "2", schedule="* * * * *", concurrencyPolicy="Forbid")
+    old, new = (on_pool(pool, "batch", cpu="1500m") for pool in "ae")
+    result, _ = review(suite(TARGET), model, new=new, live=[*nodes, *queue, report, *serving(old, "a")])
+    assert "shop/queue" in {finding.object for finding in result.all_findings if finding.misses_target}
+
+
+@pytest.mark.parametrize(("percent", "expected"), [(40, "acd"), (52, "abcd")])
+def test_a_failure_is_affected_unless_the_most_replicas_of_each_hpa_fit(review, percent, expected):
+    """At 52%, only the tolerance keeps the HPA from asking for a second pod, which has no node."""
+    target = {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 50}}
+    current = {"name": "cpu", "current": {"averageUtilization": percent, "averageValue": f"{30 * percent}m"}}
+    hpa = b.live(b.hpa("shop/api", 1, 20, metrics=[{"type": "Resource", "resource": target}]))
+    hpa["status"] = {"currentReplicas": 1, "currentMetrics": [{"type": "Resource", "resource": current}]}
+    assert review(suite(TARGET), live=[hpa, *serving(on_pool("a", "api", cpu="3"), "a")])[1] == expected
+
+
+@pytest.mark.parametrize(("schedule", "expected"), [("0 2 * * *", "acd"), ("0,1 2 * * *", "abcd")])
+def test_the_jobs_of_one_cron_job_may_overlap(review, schedule, expected):
+    assert review(suite(TARGET), live=[cron_job("a", "3", schedule=schedule)])[1] == expected

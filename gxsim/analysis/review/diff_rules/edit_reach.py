@@ -16,6 +16,7 @@ from gxsim.analysis.core.reschedule import Disruption, is_reschedulable
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.review.base.change import Change
 from gxsim.analysis.review.base.derived_input import read_cluster, read_settings, runs_known_software
+from gxsim.analysis.review.diff_rules.later_pods import LaterPods
 from gxsim.analysis.review.findings import Key
 from gxsim.kube.apiserver.pod_references import find_references, referenced_name
 from gxsim.kube.kubelet.image_disk import explain_disk_shortage, find_fillable_disks
@@ -87,14 +88,23 @@ class EditReach:
             return True
         if self._sweep.prove(failure).is_unknown or not screen.all_pods_fit(failure.nodes):
             return True
-        return any(self._may_start_differently(pod, failure) for pod in screen.find_awaited_pods(failure.nodes))
+        if any(self._may_start_differently(pod, failure) for pod in screen.find_awaited_pods(failure.nodes)):
+            return True
+        return self._has_later_pods and not self._later_pods.all_pods_fit(failure.nodes)
 
     @cached_property
-    def ignores_later_pods(self) -> bool:
-        """True if free capacity shifts while HPAs or CronJobs may claim it, which the screen does not fully bound."""
+    def moves_later_pods(self) -> bool:
+        """True if new pods of HPAs or CronJobs may get other nodes. Their requests are bounded, but not their usage."""
+        return self._shifts_capacity and self._has_later_pods
+
+    @cached_property
+    def _has_later_pods(self) -> bool:
         cluster = self._new.cluster
-        has_later_pods = bool(cluster.autoscalers) or any(workload.cron for workload in cluster.workloads)
-        return self._shifts_capacity and has_later_pods
+        return bool(cluster.autoscalers) or any(workload.cron for workload in cluster.workloads)
+
+    @cached_property
+    def _later_pods(self) -> LaterPods:
+        return LaterPods(self._new, self._sweep.start.case)
 
     @cached_property
     def _affects_all(self) -> bool:
@@ -105,7 +115,7 @@ class EditReach:
             return True  # The cluster itself needs the workload, for example as a webhook or a registry.
         if old.requested.shape != new.requested.shape:
             return True
-        if self.ignores_later_pods and (new.requested.sum(axis=0) > old.requested.sum(axis=0)).any():
+        if self.moves_later_pods and (new.requested.sum(axis=0) > old.requested.sum(axis=0)).any():
             return True
         # A node whose agent is not Ready may accept a replacement pod that it cannot start.
         workloads = self._sweep.baseline.intrinsic.pod_workloads

@@ -43,7 +43,7 @@ class FailureSelection:
         for failure in nodes:
             if failure in kept or standing.may_change(failure):
                 continue
-            if self._reach.ignores_later_pods and not standing.violated:
+            if self._reach.moves_later_pods and not standing.violated:
                 break  # ``survive`` may pass, and then nothing short of its own runs shows that it still does.
             if not self._reach.may_affect(failure):
                 self.skipped.add(failure.name)

@@ -21,7 +21,7 @@ from gxsim.kube.state.ownership import active_pods_of
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.k8s.cluster import Service
-from gxsim.model.k8s.hpa import HpaMetric
+from gxsim.model.k8s.hpa import UTILIZATION, HorizontalPodAutoscaler, HpaMetric
 from gxsim.model.k8s.pod import PodTemplate
 
 # Its Service, from manifests/base in kubernetes-sigs/metrics-server.
@@ -43,6 +43,25 @@ def can_serve_cpu_metrics(state: ClusterState, server: Service | None) -> bool:
         return True
     pods = service_pod_mask(state, server).nonzero()[0]
     return not len(pods) or bool((state.are_serving(pods) & state.pod_ready[pods]).any())
+
+
+def bound_replicas(hpa: HorizontalPodAutoscaler, load: WorkloadLoad, template: PodTemplate) -> int:
+    """Return a replica count beyond which *hpa* does not scale up, whichever of its pods fail.
+
+    A scale-up counts missing and unready pods as idle. Under a constant CPU demand, it therefore asks for no more pods
+    than that demand needs at the target, however few of them carry it.
+    """
+    replicas = hpa.min_replicas
+    for metric, _ in load.known:
+        target_milli = float(metric.target)
+        if metric.target_type == UTILIZATION:
+            target_milli *= metric_request_milli(template, metric) / 100
+        if metric.is_cpu and target_milli and load.demand and load.constant_milli is not None:
+            demand_milli = load.constant_milli * container_share(load.demand, template, metric)
+            replicas = max(replicas, math.ceil(demand_milli / target_milli))
+        elif not metric.is_memory or 1000 * watched_bytes(load.memory, template, metric) > target_milli:
+            return hpa.max_replicas
+    return min(replicas, hpa.max_replicas)
 
 
 class PodMetrics:
