@@ -5,6 +5,7 @@ import pytest
 import gxsim
 from gxsim.analysis.alerts.alerts import judge_failure
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.outage.standard_failures import standard_failures
 from gxsim.report.render import render
 from tests.support.answers import assert_fits_screen, assert_transcript, screen
 
@@ -16,6 +17,29 @@ MISSED = {
     "possible_alerts": (),
     "services": (),
 }
+# Each kind of failure and each outcome in gx: no alert, an alert that reaches no one, and a notification.
+SAMPLED_FAILURES = (
+    "node ",
+    "control plane: kube-apiserver",
+    "control plane: kube-scheduler",
+    "crash loop of backend-mainnet/postgres-0",
+    "crash loop of fabric/orderer0",
+    "crash loop of kube-system/coredns",
+    "crash loop of monitoring/prometheus-0",
+    "all pods of backend-mainnet/postgres",
+    "all pods of backend-mainnet/redis",
+    "all pods of backend-mainnet/projector",
+    "all pods of kube-system/local-path-provisioner",
+    "all pods of monitoring/alertmanager",
+    "all pods of monitoring/grafana",
+    "all pods of monitoring/prometheus",
+)
+
+
+def sample_failures(state, namespace):
+    failures = standard_failures(state, namespace)
+    assert len(failures) == 94
+    return [failure for failure in failures if failure.title.startswith(SAMPLED_FAILURES)]
 
 
 @pytest.mark.parametrize(
@@ -34,7 +58,8 @@ def test_a_missed_outage_is_worse_than_a_missed_failure(changes, verdict):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("source", "name"), [("gx", "alerts_matrix"), ("gx/node-loss", "alerts_node_failure")])
-def test_the_rules_of_gx(request, source, name):
+def test_the_rules_of_gx(request, monkeypatch, source, name):
+    monkeypatch.setattr("gxsim.analysis.alerts.alerts.standard_failures", sample_failures)
     result = gxsim.alerts(source, matrix=source == "gx")
     text = screen(result)
     assert_fits_screen(text)

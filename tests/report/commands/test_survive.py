@@ -12,9 +12,9 @@ from gxsim.cli import app
 from gxsim.report.render import render
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
 from tests.support.builders import write_text
+from tests.support.cases.real_clusters import REAL_CLUSTERS, load_real_cluster
 from tests.support.cases.remediation import ZONE, node, pinned_app, store, written
 from tests.support.cases.shop import NODES, deployment
-from tests.support.outages import DUMPS, real_cluster
 
 FRAGILE = [*pinned_app("db", on="a"), *pinned_app("mail"), *pinned_app("web", replicas=3)]
 REDUNDANT = pinned_app("web", replicas=3)
@@ -39,12 +39,15 @@ def test_transcript_of_several_clusters(request, tmp_path, monkeypatch):
     assert_transcript(request, "survive-clusters", result.stdout)
 
 
+@pytest.fixture(scope="module", params=REAL_CLUSTERS)
+def survival(request):
+    return gxsim.survive(load_real_cluster(request.param))
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["gx", *DUMPS])
-def test_a_real_cluster_fits_one_screen(name):
-    result = gxsim.survive(real_cluster(name))
-    answer = render(result)
-    causes = (cause for cause in result.root_causes if cause.failure == "node" and cause.lead.impact.is_felt)
+def test_a_real_cluster_fits_one_screen(survival):
+    answer = render(survival)
+    causes = (cause for cause in survival.root_causes if cause.failure == "node" and cause.lead.impact.is_felt)
     down = [cause.lead.application.name for cause in causes if cause.lead.impact.is_permanent]
     shown = set(re.findall(r"[\w-]+", screen(answer, width=80)))
     assert shown >= set(down[:8])
@@ -54,11 +57,9 @@ def test_a_real_cluster_fits_one_screen(name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["gx", *DUMPS])
-def test_the_rank_column_follows_the_order_of_the_report(name):
-    result = gxsim.survive(real_cluster(name), sizes=1, score=False)
-    ranks = {row["lost"]: row["rank"] for row in result.matrix.rows()}
-    shown = [ranks[damage.label] for damage in result.harmful(ONE_NODE)]
+def test_the_rank_column_follows_the_order_of_the_report(survival):
+    ranks = {row["lost"]: row["rank"] for row in survival.matrix.rows() if row["loss"] == ONE_NODE}
+    shown = [ranks[damage.label] for damage in survival.harmful(ONE_NODE)]
     assert shown == list(range(1, len(shown) + 1))
 
 

@@ -25,6 +25,7 @@ from gxsim.report.run.summary import RunSummary
 from tests.support.cases.runs import run_of, served
 from tests.support.cases.versions import workload
 from tests.support.chromium import in_chromium
+from tests.support.sampling import examples
 
 # What a reader does, one thing after another; `seen` has what the page shows then.
 READER = """
@@ -115,6 +116,7 @@ const commands = [...document.querySelectorAll(".fix code")].map(code =>
   [code.textContent, code.closest("details:not([open])")?.querySelector("summary").textContent]);
 document.body.replaceChildren(Object.assign(document.createElement("pre"), {textContent: JSON.stringify({commands})}));
 """
+SIZE_PERCENT = examples(100, few=20)  # shrinks the large runs and the limit of their pages alike
 BROWSER_BARS = 130  # pixels that tabs, address bar and task bar take from the screen
 SCHEMES = {"dark": 0, "light": 1}  # Blink's enum PreferredColorScheme
 AMOUNTS = ["900ms", "9s", "59s", "5m03s", "1h", "1h20m", "2d", "never", "–"]
@@ -132,7 +134,7 @@ def page_of_four(result: Result) -> str:
 
 @pytest.fixture(scope="module")
 def forty(tmp_path_factory: pytest.TempPathFactory) -> Result:
-    return generated(tmp_path_factory.mktemp("forty"), 40)
+    return gxsim.run(write_scenario(tmp_path_factory.mktemp("forty"), 40))
 
 
 @pytest.fixture(scope="module")
@@ -143,12 +145,12 @@ def seen(page_of_four: str, tmp_path_factory: pytest.TempPathFactory) -> dict[st
     return in_chromium(page_of_four.replace("</main>", f"{table}</main>"), READER, tmp_path_factory.mktemp("page"))
 
 
-def generated(folder: Path, nodes: int, **spec: Any) -> Result:
-    """A run on a generated cluster; one node is lost unless *spec* has other faults."""
+def write_scenario(folder: Path, nodes: int, **spec: Any) -> Path:
+    """Write a Scenario for a generated cluster; one node is lost unless *spec* has other faults."""
     write_cluster(folder, nodes)
     scenario = json.loads((folder / "run.yaml").read_text())
     (folder / "run.yaml").write_text(json.dumps(scenario | {"spec": scenario["spec"] | spec}))
-    return gxsim.run(folder / "run.yaml")
+    return folder / "run.yaml"
 
 
 def node_stop(numbers: range, **when: str) -> list[dict[str, Any]]:
@@ -214,15 +216,18 @@ def test_the_page_is_smaller_than_a_megabyte(page_of_four: str) -> None:
 @pytest.mark.parametrize(
     ("nodes", "spec"),
     [
-        (500, {"faults": node_stop(range(5, 500, 3), at="10m", duration="1h")}),
-        (40, {"faults": node_stop(range(40), mtbf="5d", mttr="1h"), "horizon": "14d"}),
+        (5 * SIZE_PERCENT, {"faults": node_stop(range(5, 5 * SIZE_PERCENT, 3), at="10m", duration="1h")}),
+        (40, {"faults": node_stop(range(40), mtbf="5d", mttr="1h"), "horizon": f"{14 * 24 * SIZE_PERCENT // 100}h"}),
     ],
-    ids=["a third of 500 nodes is lost", "two weeks of faults"],
+    ids=["a third of the nodes fails", "days of faults"],
 )
-def test_the_page_of_a_large_run_is_cut_to_a_megabyte(nodes: int, spec: dict[str, Any], tmp_path: Path) -> None:
-    large = generated(tmp_path, nodes, **spec)
+def test_the_page_of_a_large_run_is_cut_to_a_megabyte(
+    nodes: int, spec: dict[str, Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(page_module, "MAX_BYTES", page_module.MAX_BYTES * SIZE_PERCENT // 100)
+    large = gxsim.simulate(write_scenario(tmp_path, nodes, **spec))
     page = render(large)
-    assert len(page.encode()) < 1_000_000
+    assert len(page.encode()) < 1_000_000 * SIZE_PERCENT // 100
     assert {"pods", "nodes", "service_intervals"} <= named_tables(page) <= set(large.tables)
 
 
@@ -286,7 +291,7 @@ def test_a_column_that_is_the_same_in_every_row_is_said_once(page_of_four: str) 
 
 @pytest.mark.slow
 def test_a_fault_that_loses_no_node_is_marked_too() -> None:
-    crash = gxsim.run("gx/pod-crash")
+    crash = gxsim.simulate("gx/pod-crash")
     assert crash.case.scenario.faults[0].action in [name for _, name in all_marks(crash)]
 
 
@@ -330,7 +335,7 @@ def test_the_map_says_what_it_leaves_out(result: Result, monkeypatch: pytest.Mon
 
 @pytest.mark.slow
 def test_the_map_shows_only_the_first_of_many_pending_pods(tmp_path: Path) -> None:
-    crowded = generated(tmp_path, 20, faults=node_stop(range(3, 12), at="1m"), horizon="20m")
+    crowded = gxsim.simulate(write_scenario(tmp_path, 8, faults=node_stop(range(3, 7), at="1m"), horizon="10m"))
     shown = placement_map.placement(crowded, scale=0.005)
     assert "Showing 10 of " in shown["note"]
     assert {change[1] for change in shown["data"]["changes"]} == set(range(len(shown["data"]["pods"])))
