@@ -109,7 +109,7 @@ def test_the_list_given_back_unchanged_changes_no_answer(tmp_path, case):
 def test_the_list_changes_no_answer_beside_a_scenario_and_its_model(tmp_path):
     needs = tmp_path / "needs.yaml"
     needs.write_text(printed("graph", "gx/node-loss", "-o", "yaml"))
-    for ask in (gxsim.graph, gxsim.run):
+    for ask in (gxsim.graph, gxsim.simulate):
         without, given = ask("gx/node-loss"), ask(["gx/node-loss", needs])
         for name in without.tables:
             assert given.table(name).equals(without.table(name)), name

@@ -168,7 +168,7 @@ def test_jobs_learned_from_the_baseline_change_no_impact(seed, tmp_path, monkeyp
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("cpu_percent", [60, 75, 85, 95])
+@pytest.mark.parametrize("cpu_percent", [95, 75, 60, 85][: examples(4, few=2)])
 def test_learned_jobs_change_no_impact_in_a_production_cluster(cpu_percent, tmp_path, monkeypatch):
     write_cluster(tmp_path, 9, cpu_share=cpu_percent / 100)
     case = resolve_case([tmp_path / "snapshot.json", tmp_path / "top.txt"]).with_seed(cpu_percent)
@@ -241,7 +241,7 @@ def test_leaving_out_jobs_never_changes_the_verdict_of_an_upgrade(seed, tmp_path
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("cpu_percent", [60, 82])
+@pytest.mark.parametrize("cpu_percent", [82, 60][: examples(2, few=1)])
 def test_an_upgrade_without_later_jobs_says_so_and_finds_the_same_outages(cpu_percent, tmp_path, monkeypatch):
     write_cluster(tmp_path, 8, cpu_share=cpu_percent / 100)
     full, short = upgrade_with_and_without_jobs(tmp_path / "snapshot.json", monkeypatch)
