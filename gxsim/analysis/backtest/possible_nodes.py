@@ -188,7 +188,7 @@ def _state_before(runs: ChangeSimulator, created_unix_s: float) -> ClusterState:
 
     Pods that the simulation created are removed, so that the observed new pods can be placed instead.
     """
-    _, aligned_s = runs.simulate(0, runs.horizon_s)
+    _, aligned_s = runs.first_run
     until_s = aligned_s + runs.elapsed_s(created_unix_s) - TIMESTAMP_RESOLUTION_S
     if runs.first and runs.first.what in (LOST, UNREADY):
         until_s = max(until_s, aligned_s + TAINT_DELAY_S)

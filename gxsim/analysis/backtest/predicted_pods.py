@@ -230,11 +230,16 @@ class ChangeSimulator:
         """The length of each run."""
         return self.begin_s + MAX_DETECTION_S + self.second_snapshot_s + LATE_S
 
+    @cached_property
+    def first_run(self) -> tuple[Timeline, float]:
+        """The result of ``simulate`` for seed 0 over the whole horizon. It is shared, and must not be modified."""
+        return self.simulate(0, self.horizon_s)
+
     def predict(self) -> PredictedPods:
         """Simulate all seeds and merge their outcomes."""
         result = PredictedPods()
         for seed in range(SEEDS):
-            timeline, aligned_s = self.simulate(seed, self.horizon_s)
+            timeline, aligned_s = self.simulate(seed, self.horizon_s) if seed else self.first_run
             self._record_deletion_times(result, timeline, aligned_s)
             for time_s in self._candidate_times_s(timeline, aligned_s + self.second_snapshot_s):
                 self._record_states(result, timeline, time_s)
