@@ -1,4 +1,4 @@
-"""Fixtures for the commands that read a running cluster."""
+"""Fixtures for the commands that read a running cluster, and for tests that need only part of an answer."""
 
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from gxsim.analysis.core import races
 from tests.support.api_server import OBJECTS, ApiServer, Serve, serving
 from tests.support.builders import Object
 
@@ -27,3 +28,16 @@ def serve(kubectl: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iter
             return server
 
         yield start
+
+
+@pytest.fixture
+def few_scheduling_orders(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Compare two scheduling orders where pods compete for capacity. For tests that are not about races."""
+    monkeypatch.setattr(races, "MAX_RUNS", 2)
+
+
+@pytest.fixture
+def rough_availability(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let ``availability`` draw few samples. Its cut sets and exact values do not depend on them."""
+    for budget in ("EVENTS", "EVENTS_TO_CHECK"):
+        monkeypatch.setattr(f"gxsim.analysis.availability.availability.{budget}", 10_000)

@@ -16,8 +16,9 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner
 
+from gxsim.analysis.backtest import predicted_pods
 from gxsim.analysis.backtest.compare import AS_PREDICTED, DIFFERS, NOT_DECIDED, OTHER_CAUSE, Comparison, compare
-from gxsim.analysis.backtest.predicted_pods import ChangeSimulator, PredictedPods
+from gxsim.analysis.backtest.predicted_pods import SEEDS, ChangeSimulator, PredictedPods
 from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
@@ -41,6 +42,7 @@ from tests.support.later_snapshots import (
     uncordoned,
 )
 from tests.support.paths import TESTS
+from tests.support.sampling import examples
 
 FOLDER = TESTS / "truth" / "snapshot"
 LOST, OTHER = json.loads((FOLDER / "about.json").read_text())["lostNode"], "srv1092158"
@@ -52,7 +54,10 @@ recorded_case = cache(resolve_case)
 
 @pytest.fixture(autouse=True)
 def shared(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Read each recording once, and predict once what follows from the same changes to the same first snapshot."""
+    """Read each recording once, and predict once what follows from the same changes to the same first snapshot.
+
+    Fewer seeds predict fewer outcomes, so they only make it harder for a pod to be as predicted.
+    """
     predict = ChangeSimulator.predict
 
     def read_once(path: Path | str, **options: Any) -> Case:
@@ -62,13 +67,20 @@ def shared(monkeypatch: pytest.MonkeyPatch) -> None:
         case, pair = runs.start.case, runs.pair
         before = (*case.digests.values(), case.cluster.disruption_budgets, pair.left_out)
         ended = [(ended, pod, pair.pods[pod] is None) for pod, ended in runs.ended.items()]
-        asked = repr((before, runs.changes, ended, pair.after.taken_unix_s))
+        asked = repr((before, runs.changes, ended, pair.after.taken_unix_s, predicted_pods.SEEDS))
         if asked not in PREDICTIONS:
             PREDICTIONS[asked] = predict(runs)
         return copy.deepcopy(PREDICTIONS[asked])
 
     monkeypatch.setattr("gxsim.analysis.backtest.compare.resolve_case", read_once)
     monkeypatch.setattr(ChangeSimulator, "predict", predict_once)
+    monkeypatch.setattr(predicted_pods, "SEEDS", examples(SEEDS, few=1))
+
+
+@pytest.fixture
+def all_seeds(shared: None, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Simulate every seed, for tests of how the outcomes of several runs are merged."""
+    monkeypatch.setattr(predicted_pods, "SEEDS", SEEDS)
 
 
 def file(name: str) -> Path:
@@ -97,6 +109,7 @@ def differing(comparison: Comparison) -> set[str]:
         ("node_lost_75s", "node_lost_400s", 18, 8),
     ],
 )
+@pytest.mark.usefixtures("all_seeds")
 def test_each_pod_of_a_recorded_node_loss_is_as_predicted(before: str, after: str, evicted: int, new: int) -> None:
     comparison = compare(file(before), file(after))
     rows = [row for row in comparison.pods.rows() if row["verdict"] != OTHER_CAUSE]
@@ -124,6 +137,7 @@ def second(pod: Object, node: str) -> Object:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("all_seeds")
 def test_evicted_pods_that_are_back_on_the_lost_node_differ(tmp_path: Path) -> None:
     items = objects()
     for name in ("coredns-bddf96cd6-jgv5j", "postgres-1", "node-exporter-2vtqh", "crashing"):
@@ -138,6 +152,7 @@ def test_evicted_pods_that_are_back_on_the_lost_node_differ(tmp_path: Path) -> N
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("all_seeds")
 def test_pods_that_are_one_too_many_or_missing_differ(tmp_path: Path) -> None:
     items = objects()
     items += [second(pod_of(items, name), OTHER) for name in ("coredns-bddf96cd6-jgv5j", "promtail-n54z6")]
@@ -329,6 +344,7 @@ def test_files_of_which_nothing_is_compared_are_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("all_seeds")
 def test_a_drain_by_the_documented_rules_is_as_predicted(tmp_path: Path) -> None:
     comparison = compare(file("healthy"), write_list(tmp_path / "after.json", drained(objects("healthy"), LOST)))
     rows = list(comparison.pods.rows())
@@ -358,6 +374,7 @@ def test_evicted_pods_may_take_their_grace_period_to_end(tmp_path: Path, monkeyp
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("all_seeds")
 def test_what_no_drain_does_differs(tmp_path: Path) -> None:
     items = drained(objects("healthy"), LOST)
     items.append(pod_of(objects("healthy"), "chaincode-6fd655fb7-4w8dk"))  # not evicted
@@ -537,6 +554,7 @@ def test_other_nodes_may_be_rebooted_beside_a_drain(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("all_seeds")
 def test_claims_that_are_new_do_not_disturb(tmp_path: Path) -> None:
     items = objects()
     new = second(pod_of(items, "postgres-1"), OTHER)
@@ -845,6 +863,7 @@ def test_a_new_pod_may_take_as_long_to_start_as_the_others_did(tmp_path: Path, m
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("all_seeds")
 def test_a_new_pod_does_not_start_while_a_silent_node_has_its_volume(tmp_path: Path) -> None:
     before = [obj for obj in objects("healthy") if obj["kind"] != "ResourceQuota"]
     for obj in before:
@@ -925,6 +944,7 @@ def test_pods_that_wait_for_a_lost_node_run_there_when_it_is_back(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("evicted", [0, 1])
+@pytest.mark.usefixtures("all_seeds")
 def test_either_of_two_pods_may_be_the_one_that_a_budget_lets_go(tmp_path: Path, evicted: int) -> None:
     """The other one stays, as what replaces the first waits for the drained node."""
     before = bound_to(objects("healthy"), "metrics-server", LOST)

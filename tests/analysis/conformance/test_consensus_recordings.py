@@ -77,13 +77,26 @@ def test_real_etcd_writes_as_fast_and_on_without_a_follower(name: str) -> None:
     judged(etcd_writes.FAMILY, checks)
 
 
-OUTAGES = ("etcd_deaf_member", "etcd_quorum_loss")
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [f"{kind}_{form}" for kind in OUTAGES for form in ("summary.json", "trials.csv")])
-def test_real_etcd_is_disturbed_and_comes_back_alike(name: str) -> None:
-    judged(etcd_outages.FAMILY, etcd_outages.FAMILY.replay(recording(name)))
+@pytest.mark.parametrize("name", ["etcd_deaf_member", "etcd_quorum_loss"])
+def test_real_etcd_is_disturbed_and_comes_back_alike(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The summary and the single trials record the same configurations, so each of these is simulated once."""
+    deaf_member, quorum_loss, trials = etcd_outages.simulate_deaf_member, etcd_outages.simulate_quorum_loss, {}
+
+    def deaf_member_once(stream, *config):
+        if config not in trials:
+            trials[config] = deaf_member(stream, *config)
+        return trials[config]
+
+    def quorum_loss_once(*config, leader_too, rng):
+        if (config, leader_too) not in trials:
+            trials[config, leader_too] = quorum_loss(*config, leader_too=leader_too, rng=rng)
+        return trials[config, leader_too]
+
+    monkeypatch.setattr(etcd_outages, "simulate_deaf_member", deaf_member_once)
+    monkeypatch.setattr(etcd_outages, "simulate_quorum_loss", quorum_loss_once)
+    for form in ("summary.json", "trials.csv"):
+        judged(etcd_outages.FAMILY, etcd_outages.FAMILY.replay(recording(f"{name}_{form}")))
 
 
 @pytest.mark.parametrize("name", ["etcd_leader_kill", "etcd_quorum_loss", "etcd_deaf_member"])

@@ -6,6 +6,7 @@ The table is not part of this project. It is used in place if it is present.
 import csv
 import runpy
 from dataclasses import asdict, replace
+from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -13,7 +14,7 @@ import pytest
 from msgspec import structs
 
 from gxsim.analysis.conformance import validate
-from gxsim.analysis.conformance.components import fabric_performance_relations
+from gxsim.analysis.conformance.components import fabric_performance, fabric_performance_relations
 from gxsim.analysis.conformance.components.fabric_performance import FAMILY, check_row, parse_measurement
 from gxsim.analysis.conformance.components.fabric_performance_relations import RELATIONS, check_relations
 from gxsim.analysis.conformance.components.fabric_performance_rows import (
@@ -32,6 +33,7 @@ from tests.support.paths import ROOT
 TABLE = ROOT.parent / "shared/truth/fabric_performance/results.csv"
 needs_table = pytest.mark.skipif(not TABLE.exists(), reason="the published measurements are not beside this checkout")
 CELLS = {"fabric_version": "2.2", "phase": "all", "logical_cpus": "8", "achieved_tps": "1500"}
+check_row_once = cache(check_row)
 
 
 def row(**cells: object) -> PublishedMeasurement:
@@ -191,7 +193,9 @@ def test_a_wrong_cost_breaks_its_relation(
 ) -> None:
     wrong = replace(FITTED, **{cost: factor * getattr(FITTED, cost)})
     monkeypatch.setattr(fabric_performance_relations, "build_trial", lambda one: build_trial(one, wrong))
-    assert not list(check_relations())[relation - 1].agreed
+    name = list(RELATIONS)[relation - 1]
+    monkeypatch.setattr(fabric_performance_relations, "RELATIONS", {name: RELATIONS[name]})
+    assert [check.agreed for check in check_relations()] == [False]
 
 
 # ---- the published table --------------------------------------------------------------------------------------------
@@ -199,7 +203,8 @@ def test_a_wrong_cost_breaks_its_relation(
 
 @needs_table
 @pytest.mark.slow
-def test_the_published_rows_agree_as_the_documentation_says() -> None:
+def test_the_published_rows_agree_as_the_documentation_says(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(fabric_performance, "check_row", check_row_once)
     rows, relations = validate(TABLE)
     assert rows.good
     assert (relations.checks, relations.agreed) == (8, 8)
@@ -209,9 +214,9 @@ def test_the_published_rows_agree_as_the_documentation_says() -> None:
 @pytest.mark.slow
 @needs_table
 def test_the_quarter_that_is_kept_away_from_the_fit_agrees_by_itself(script: SimpleNamespace) -> None:
-    rows = [one.row for one in script.read_measurements(TABLE) if one.is_held_out and not exclusion_reason(one.row)]
+    rows = [one for one in script.read_measurements(TABLE) if one.is_held_out and not exclusion_reason(one.row)]
     assert len(rows) == 68
-    assert sum(check_row("", one).agreed for one in rows) >= FAMILY.bound * len(rows)
+    assert sum(check_row_once(f"row {one.number}", one.row).agreed for one in rows) >= FAMILY.bound * len(rows)
 
 
 @needs_table

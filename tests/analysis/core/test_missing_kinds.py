@@ -32,7 +32,7 @@ from tests.support.cases.storage import csi, snapshot
 from tests.support.outages import missing_kinds
 from tests.support.paths import TESTS
 
-pytestmark = pytest.mark.usefixtures("short_losses")
+pytestmark = pytest.mark.usefixtures("short_losses", "few_scheduling_orders")
 
 AZURE = "disk.csi.azure.com"
 
@@ -148,7 +148,8 @@ NODE = "srv1089618"
 
 
 def recorded_without(folder: Path, *kinds: str) -> Path:
-    path = folder / "cluster.json"
+    """Write the recorded cluster without *kinds*, and without its many Events and NetworkPolicies."""
+    path, kinds = folder / "cluster.json", (*kinds, "Event", "NetworkPolicy")
     path.write_text(json.dumps({**RECORDED, "items": [one for one in RECORDED["items"] if one["kind"] not in kinds]}))
     return path
 
@@ -182,19 +183,19 @@ def test_headroom_at_peak_says_that_the_cron_jobs_of_jobs_are_missing(tmp_path: 
 @pytest.mark.slow
 def test_each_command_misses_the_kinds_that_it_needs(tmp_path: Path) -> None:
     case = resolve_case(recorded_without(tmp_path, "ReplicaSet", "PodDisruptionBudget"))
-    plan = drain(case, [NODE], timeout_s=120.0)
+    plan = drain(case, [NODE], timeout_s=120.0, with_range=False, advise=False)
     assert plan.beginning is not None
     assert missing_kinds(plan.beginning) == {"ReplicaSet", "PodDisruptionBudget"}
-    answer = lose(case, NODE)  # evicts no pod through the API
+    answer = lose(case, NODE, advise=False)  # evicts no pod through the API
     assert missing_kinds(answer.beginning) == {"ReplicaSet"}
 
 
 @pytest.mark.slow
-def test_an_input_that_lacks_nothing_misses_no_kind(tmp_path: Path) -> None:
-    case = resolve_case(recorded_without(tmp_path))
-    plan = drain(case, [NODE], timeout_s=120.0)
+def test_an_input_that_lacks_nothing_misses_no_kind() -> None:
+    case = resolve_case(TRUTH)
+    plan = drain(case, [NODE], timeout_s=120.0, with_range=False, advise=False)
     assert plan.beginning is not None
-    for beginning in (lose(case, NODE).beginning, place(case).beginning, plan.beginning):
+    for beginning in (lose(case, NODE, advise=False).beginning, place(case).beginning, plan.beginning):
         assert not missing_kinds(beginning)
 
 
@@ -212,7 +213,7 @@ def test_an_input_that_lacks_nothing_misses_no_kind(tmp_path: Path) -> None:
 def test_a_snapshot_may_say_whether_it_lacks_budgets(tmp_path: Path, origin: Object, is_missing: bool) -> None:
     path = recorded_without(tmp_path, "PodDisruptionBudget")
     path.write_text(json.dumps({**json.loads(path.read_text()), "metadata": {"gxsim": origin}}))
-    plan = drain(path, [NODE], timeout_s=120.0)
+    plan = drain(path, [NODE], timeout_s=120.0, with_range=False, advise=False)
     assert plan.beginning is not None
     assert ("PodDisruptionBudget" in missing_kinds(plan.beginning)) == is_missing
 
@@ -238,10 +239,10 @@ def test_the_command_brings_all_that_is_missing_and_overwrites_no_input(tmp_path
     """Claims refer to volumes and these to a StorageClass, which an answer misses only once it has the claims."""
     lacking = recorded_without(tmp_path, "PersistentVolumeClaim", "PersistentVolume", "StorageClass")
     files = [lacking.rename(tmp_path / "more.json")]
-    command = input_summary_document(lose(files, NODE).beginning)["missing"]
+    command = input_summary_document(lose(files, NODE, advise=False).beginning)["missing"]
     assert "kubectl get ns,pvc,pv,sc -A -o json > more-2.json" in command
     files.append(recorded_without(tmp_path, "Node", "Pod"))
-    assert not missing_kinds(lose(files, NODE).beginning)
+    assert not missing_kinds(lose(files, NODE, advise=False).beginning)
 
 
 @pytest.mark.slow
@@ -249,7 +250,7 @@ def test_a_local_volume_that_the_input_lacks_keeps_its_pod_on_the_node(tmp_path:
     """A class without a provisioner is for such volumes; who may read namespaces only cannot list them."""
     path = recorded_without(tmp_path, "PersistentVolume")
     path.write_text(path.read_text().replace('"rancher.io/local-path"', '"kubernetes.io/no-provisioner"'))
-    known, answer = lose(TRUTH, NODE), lose(path, NODE)
+    known, answer = lose(TRUTH, NODE, advise=False), lose(path, NODE, advise=False)
     assert missing_kinds(answer.beginning) == {"PersistentVolume"}
     assert [(row["service"], row["why"]) for row in answer.lost] == [(row["service"], row["why"]) for row in known.lost]
     assert any(row["why"] == f"its only volume is on {NODE}" for row in answer.lost)
@@ -275,11 +276,11 @@ def test_what_one_namespace_has_does_not_stand_for_the_others(tmp_path: Path) ->
     pods = [{**pod, "status": {**pod["status"], "conditions": [*pod["status"]["conditions"], LATER]}} for pod in pods]
     pods_of_all = listed("pods", pods)
     others = listed("others", [one for one in items if one["kind"] != "Pod"])
-    plan = drain([listed("plain", in_one), pods_of_all], [NODE], timeout_s=120.0)
+    plan = drain([listed("plain", in_one), pods_of_all], [NODE], timeout_s=120.0, with_range=False, advise=False)
     assert plan.beginning is not None
     assert f"PodDisruptionBudgets of {where}" in [note.subject for note in plan.notes]
     limited = [listed("snapshot", in_one, gxsim=origin), pods_of_all]
     answer = lose(limited, NODE, advise=False)
     assert f"Services of {where}" in [note.subject for note in answer.notes]
     assert answer.beginning.is_limited
-    assert not missing_kinds(lose([*limited, others], NODE).beginning)
+    assert not missing_kinds(lose([*limited, others], NODE, advise=False).beginning)

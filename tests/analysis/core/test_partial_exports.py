@@ -98,6 +98,7 @@ def with_third_cart(objects):
 
 
 @pytest.mark.parametrize("seed", slow_except([], range(examples(24))))
+@pytest.mark.usefixtures("rough_availability")
 def test_a_partial_export_has_no_outage_before_any_failure(tmp_path, seed):
     objects = export(seed)
     path, scaled = (

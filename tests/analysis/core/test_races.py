@@ -156,6 +156,7 @@ def test_ample_capacity_needs_no_further_runs(tmp_path, monkeypatch):
         (420, 40, {}, True),
     ],
 )
+@pytest.mark.usefixtures("few_scheduling_orders")
 def test_pools_spare_further_runs_only_if_no_pod_can_lose_a_race(
     tmp_path, monkeypatch, duration_s, limit_cpu, pod_spec, is_repeated
 ):

@@ -8,6 +8,8 @@ import pytest
 
 import gxsim
 from gxsim.analysis.availability.capacity_conflicts import CapacityConflicts
+from gxsim.analysis.availability.rates import resolve_rates
+from gxsim.analysis.availability.structure import build_fault_tree
 from gxsim.analysis.core.failures import BEGIN_S
 from gxsim.analysis.core.pdb_eviction import eviction_blocker
 from gxsim.analysis.core.reschedule import Disruption, pods_on_nodes, rescheduling_blocker, simulate_rescheduling
@@ -159,7 +161,8 @@ def test_precheck_of_availability_skips_only_harmless_failures(tmp_path: Path, m
 
     monkeypatch.setattr(CapacityConflicts, "_has_ample_capacity", record)
     for seed in range(6):
-        gxsim.availability(random_cluster(seed).write(tmp_path))
+        case = gxsim.load(random_cluster(seed).write(tmp_path))
+        build_fault_tree(case, resolve_rates(case))
     assert any(pods for _, _, pods in skipped)
     for state, nodes, pods in skipped:
         assert not simulate_rescheduling(state, nodes, disruption=Disruption.FAILURE, moving=sorted(pods)).pending

@@ -3,6 +3,7 @@
 import pytest
 
 import gxsim
+from gxsim.analysis.availability.structure import build_fault_tree
 from gxsim.analysis.core.service_status import ServiceStatus
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.findings import ERROR, NO_ENDPOINT
@@ -45,18 +46,21 @@ def write_snapshot(tmp_path, objects):
     return b.write_list(tmp_path / "cluster.json", b.snapshot(*base, *objects))
 
 
-def down_by_command(path):
-    """Return the Services that each command reports as down before any failure."""
-    summary = gxsim.place(path).beginning
+def down_by_command(cluster, unavailable):
+    """Return the Services that each command reports as down before any failure.
+
+    *unavailable* has the keys of the subjects that are down according to ``availability``.
+    """
+    summary = gxsim.place(cluster).beginning
     down, services = set(summary.services_with(DOWN)), summary.services.keys()
-    errors = [row for row in gxsim.check(path).findings.rows() if row["severity"] == ERROR]
-    survive = gxsim.survive(path, sizes=1, most=1, zones=False, score=False, advise=False)
+    errors = [row for row in gxsim.check(cluster).findings.rows() if row["severity"] == ERROR]
+    survive = gxsim.survive(cluster, sizes=1, most=1, zones=False, score=False, advise=False)
     return {
         "place": down,
         "check": {row["object"] for row in errors if row["rule"] == NO_ENDPOINT or "no endpoints" in row["message"]},
         "survive": set(survive.failing_before.columns["service"]) - {*summary.services_with(UNUSED)},
-        "lose": set(gxsim.lose(path, survive.nodes[-1], advise=False).down_before),
-        "availability": {key.removeprefix("Service ") for key in gxsim.availability(path).failing} & services,
+        "lose": set(gxsim.lose(cluster, survive.nodes[-1], advise=False).down_before),
+        "availability": {key.removeprefix("Service ") for key in unavailable} & services,
     }
 
 
@@ -76,22 +80,28 @@ def test_an_export_without_pods_cannot_show_that_a_service_is_down(tmp_path):
     assert gxsim.place(b.write_list(tmp_path / "export.json", objects)).beginning.services["shop/flags"] is UNKNOWN
 
 
+@pytest.mark.usefixtures("rough_availability")
 def test_an_unused_service_is_no_outage(tmp_path):
     assert gxsim.availability(write_snapshot(tmp_path, [FLAGS])).verdict < Verdict.OUTAGE
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("objects", "expected"), SNAPSHOTS.values(), ids=SNAPSHOTS)
+@pytest.mark.usefixtures("few_scheduling_orders", "rough_availability")
 def test_commands_agree(tmp_path, objects, expected):
-    found = down_by_command(write_snapshot(tmp_path, objects))
+    path = write_snapshot(tmp_path, objects)
+    found = down_by_command(path, gxsim.availability(path).failing)
     assert found == dict.fromkeys(found, {"shop/flags"} if expected is DOWN else set())
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(not DUMPS, reason="needs the snapshots in ../shared")
 @pytest.mark.parametrize("path", DUMPS, ids=lambda path: path.parent.name)
+@pytest.mark.usefixtures("few_scheduling_orders")
 def test_commands_agree_on_real_snapshots(path):
-    found = down_by_command(path)
+    case = gxsim.load(path)
+    without_failures = build_fault_tree(case, rates={})
+    found = down_by_command(case, [subject.key for subject in without_failures.failing])
     assert found == dict.fromkeys(found, found["place"])
 
 

@@ -117,6 +117,7 @@ def test_the_reason_says_of_each_other_node_why_it_does_not_fit(shop: Path) -> N
         ("pool: a", "node-1", "cluster-autoscaler"),
     ],
 )
+@pytest.mark.usefixtures("few_scheduling_orders")
 def test_an_autoscaler_may_add_the_node_that_is_missing(shop: Path, label: str, lost: str, autoscaler: str) -> None:
     text = node(0, "a", cpu="150m") + node(1, "b") + deployment("web", [0]) + deployment("cart", [1, 1])
     text += deployment("pinned", [1], spec=", nodeSelector: {kubernetes.io/hostname: node-1}")
@@ -134,6 +135,7 @@ def test_an_autoscaler_may_add_the_node_that_is_missing(shop: Path, label: str, 
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("few_scheduling_orders")
 def test_fargate_starts_a_node_for_each_of_its_pods_and_for_no_other(shop: Path) -> None:
     """docs.aws.amazon.com/eks/latest/userguide/fargate.html; its webhook names the scheduler in pods only."""
     nodes = (node(0, "a", cpu="150m") + node(1, "b")).replace(
@@ -155,6 +157,7 @@ def test_fargate_starts_a_node_for_each_of_its_pods_and_for_no_other(shop: Path)
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("few_scheduling_orders")
 def test_two_pods_preempt_at_once_on_a_node_each(shop: Path) -> None:
     """Small pods of low priority on every node, as DaemonSets have them, make a promised node no second choice."""
     high = "---\n{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}, value: 9}\n"
@@ -869,7 +872,7 @@ def test_explain_takes_the_names_that_lose_takes(shop: Path, name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["node-1", "node/node-1", "nodes/node-1", "no/node-1"])
 def test_drain_and_whatif_take_nodes_as_kubectl_names_them(shop: Path, name: str) -> None:
-    assert drain(gxsim.load(shop), [name]).nodes.columns["node"] == ["node-1"]
+    assert drain(gxsim.load(shop), [name], timeout_s=60, with_range=False).nodes.columns["node"] == ["node-1"]
     answer = whatif([shop], add_node=[f"like={name}"], remove_node=[name])
     assert [node.name for node in answer.after.state.nodes] == ["node-0", "node-1-twin-1", "node-2"]
 

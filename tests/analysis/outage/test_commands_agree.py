@@ -3,12 +3,14 @@
 import json
 import re
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.core import races
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.lose import build_failure_case
 from gxsim.analysis.lose.result import LossAnswer
@@ -23,9 +25,12 @@ from tests.support import builders
 from tests.support.cases.entry_points import cert_manager, proxy, shop, write_snapshot
 from tests.support.cases.real_clusters import DUMPS
 from tests.support.random_clusters import RandomCluster, random_cluster
-from tests.support.sampling import slow_except
+from tests.support.sampling import examples, slow_except
 
-SEEDS = slow_except({4}, range(12))
+pytestmark = pytest.mark.usefixtures("few_scheduling_orders", "rough_availability")
+
+# The first six have zero, one and three control-plane nodes, each with scarce and with ample capacity.
+SEEDS = slow_except({4}, [3, 2, 4, 8, 11, 10, 0, 1, 5, 6, 7, 9][: examples(12, few=6)])
 
 
 @dataclass
@@ -33,6 +38,10 @@ class Example:
     cluster: RandomCluster
     files: list[Path]
     losses: dict[str, LossAnswer]
+
+    @cached_property
+    def survival(self):
+        return gxsim.survive(self.files, sizes=1, score=False, advise=False, jobs=1)
 
     def down(self, node: str, *kinds: OutageKind) -> set[str]:
         return {outage.name for outage in self.losses[node].outages if outage.kind in kinds}
@@ -42,7 +51,9 @@ class Example:
 def example(request, tmp_path_factory) -> Example:
     cluster = random_cluster(request.param)
     files = cluster.write(tmp_path_factory.mktemp("cluster"))
-    losses = {node: gxsim.lose(files, node, advise=False) for node in cluster.nodes}
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(races, "MAX_RUNS", 2)  # as few_scheduling_orders does for the tests
+        losses = {node: gxsim.lose(files, node, advise=False) for node in cluster.nodes}
     assert any(loss.outages for loss in losses.values())
     return Example(cluster, files, losses)
 
@@ -62,7 +73,7 @@ def test_tables_of_lose_and_run(example):
 
 
 def test_survive(example):
-    survival = gxsim.survive(example.files, sizes=1, zones=False, score=False, advise=False, jobs=1)
+    survival = example.survival
     outages = {
         damage.label: {(outage.vertex, outage.is_permanent) for outage in damage.outages} for damage in survival.damages
     }
@@ -193,7 +204,7 @@ def assert_lose_lists_the_impacts_of(survival) -> None:
 
 
 def test_lose_and_survive_list_the_same_impacts(example):
-    assert_lose_lists_the_impacts_of(gxsim.survive(example.files, sizes=1, score=False, advise=False, jobs=1))
+    assert_lose_lists_the_impacts_of(example.survival)
 
 
 @pytest.mark.slow

@@ -18,6 +18,7 @@ from gxsim.report.render import render
 from tests.support import builders
 from tests.support.builders import Object
 from tests.support.random_clusters import random_cluster
+from tests.support.sampling import examples
 
 
 def app(name: str, on: str, **options) -> list[Object]:
@@ -38,7 +39,7 @@ def sweep_of(paths: list[Path], **options) -> FailureSweep:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(6, 30))])
+@pytest.mark.parametrize("seed", range(examples(30, few=12)))
 def test_screen_matches_exhaustive_simulation(tmp_path, seed):
     sweep = sweep_of(random_cluster(seed).write(tmp_path))
     screen, pairs = sweep.screen, sweep.node_sets(2)
@@ -129,7 +130,7 @@ def test_failures_wait_only_for_pods_that_are_starting(tmp_path, is_starting, be
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(examples(8, few=4)))
 def test_screening_does_not_change_the_score(tmp_path, monkeypatch, seed):
     runs = FailureRuns(SimulationStart(resolve_case(random_cluster(seed).write(tmp_path))))
     simulated = runs.evaluate()
@@ -138,7 +139,7 @@ def test_screening_does_not_change_the_score(tmp_path, monkeypatch, seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(examples(8, few=4)))
 def test_pod_failures_that_share_a_fault_have_the_impact_of_separate_runs(tmp_path, seed):
     runs = FailureRuns(SimulationStart(resolve_case(random_cluster(seed).write(tmp_path))))
     shared = {failure: impact for failure, impact in zip(runs.failures, runs.evaluate(), strict=True) if failure.pods}

@@ -31,7 +31,7 @@ def shared_futures(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("shared_futures")
+@pytest.mark.usefixtures("shared_futures", "few_scheduling_orders")
 @pytest.mark.parametrize(
     "files", [["gx"], [USERS / name for name in ("cluster.yaml", "rs.yaml", "pods.yaml")]], ids=["gx", "users"]
 )
@@ -39,7 +39,7 @@ def test_the_loss_of_each_node_has_one_answer(files: list) -> None:
     if files != ["gx"] and not USERS.is_dir():
         pytest.skip("the cases of the review are not beside the project")
     case = gxsim.load(files)
-    survival, failing = gxsim.survive(case, sizes=1, horizon_s="20m", score=False), 0
+    survival, failing = gxsim.survive(case, sizes=1, horizon_s="20m", score=False, advise=False), 0
     for node in case.cluster.nodes:
         scenario = replace(
             case.scenario,
@@ -49,9 +49,9 @@ def test_the_loss_of_each_node_has_one_answer(files: list) -> None:
             expect=(),
         )
         lost = replace(case, scenario=scenario)
-        in_run = causes(gxsim.run(lost).tables["failing"].rows())
+        in_run = causes(gxsim.run(lost, advise=False).tables["failing"].rows())
         explained = {name: gxsim.explain(lost, f"svc/{name}") for name in in_run}
-        assert causes(gxsim.lose(case, node.name).tables["failing"].rows()) == in_run
+        assert causes(gxsim.lose(case, node.name, advise=False).tables["failing"].rows()) == in_run
         assert causes(row for row in survival.failing.rows() if row["lost"] == node.name) == in_run
         assert {name: (answer.state, answer.first_cause) for name, answer in explained.items()} == in_run
         assert {cause for _, cause in in_run.values()} <= {f"Node/{node.name}"}

@@ -6,7 +6,13 @@ from pathlib import Path
 import pytest
 
 import gxsim
+from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.placement.restart_tables import build_not_restartable_table
+from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check import CheckResult
+from gxsim.analysis.review.check_rules.pod_security_rules import pod_security_findings, rejected_pod_findings
+from gxsim.analysis.review.check_rules.restart_rules import restart_findings
+from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from tests.support import builders
 from tests.support.builders import Object
@@ -118,21 +124,29 @@ CHANGES: dict[str, tuple[Change, str, str]] = {  # with the stage, and words of 
     "cordon": (cordon, "scheduler", "1 node(s) were unschedulable"),
     "taint": (taint, "scheduler", "1 node(s) had untolerated taint"),
 }
+UNRELATED_KINDS = ("Event", "EndpointSlice", "NetworkPolicy", "Service", "Ingress")  # no pod needs them to start
 
 
 def changed(folder: Path, change: Change) -> tuple[Path, list[Object]]:
     whole = json.loads(recording())
+    whole["items"] = [obj for obj in whole["items"] if obj["kind"] not in UNRELATED_KINDS]
     pods = change(whole["items"])
     (folder / "cluster.json").write_text(json.dumps(whole, indent=1))
     return folder / "cluster.json", pods
+
+
+def inspect_restarts(case: Case) -> tuple[Inspection, Table]:
+    """Return what the rules of ``check`` see and its table ``not_restartable``, without simulating node failures."""
+    inspection = Inspection(place_case(case), case.objects)
+    return inspection, build_not_restartable_table(case, inspection.state, inspection.restarts, "")
 
 
 def stopped(table: Table) -> list[Object]:
     return [row for row in table.rows() if row["stops"]]
 
 
-def findings(checked: CheckResult, *others: str) -> list[Object]:
-    return [row for row in checked.findings.rows() if row["rule"] in ("restart", *others)]
+def findings(checked: CheckResult) -> list[Object]:
+    return [row for row in checked.findings.rows() if row["rule"] == "restart"]
 
 
 @pytest.mark.slow
@@ -150,27 +164,31 @@ def test_the_unchanged_snapshot_has_no_error_and_its_secrets_are_unknown() -> No
 @pytest.mark.parametrize("spare", [0, -1])
 def test_a_pod_frees_its_own_share_of_a_quota_and_no_more(tmp_path: Path, spare: int) -> None:
     path, pods = changed(tmp_path, quota_of_pods(spare))
-    assert {row["pod"] for row in stopped(gxsim.check(path).not_restartable)} == set(map(name, pods))
+    _, not_restartable = inspect_restarts(gxsim.load(path))
+    assert {row["pod"] for row in stopped(not_restartable)} == set(map(name, pods))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("what", CHANGES)
+@pytest.mark.usefixtures("few_scheduling_orders")
 def test_check_names_exactly_the_pods_concerned_and_they_stay_away_after_a_loss(tmp_path: Path, what: str) -> None:
     change, stage, words = CHANGES[what]
     path, pods = changed(tmp_path, change)
-    checked = gxsim.check(path)
-    rows = stopped(checked.not_restartable)
+    case = gxsim.load(path)
+    inspection, not_restartable = inspect_restarts(case)
+    rows = stopped(not_restartable)
     assert {row["pod"] for row in rows} == set(map(name, pods)) != set()
     lines = path.read_text().splitlines()
     for row in rows:
         field = row["field"].partition(" of ")[0].rpartition(".")[2].partition("[")[0]
         assert (row["stage"], words in row["reason"], f'"{field}"' in lines[row["line"] - 1]) == (stage, True, True)
-    errors = [(row["object"], row["rule"]) for row in findings(checked, "pod-security") if row["severity"] == "error"]
+    reported = [*restart_findings(inspection), *pod_security_findings(inspection), *rejected_pod_findings(inspection)]
+    errors = [(finding.object, finding.rule) for finding in reported if finding.severity == "error"]
     rule = "pod-security" if change is baseline else "restart"
     assert sorted(errors) == sorted({(row["workload"], rule) for row in rows})
 
     host = rows[0]["node"]
-    lost, answer = [row for row in rows if row["node"] == host], gxsim.lose(path, host, duration_s="20m", advise=False)
+    lost, answer = [row for row in rows if row["node"] == host], gxsim.lose(case, host, duration_s="20m", advise=False)
     assert stopped(answer.not_restartable) == lost
     away = {row["workload"] for row in answer.missing_pods.rows() if row["for_good"] and row["cause"] != "bare pod"}
     assert away == {row["workload"] for row in lost if row["kind"] != "DaemonSet"}  # their pods are never deleted
