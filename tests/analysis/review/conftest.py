@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
+from gxsim.analysis.review.diff_rules import tie_breaks
 from gxsim.cli import app
 from tests.support.cases.diffs import NODES, WEB
 
@@ -15,6 +16,12 @@ def workdir(tmp_path, monkeypatch):
     """Work in an empty folder whose ``bin`` is first on PATH, so that a test can replace a program."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=os.pathsep)
+
+
+@pytest.fixture
+def one_other_placement(monkeypatch):
+    """Confirm an error on one other placement instead of three. For tests that are not about tie-breaks."""
+    monkeypatch.setattr(tie_breaks, "OTHER_PLACEMENTS", 1)
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.rbac.host_access import find_host_access
+from gxsim.analysis.review.check_rules import access_rules
 from gxsim.analysis.review.check_rules.access_rules import BY_PLACEMENT
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
@@ -27,6 +28,7 @@ from tests.support.cases.security import (
     node,
     written,
 )
+from tests.support.check_rules import check_with
 
 # shop/web is to be judged; ops/admin is cluster-admin. Both namespaces enforce baseline.
 BASE = [
@@ -103,7 +105,7 @@ BASE = [
     ],
 )
 def test_a_permission_is_a_path_only_within_its_scope_and_with_what_it_needs(tmp_path, where, rules, has_path):
-    answer = gxsim.check(written(tmp_path, [*BASE, *granted("shop/web", where, *rules)]))
+    answer = check_with(written(tmp_path, [*BASE, *granted("shop/web", where, *rules)]), access_rules)
     assert ("shop/web" in findings(answer, "escalation")) == has_path
 
 
@@ -275,12 +277,12 @@ def test_a_token_that_a_snapshot_cannot_show_is_said_to_be_assumed(tmp_path):
     snapshot = json.loads(gzip.decompress(SNAPSHOT.read_bytes()))
     snapshot["items"] = [item for item in snapshot["items"] if item["kind"] != "ServiceAccount"]
     (tmp_path / "cluster.json").write_text(json.dumps(snapshot))
-    answer = gxsim.check([tmp_path / "cluster.json", written(tmp_path, [namespace("ops"), *BASE[4:]])])
+    answer = check_with([tmp_path / "cluster.json", written(tmp_path, [namespace("ops"), *BASE[4:]])], access_rules)
     assert any("ops/admin" in text for text in answer.unknown)
 
 
 def path_of_web(folder: Path, objects: list[dict]) -> list[str]:
-    rows = gxsim.check(written(folder, objects)).escalation_paths.rows()
+    rows = check_with(written(folder, objects), access_rules).escalation_paths.rows()
     return [row["how"] for row in rows if row["workload"] == "shop/web"]
 
 

@@ -190,7 +190,7 @@ def test_pods_that_scores_alone_bring_together_are_a_warning(losses):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("any_size")
+@pytest.mark.usefixtures("few_scheduling_orders", "one_other_placement", "short_losses", "any_size")
 @pytest.mark.parametrize("padding", [0, 400])
 def test_a_larger_pod_preempts_the_last_replica_of_another_team(losses, padding):
     pool = {"nodeSelector": {"pool": "main"}}
@@ -210,7 +210,7 @@ def two_zones(*cpus):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("any_size")
+@pytest.mark.usefixtures("few_scheduling_orders", "one_other_placement", "short_losses", "any_size")
 def test_pods_that_each_fit_after_a_zone_failure_no_longer_fit_together(losses):
     share = [*two_zones(5), *served("cart", 1, "2"), *served("web", 1, "2")]
     old, new = ([deployment("own", 1, cpu, **on(2))] for cpu in ("500m", "2"))
@@ -261,7 +261,7 @@ def test_a_larger_pod_waits_for_a_preempted_one_only_after_a_zone_failure(losses
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("any_size")
+@pytest.mark.usefixtures("few_scheduling_orders", "one_other_placement", "short_losses", "any_size")
 @pytest.mark.parametrize(("cpu", "priority", "count"), [("1010m", 0, 0), ("4", 0, 3), ("1010m", 9, 1)])
 def test_a_zone_that_is_already_short_blocks_only_a_larger_shortage_or_a_new_risk(losses, cpu, priority, count):
     """Four of the apps fit in zone b. With *priority*, these were certain to get the capacity."""

@@ -18,14 +18,38 @@ from gxsim.cli import app
 from tests.support.cases.diffs import git
 from tests.support.manifest_changes import HARM, HARMFUL, HARMLESS, NONE, Made, consequence, harmful, harmless
 from tests.support.manifest_sets import GX, OTHER_PEOPLES, SETS, THIRD_PARTY, WORKLOADS, Manifests
-from tests.support.sampling import in_turn
+from tests.support.sampling import ONE_IN, in_turn
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")]
 FIRST, _, LAST = os.environ.get("GXSIM_CHANGE_SEEDS", "0").partition("-")
 SEEDS = range(int(FIRST), int(LAST or FIRST) + 1)
 PRESENT = [name for name in SETS if name == GX or (THIRD_PARTY / name).is_dir()]
+QUICK_GX_KINDS = ("one_replica", "small_quota", "order_of_keys", "idle_labels")  # it is by far the largest set
 ABSENT = pytest.mark.skip(reason="other people's manifests are not beside this checkout")
 EACH_SET = pytest.mark.parametrize("name", [pytest.param(one, marks=() if one in PRESENT else ABSENT) for one in SETS])
+
+
+@pytest.fixture
+def short_rollouts(monkeypatch):
+    """Cut off a rollout after half an hour instead of a day.
+
+    Some nodes of open-simulator have less memory than they allocate, so their pods restart forever.
+    """
+    monkeypatch.setattr("gxsim.analysis.core.rollout_run.MAX_ROLLOUT_S", 1800.0)
+
+
+def select_kinds(kinds, name: str) -> list[str]:
+    """Return the *kinds* of change that this run makes to the set *name*."""
+    if name == GX and ONE_IN > 1:
+        return [kind for kind in kinds if kind in QUICK_GX_KINDS]
+    return in_turn(kinds, SETS.index(name))
+
+
+def drop_node_capacity(*states: Manifests) -> None:
+    """Give nodes all the memory that they allocate, so that no simulated failure is spent on OOM kills."""
+    for state in states:
+        for node in state.of_kind("Node"):
+            node["status"].pop("capacity", None)
 
 
 class Verdict(NamedTuple):
@@ -66,11 +90,14 @@ def is_named(made: Made, effect: str, verdict: Verdict) -> bool:
 
 
 @EACH_SET
+@pytest.mark.usefixtures("short_rollouts", "short_losses", "few_scheduling_orders", "one_other_placement")
 def test_harmful_changes_are_named_with_their_object_and_exit_code(name, tmp_path):
     """The consequence of a change that is named as an error is played only where the counts are needed."""
     counts, missed, errors = Counter[str](), [], []
-    for seed, kind in ((seed, kind) for seed in SEEDS for kind in in_turn(HARMFUL, SETS.index(name))):
+    for seed, kind in ((seed, kind) for seed in SEEDS for kind in select_kinds(HARMFUL, name)):
         made, folder = harmful(name, kind, seed), tmp_path / f"{kind}-{seed}"
+        if name == "alibaba+open-simulator":
+            drop_node_capacity(made.old, made.new)
         verdict = judged(made.old, made.new, tmp_path / f"repository-{kind}-{seed}")
         if is_named(made, HARM, verdict):
             errors.append((kind, made, folder))
@@ -86,8 +113,9 @@ def test_harmful_changes_are_named_with_their_object_and_exit_code(name, tmp_pat
 
 
 @EACH_SET
+@pytest.mark.usefixtures("short_rollouts", "short_losses", "few_scheduling_orders")
 def test_harmless_changes_pass_without_a_finding(name, tmp_path):
-    kinds = in_turn(HARMLESS, SETS.index(name))
+    kinds = select_kinds(HARMLESS, name)
     changes = ((seed, kind, harmless(name, kind, seed)) for seed in SEEDS for kind in kinds)
     answers = {(kind, seed): judged(*states, tmp_path / f"{kind}-{seed}") for seed, kind, states in changes}
     for change, answer in answers.items():

@@ -9,11 +9,13 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.selector_index import is_misspelt
+from gxsim.analysis.review.check_rules import selector_rules
 from gxsim.analysis.review.check_rules.selector_rules import NAMES
 from gxsim.model.base.notes import UNKNOWN
 from tests.support import builders
 from tests.support.builders import resource
 from tests.support.cases.security import SNAPSHOT, node
+from tests.support.check_rules import check_with
 from tests.support.manifest_sets import HOSTNAME, OTHER_PEOPLES, THIRD_PARTY, VARIABLES, ZONE
 from tests.support.paths import TESTS
 from tests.support.sampling import slow_except
@@ -194,7 +196,7 @@ NOT_KNOWN = {
 
 def checked(folder: Path, objects: list[dict]):
     (folder / "all.yaml").write_text(builders.dump_yaml(objects, sort_keys=False))
-    return gxsim.check(folder / "all.yaml")
+    return check_with(folder / "all.yaml", selector_rules)
 
 
 def idle(answer) -> list[dict]:
@@ -249,7 +251,7 @@ def test_siblings_are_no_typos(word, other):
 @pytest.mark.slow
 def test_the_snapshot_has_four_services_without_a_workload():
     """They are those of backend/services-without-workload.yaml."""
-    rows = idle(gxsim.check(SNAPSHOT))
+    rows = idle(check_with(SNAPSHOT, selector_rules))
     names = [f"backend-mainnet/svc-{name}" for name in ("governance", "loanpool", "organization", "tax")]
     assert [(row["object"], row["severity"]) for row in rows] == [(name, "warning") for name in names]
 
@@ -259,7 +261,7 @@ def test_a_snapshot_of_one_namespace_leaves_peers_elsewhere_unknown(tmp_path):
     items = json.loads(gzip.decompress(SNAPSHOT.read_bytes()))["items"]
     own = [one for one in items if one["kind"] == "Node" or one["metadata"].get("namespace") == "backend-mainnet"]
     (tmp_path / "part.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": own}))
-    answer = gxsim.check(tmp_path / "part.json")
+    answer = check_with(tmp_path / "part.json", selector_rules)
     assert {row["cause"].split()[0] for row in idle(answer)} == {"Service"}
     assert doubts(answer)
 
@@ -275,7 +277,9 @@ WITH_REASON = {"argoproj+argo-cd": [f"default/argocd-{name}" for name in OF_ARGO
 )
 def test_other_peoples_manifests_have_no_finding_without_a_reason(name):
     variables = dict(pair.split("=") for pair in VARIABLES.get(name, "").split())
-    rows = idle(gxsim.check(THIRD_PARTY / name, variables=variables, node_shapes="count=3,cpu=8,memory=32Gi"))
+    rows = idle(
+        check_with(THIRD_PARTY / name, selector_rules, variables=variables, node_shapes="count=3,cpu=8,memory=32Gi")
+    )
     assert [(row["object"], row["severity"]) for row in rows] == [(one, "warning") for one in WITH_REASON.get(name, ())]
 
 

@@ -64,6 +64,7 @@ def names(objects: list[Object], kind: str) -> list[str]:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("few_scheduling_orders")
 def test_a_snapshot_gives_the_answers_of_the_recording(serve: Serve, tmp_path: Path) -> None:
     serve()
     objects, origin = listed()
@@ -355,6 +356,7 @@ def test_a_node_that_joins_meanwhile_comes_with_its_pods(serve: Serve) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("few_scheduling_orders")
 def test_pods_of_a_deleted_node_are_left_out(serve: Serve, tmp_path: Path) -> None:
     deleted, *others = NODES
     serve([obj for obj in OBJECTS if (obj["kind"], obj["metadata"]["name"]) != ("Node", deleted)])

@@ -12,8 +12,9 @@ from gxsim.analysis.size.result import REMOVED
 from gxsim.simulation.reasons import Reason, ReasonCode
 from tests.support import builders
 from tests.support.random_clusters import random_cluster
+from tests.support.sampling import examples
 
-SEEDS = [*range(5), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(5, 24))]
+SEEDS = range(examples(24, few=10))
 
 
 @pytest.mark.slow

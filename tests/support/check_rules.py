@@ -1,0 +1,18 @@
+"""Run ``gxsim check`` with some of its rules. Those that simulate failures take most of its time."""
+
+from types import ModuleType
+from typing import Any
+from unittest.mock import patch
+
+from gxsim.analysis.core.case import Input
+from gxsim.analysis.review import check
+from gxsim.analysis.review.base.inspection import Inspection
+
+
+def check_with(paths: Input, *modules: ModuleType, **options: Any) -> check.CheckResult:
+    """Check *paths* with the registered rules that *modules* define, and simulate no node failure."""
+    names = {module.__name__ for module in modules}
+    rules = [rule for rule in check.RULES if rule.__module__ in names]
+    assert {rule.__module__ for rule in rules} == names
+    with patch.object(check, "RULES", rules), patch.object(Inspection, "node_damages", {}):
+        return check.check(paths, **options)
