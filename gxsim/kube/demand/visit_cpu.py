@@ -21,9 +21,9 @@ class MeasuredVisits(NamedTuple):
 
 
 class VisitCpu(NamedTuple):
-    """The CPU seconds per visit to each Service with known usage, and the (pods,) cores that follow no visits."""
+    """By pod, the CPU seconds per visit to each Service with known usage, and the cores that follow no visits."""
 
-    visit_s: dict[str, float]
+    visit_s: dict[str, NDArray[np.float64]]
     base_cores: NDArray[np.float64]
 
 
@@ -56,5 +56,14 @@ def derive_visit_cpu(cpu: CpuModel, running: NDArray[np.bool_], services: Mappin
     for name, (pods, rate, _) in services.items():
         if rate and len(measured := pods[is_visited[pods]]):
             unexplained_cores = (used_cores - known_cores)[measured].clip(min=0.0)
-            visit_s[name] = float(np.mean(unexplained_cores / pod_rates[measured]))
+            visit_s[name] = _extend_to_all_pods(cpu.rows, measured, unexplained_cores / pod_rates[measured])
     return VisitCpu(visit_s, base_cores)
+
+
+def _extend_to_all_pods(rows: NDArray, measured: NDArray, measured_s: NDArray) -> NDArray[np.float64]:
+    """Give pods without a CPU time the mean of the *measured* pods of their workload (*rows*), or else that of all."""
+    visit_s = np.zeros(len(rows))
+    for row in np.unique(rows[measured]).tolist():
+        visit_s[rows == row] = measured_s[rows[measured] == row].mean()
+    visit_s[measured] = measured_s
+    return np.where(visit_s > 0, visit_s, measured_s.mean())

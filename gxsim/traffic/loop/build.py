@@ -225,7 +225,8 @@ def _max_backlog(plan: TrafficPlan, stop: planned.RouteStop) -> float:
         return math.inf
     cores = max(cores for schedule in stop.cpu.cores for _, cores in schedule)
     timeout_s = max(route.timeout_s for route in plan.routes)
-    return max(MIN_BACKLOG, stop.station.servers + BACKLOG_TIMEOUTS * timeout_s * cores / stop.cpu.visit_s)
+    max_rate = cores / float(stop.cpu.visit_s.mean())
+    return max(MIN_BACKLOG, stop.station.servers + BACKLOG_TIMEOUTS * timeout_s * max_rate)
 
 
 def _build_service_time(station: Station, salt: int) -> ServiceTime:
@@ -419,8 +420,8 @@ def _build_route(
                 is_bypassed=step in route.bypassed,
                 writes=step == route.write_step,
                 time_scale=called.time_scale(call),
-                cpu_share=min(cpu_s / service_s, 1.0) if called.may_wait_for_cpu else 0.0,
-                background_s=max(cpu_s - service_s, 0.0),
+                cpu_share=np.minimum(cpu_s / service_s, 1.0) if called.may_wait_for_cpu else np.zeros(len(cpu_s)),
+                background_s=np.maximum(cpu_s - service_s, 0.0),
                 is_parallel=group is not None,
                 past=group.past if group else route.ends[step],
                 required=group.required if group else 1,

@@ -50,7 +50,7 @@ def _advance(world: World, cgroup: LoopCgroup, now_s: float) -> None:
     while first is not None and first.at_s <= cgroup.virtual_s + rounding_s:
         _remove_thread(world, cgroup, first.call, now_s)
         first.call.cpu_s = 0.0
-        cgroup.backlog_s += first.call.step.background_s
+        cgroup.backlog_s += first.call.step.background_s[first.call.replica.number]
         first = cgroup.computing.first
     if now_s >= cgroup.period_end_s:
         _start_period(cgroup, now_s)

@@ -129,7 +129,7 @@ def _requeue_in_service(world: World, replica: LoopReplica, now_s: float, resume
 
 
 def _reset_progress(call: LoopCall) -> None:
-    call.cpu_s = call.service_s * call.step.cpu_share
+    call.cpu_s = call.service_s * call.step.cpu_share[call.replica.number]
     call.waiting_s = call.service_s - call.cpu_s
 
 

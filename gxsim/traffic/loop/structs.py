@@ -311,8 +311,8 @@ class LoopStep:
     is_bypassed: bool  # a failure counts as a cache miss
     writes: bool
     time_scale: float  # on the service times of its stop
-    cpu_share: float  # of its service time; 0 if it never waits for CPU
-    background_s: float  # CPU time beyond its service time
+    cpu_share: Floats  # by replica, the share of its service time; 0 if it never waits for CPU
+    background_s: Floats  # by replica, the CPU time beyond its service time
     is_parallel: bool  # called in parallel with its siblings before ``past``, of which ``required`` must succeed
     past: int
     required: int

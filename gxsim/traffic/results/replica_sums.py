@@ -78,7 +78,8 @@ def cpu_by_slot_s(traffic: Traffic, stop_index: int) -> tuple[NDArray, NDArray]:
     if stop.cpu is None:
         return np.zeros(moved.shape), np.zeros(moved.shape)
     visits = tally.replicas[stop_index][VISITS].reshape(len(moved), len(traffic.plan.entry), moved.shape[1]).sum(axis=1)
-    return (visits + moved) * stop.cpu.visit_s, stop.integrate(stop.cpu.cores, edges_s[:-1], edges_s[1:])
+    used_s = (visits + moved) * stop.cpu.visit_s[:, None]
+    return used_s, stop.integrate(stop.cpu.cores, edges_s[:-1], edges_s[1:])
 
 
 def busiest_resource_s(traffic: Traffic, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:

@@ -68,15 +68,15 @@ class StopCpu:
     Attributes
     ----------
     visit_s, derived_s
-        The mean CPU time of all visits, and that of a visit for which the Model gives none.
+        For each replica, the mean CPU time of all visits, and that of a visit for which the Model gives none.
     cgroups, cores
         For each replica, its container, and the cores that these visits get when a growing load saturates it.
     may_bind
         Whether visits may have to wait for CPU. If not, it need not be simulated.
     """
 
-    visit_s: float
-    derived_s: float
+    visit_s: NDArray
+    derived_s: NDArray
     cgroups: tuple[Cgroup, ...]
     cores: tuple[CoreSchedule, ...]
     may_bind: bool
@@ -130,11 +130,14 @@ class _CpuPlanner:
         self.containers = defaultdict[int, dict[tuple[int, str], _Container]](dict)  # by node, pod and name
 
     def plan(self) -> dict[str, StopCpu]:
-        costs, replicas = {}, {}
+        derived_s, costs, replicas = {}, {}, {}
         for name, called in self.services.items():
-            cost = sum_cpu_cost(called.station, called.calls, self.derived.visit_s.get(name, 0.0))
-            if cost.visit_s:
-                costs[name], replicas[name] = cost, self._add_service(called, cost)
+            pods = called.endpoints.replicas.pod
+            derived_s[name] = self.derived.visit_s[name][pods] if name in self.derived.visit_s else np.zeros(len(pods))
+            cost_of = {time_s: sum_cpu_cost(called.station, called.calls, time_s) for time_s in set(derived_s[name])}
+            if any(cost.visit_s for cost in cost_of.values()):
+                costs[name] = [cost_of[time_s] for time_s in derived_s[name]]
+                replicas[name] = self._add_service(called, costs[name])
         if not costs:
             return {}
         cgroups, cores, binding = dict[_Container, Cgroup](), dict[_Container, NDArray](), set[_Container]()
@@ -146,23 +149,23 @@ class _CpuPlanner:
             binding.update(_find_binding(containers, on_node, self.peak_rate))
         return {
             name: StopCpu(
-                visit_s=cost.visit_s,
-                derived_s=self.derived.visit_s.get(name, 0.0),
+                visit_s=np.array([cost.visit_s for cost in costs[name]]),
+                derived_s=derived_s[name],
                 cgroups=tuple(cgroups[container] for container, _ in replicas[name]),
                 cores=tuple(
                     self._build_schedule(container, cores[container], cost, share)
-                    for container, share in replicas[name]
+                    for (container, share), cost in zip(replicas[name], costs[name], strict=True)
                 ),
                 may_bind=any(container in binding for container, _ in replicas[name]),
             )
-            for name, cost in costs.items()
+            for name in costs
         }
 
-    def _add_service(self, called: CalledService, cost: CpuCost) -> list[tuple[_Container, NDArray]]:
+    def _add_service(self, called: CalledService, costs: Sequence[CpuCost]) -> list[tuple[_Container, NDArray]]:
         """Add the load of a Service to the container of each replica. Return these, with their shares of its calls."""
         state, replicas, added = self.timeline.state, called.endpoints.replicas, []
         shares = endpoint_shares(called.endpoints, self.times_s).T
-        for node, pod, share in zip(replicas.node.tolist(), replicas.pod.tolist(), shares, strict=True):
+        for node, pod, share, cost in zip(replicas.node.tolist(), replicas.pod.tolist(), shares, costs, strict=True):
             template = state.templates[state.pod_template[pod]]
             name = called.service.serving_container(template).name
             if (pod, name) not in self.containers[node]:

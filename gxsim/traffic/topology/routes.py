@@ -120,9 +120,12 @@ class RouteStop:
         """Whether a CPU limit or a busy node may delay visits."""
         return self.cpu is not None and self.cpu.may_bind
 
-    def cpu_time_s(self, call: PathCall) -> float:
-        """Return the mean CPU time of *call* at this stop, or 0 if it is unknown."""
-        return 0.0 if self.cpu is None else self.station.configured_cpu_s(call) or self.cpu.derived_s
+    def cpu_time_s(self, call: PathCall) -> NDArray:
+        """Return the mean CPU time of *call* at each replica, or 0 if it is unknown."""
+        replicas = len(self.endpoints.replicas.node)
+        if self.cpu is None:
+            return np.zeros(replicas)
+        return np.full(replicas, self.station.configured_cpu_s(call) or self.cpu.derived_s, float)
 
     def time_scale(self, call: PathCall) -> float:
         """Return the factor on the station's service times that gives those of *call*."""

@@ -9,7 +9,7 @@ from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.traffic.capacity import compute_capacity
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.topology.routes import plan_traffic
-from gxsim.traffic.vectorized.tally import VISITS
+from gxsim.traffic.vectorized.tally import VISITS, WAIT
 from gxsim.util.kernels.histogram import quantile
 from gxsim.util.rng import Streams
 from tests.support import builders
@@ -38,6 +38,19 @@ def usage(cpu):
 def test_cpu_time_is_the_usage_of_the_selected_pods_per_visit(tmp_path, objects, path, visit_ms):
     plan, _ = plan_shop(write_shop(tmp_path, objects, path, [WAITING], usage=usage("200m")))
     assert 1000 * plan.stops[0].cpu.visit_s == pytest.approx(visit_ms)
+
+
+def test_each_workload_of_a_service_keeps_its_own_cost(tmp_path):
+    stable, service = app("web", limit=0.5)
+    pod = stable["spec"]["template"]["spec"]
+    canary = builders.workload("Deployment", "shop/canary", labels={"app": "web", "track": "canary"}, pod_spec=pod)
+    used = [usage(cpu)[0] | {"workload": name} for name, cpu in (("web", "100m"), ("canary", "400m"))]
+    plan, timeline = plan_shop(write_shop(tmp_path, [stable, canary, service], WEB, [WAITING], usage=used))
+    visit_s = plan.stops[0].cpu.visit_s
+    assert sorted(visit_s) == pytest.approx([0.01, 0.04])
+    assert compute_capacity(plan).saturation_rate[0] == pytest.approx(20 * 500 / 400)
+    waits_s = run_traffic(plan.model, timeline, Streams(1)).tally.replicas[0][WAIT].sum(axis=1)
+    assert waits_s[visit_s.argmax()] > 10 * waits_s[visit_s.argmin()]
 
 
 @pytest.mark.slow
