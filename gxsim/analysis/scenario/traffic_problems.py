@@ -63,12 +63,13 @@ def find_problems(tables: Tables, clock_s: float = 0.0, state: ClusterState | No
     if "paths" not in tables:
         return []
     overloads = _significant_overloads(tables)
+    overloaded = {overload["step"] for overload in overloads}
     problems = [
         *(_overload(overload, clock_s, state) for overload in overloads),
-        *_growing_queues(tables, {overload["step"] for overload in overloads}),
+        *_growing_queues(tables, overloaded),
         *_connection_limits(tables, clock_s),
         *map(_routing_problem, sorted(table_rows(tables, "callers"), key=lambda caller: -caller["requests"])),
-        *_thin_margins(tables),
+        *_thin_margins(tables, overloaded, state),
         *_cold_caches(tables),
         *_amplified_calls(tables),
     ]
@@ -162,9 +163,11 @@ def _capacity_fix(step: Row, state: ClusterState | None) -> str:
     can_scale = state is not None and _can_add_replicas(state, step["pod"])
     or_replicas = ", or add replicas if it is stateless" if can_scale else ""
     if step["limit"] == CPU:
-        missing_milli = math.floor(1000 * max(needed - step["pod_servers"], 0.0) + 1e-6)
+        missing_cores = needed * 100 / NEAR_SATURATION_PERCENT - step["pod_servers"]
+        missing_milli = math.floor(1000 * max(missing_cores, 0.0) + 1e-6)
         amount = f"over {missing_milli}m " if missing_milli else ""
-        return f"Give each pod of {name} {amount}more CPU (by its limit, or on its node){or_replicas}."
+        goal = f"to stay below {NEAR_SATURATION_PERCENT:.0f}% busy"
+        return f"Give each pod of {name} {amount}more CPU (by its limit, or on its node) {goal}{or_replicas}."
     if step["limit"] == POOL:
         return f"Raise the {name} above {counted(math.floor(needed + 1e-9), 'connection')}."
     return f"Raise the concurrency (servers) of {name} above {math.floor(needed + 1e-9)} per pod{or_replicas}."
@@ -206,14 +209,16 @@ def _connection_limits(tables: Tables, clock_s: float) -> Iterator[Problem]:
         yield Problem(ProblemKind.CONNECTION_LIMIT, verdict, step, text, fix)
 
 
-def _thin_margins(tables: Tables) -> Iterator[Problem]:
+def _thin_margins(tables: Tables, overloaded: set[str], state: ClusterState | None) -> Iterator[Problem]:
     """Yield steps that serve their load, but only barely or only thanks to a cache."""
     steps = table_rows(tables, "saturation")
     for step in steps:
         name, offered = step_name(step["step"]), step["offered_rate"]
-        if step["bottleneck"] and NEAR_SATURATION_PERCENT <= step["peak_percent"] < 100:
+        is_nearly_full = step["bottleneck"] and NEAR_SATURATION_PERCENT <= step["peak_percent"] < 100
+        if is_nearly_full and step["step"] not in overloaded:
             text = f"{name} runs at {step['peak_percent']:.0f}% of its capacity at peak load."
-            yield Problem(ProblemKind.NEAR_SATURATION, Verdict.WARNING, step["step"], text, f"Add capacity to {name}.")
+            fix = _capacity_fix(step, state) if step["limit"] == CPU else f"Add capacity to {name}."
+            yield Problem(ProblemKind.NEAR_SATURATION, Verdict.WARNING, step["step"], text, fix)
         uncached = step["rate_without_cache"]
         if uncached is not None and uncached <= offered < steps[0]["saturation_rate"]:
             text = f"Without its cache, {name} serves {format_rate(uncached)}; the load is {format_rate(offered)}."

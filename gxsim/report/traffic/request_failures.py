@@ -72,6 +72,8 @@ def describe_incident(result: PathsAnswer) -> Iterator[str]:
     lasts_s = float(failures.slots.lengths_s[failures.failing_slots(counts)].sum())
     begin = time_of_day(failures.span_s(counts)[0], result.case.scenario.clock_s)
     when = f"for {approximate_duration(lasts_s)} from {begin}" if lasts_s else f"at {begin}"
+    if counts[-1] and any(queue["endless"] for queue in table_rows(result.tables, "growing_queues")):
+        when = f"from {begin} and do not recover"
     triggers = list(dict.fromkeys(find_triggers(result)))
     if not triggers:
         yield f"Requests fail {when}."

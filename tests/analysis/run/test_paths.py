@@ -9,10 +9,12 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.run.request_load import prepare_requests
+from gxsim.analysis.scenario.traffic_problems import ProblemKind
 from gxsim.cli import app
 from gxsim.report.render import render
 from gxsim.report.traffic.paths_plot import figure
 from tests.support import builders
+from tests.support.cases import call_trees
 from tests.support.cases.traffic import own, service, written
 from tests.support.paths_text import first_lines
 
@@ -99,6 +101,24 @@ def test_a_growing_queue_fails_an_expectation_on_success(tmp_path):
 def test_replicas_of_a_datastore_are_no_fix(tmp_path, image, pods, is_offered):
     result = run(tmp_path, service("web", image=image, replicas=pods), model(100), own("Scenario", horizon="20s"))
     assert ("replicas" in result.problems[0].fix) is is_offered
+
+
+@pytest.mark.parametrize(("rate", "missing"), [(9, "25m"), (12, "100m")])
+def test_the_cpu_of_a_fix_leaves_a_margin(tmp_path, rate, missing):
+    stations = [WEB | {"cpuTime": "20ms", "servers": 8}]
+    file = call_trees.write_shop(tmp_path, call_trees.app("web", limit=0.2), PAGE, stations, rate=rate)
+    (problem,) = gxsim.paths(file, advise=False).problems
+    assert f"over {missing} more CPU" in problem.fix
+
+
+def test_a_lasting_overload_is_one_problem_without_an_end(tmp_path):
+    stop = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["n0"]}, "at": "10s"}
+    options = {"rate": 70, "cores": (8, 8), "horizon": "4m", "faults": [stop]}
+    result = gxsim.paths(
+        call_trees.write_shop(tmp_path, call_trees.app("web", 2), PAGE, [WEB], **options), advise=False
+    )
+    assert [problem.kind for problem in result.problems] == [ProblemKind.OVERLOAD]
+    assert "do not recover" in render(result).facts[0]
 
 
 # ---- assumed service times
