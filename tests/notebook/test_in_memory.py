@@ -109,8 +109,10 @@ def test_claims_are_a_dict():
 
 
 @pytest.mark.slow
-def test_the_workers_of_a_sweep_get_the_dicts():
-    inputs = [*OBJECTS, document("Scenario", horizon="1m")]
+def test_the_workers_of_a_sweep_get_the_dicts(tmp_path):
+    study = document("Study", axes=[{"field": "model:kubelet.start", "values": ["1s", "9s"]}])
+    (tmp_path / "study.yaml").write_text(yaml.safe_dump(study))
+    inputs = [*OBJECTS, document("Scenario", horizon="1m"), tmp_path / "study.yaml"]
     local, parallel = (gxsim.sweep(inputs, jobs=jobs, runs=2).table("runs") for jobs in (1, 2))
     assert len(local) >= 2
     pd.testing.assert_frame_equal(parallel, local)
