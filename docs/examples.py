@@ -32,6 +32,7 @@ CELL = re.compile(
 )
 FILE_NAME = re.compile(r"# ([\w-]+\.\w+)\n")
 PLAIN_COMMAND = re.compile(r"gxsim (?:[\w ./,:=%+-]|'[^']*')+")  # needs nothing of a shell but its quoting
+FIRST_RUN_NOTICE = re.compile(r"^warning: .*\(first run only\)\n", re.MULTILINE)  # depends on the machine's cache
 ENVIRONMENT = {
     "COLUMNS": "100",
     "GIT_AUTHOR_EMAIL": "docs@example.com",
@@ -116,7 +117,7 @@ def _transcript(command: str, folder: Path) -> str:
         output, code = _run_shell(command, folder)
     if code not in (0, 1):
         raise RuntimeError(f"{command} exited with {code}:\n{output}")
-    return f"$ {command}\n{output}"
+    return f"$ {command}\n{FIRST_RUN_NOTICE.sub('', output)}"
 
 
 def _run_gxsim(words: list[str], folder: Path) -> tuple[str, int]:

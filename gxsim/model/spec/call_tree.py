@@ -46,7 +46,7 @@ class Call:
 
     @property
     def is_unconditional(self) -> bool:
-        """Whether the call is made exactly once, and awaited."""
+        """True if the call is made exactly once, and awaited."""
         return self.repeats == 1 and self.probability == 1 and self.awaited
 
     def _check_group(self) -> None:

@@ -40,7 +40,7 @@ class CalledService:
 
     @property
     def is_evenly_balanced(self) -> bool:
-        """Whether each endpoint is sure to get the same share of the calls."""
+        """True if each endpoint is sure to get the same share of the calls."""
         is_local = self.endpoints.policy != ANYWHERE or self.endpoints.outside or self.endpoints.views
         return not (is_local or self.station.connections or self.station.upstream)
 

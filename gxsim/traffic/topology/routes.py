@@ -112,12 +112,12 @@ class RouteStop:
 
     @property
     def is_bounded(self) -> bool:
-        """Whether a queue limit or a pool timeout rejects calls, so that the queue cannot grow without bound."""
+        """True if a queue limit or a pool timeout rejects calls, so that the queue cannot grow without bound."""
         return self.station.places is not None or (self.is_pool and self.station.pool_timeout_s is not None)
 
     @property
     def may_wait_for_cpu(self) -> bool:
-        """Whether a CPU limit or a busy node may delay visits."""
+        """True if a CPU limit or a busy node may delay visits."""
         return self.cpu is not None and self.cpu.may_bind
 
     def cpu_time_s(self, call: PathCall) -> NDArray:
@@ -303,7 +303,7 @@ class TrafficPlan:
 
     @property
     def has_feedback(self) -> bool:
-        """Whether the outcome at a step can affect earlier steps or what users send."""
+        """True if the outcome at a step can affect earlier steps or what users send."""
         stations = (stop.station for stop in self.stops)
         return (
             self.order is None
@@ -316,7 +316,7 @@ class TrafficPlan:
 
     @property
     def needs_event_loop(self) -> bool:
-        """Whether requests feed back on each other or may wait for CPU, which arrays cannot simulate."""
+        """True if requests feed back on each other or may wait for CPU, which arrays cannot simulate."""
         return self.has_feedback or any(stop.may_wait_for_cpu for stop in self.stops)
 
     def is_node_down(self, node: NDArray, at_s: NDArray) -> NDArray:

@@ -1,4 +1,4 @@
-"""What the failure evaluator derives from one side of a change, in a form that can be compared with the other."""
+"""Read what the failure evaluator derives from one side of a change, for comparison with the other side."""
 
 from gxsim.analysis.core.gap_notes import find_gap_notes
 from gxsim.analysis.review.base.change import ClusterView
