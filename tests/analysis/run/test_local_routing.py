@@ -83,9 +83,19 @@ def test_no_advise_skips_the_trial(tmp_path):
     assert "local_routing" not in gxsim.paths(exposed_world(tmp_path), advise=False).tables
 
 
-def test_in_the_bundled_cluster_asia_wins_and_the_americas_lose():
+@pytest.fixture(scope="module")
+def gx():
     case = gxsim.load("gx")
-    result = gxsim.paths(replace(case, scenario=replace(case.scenario, horizon_s=500.0)))
+    return replace(case, scenario=replace(case.scenario, horizon_s=500.0))
+
+
+def test_nothing_is_proposed_if_a_pod_runs_out_of_cpu(gx):
+    """Three pods use 70% of their limits, so the one in Asia would need 105% for half of the requests."""
+    assert "local_routing" not in gxsim.paths(gx).tables
+
+
+def test_with_ample_cpu_asia_wins_and_the_americas_lose(gx):
+    result = gxsim.paths(replace(gx, model=replace(gx.model, usage=())))
     reads = {row["population"]: row for row in result.tables["local_routing"].rows() if row["path"] == "identity"}
     assert (reads["asia"]["p50_s"], reads["asia"]["local_p50_s"]) == pytest.approx((0.455, 0.009), rel=0.05)
     assert (reads["americas"]["p50_s"], reads["americas"]["local_p50_s"]) == pytest.approx((0.412, 0.471), rel=0.05)
