@@ -91,11 +91,16 @@ def test_fixes_that_lack_capacity_together_say_so_when_the_budget_ends(tmp_path,
         for name in "xy"
         for obj in (*running(deployment(f"shop/{name}", cpu="1500m"), "a"), service(f"shop/{name}"))
     ]
-    answers = iter([True, True])
+    trials = []
     monkeypatch.setattr(WorkBudget, "remaining", 0)
-    monkeypatch.setattr(WorkBudget, "can_overdraw", lambda *_: next(answers, False))
+    monkeypatch.setattr(WorkBudget, "can_overdraw", lambda *_: not trials)
     harm = planner._Setback(harm=Objection(ObjectionCode.USES_HEADROOM, "b"))
-    monkeypatch.setattr(planner, "_first_setback", lambda *_: (0, harm))
+
+    def fail_trial(checks, trial, tasks):
+        trials.append(trial)
+        return 0, harm
+
+    monkeypatch.setattr(planner, "_first_setback", fail_trial)
     result = gxsim.lose(write_list(tmp_path / "cluster.json", snapshot(*nodes, *objects)), "a")
     rows = list(result.advice["advice"].rows())
     assert [(row["is_tried"], bool(row["change"])) for row in rows] == [(False, True)] * 2
