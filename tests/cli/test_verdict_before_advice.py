@@ -47,7 +47,7 @@ def test_a_preview_is_shown_once_unless_the_answer_comes_first(capsys, is_answer
 @pytest.mark.parametrize("command", ["lose", "drain"])
 def test_only_the_default_screen_leaves_out_the_trial_of_a_costly_fix(path, monkeypatch, command):
     def run(*options):
-        return CliRunner().invoke(app, [command, "a", "-f", path, *options]).stdout
+        return CliRunner().invoke(app, [command, "a", "-f", path, *options], env={"COLUMNS": "200"}).stdout
 
     simulated = run()
     monkeypatch.setattr("gxsim.analysis.remediation.planner.WORK_PER_FIX", 10_000)
