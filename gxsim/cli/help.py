@@ -60,7 +60,7 @@ GROUPS = {
     },
     "Capacity and placement": {
         "headroom": Entry(
-            "Show how many more pods fit, also with a node down", ("--live", "-f cluster.json --workload shop/web")
+            "Show how much more load fits, also with a node down", ("--live", "-f cluster.json --workload shop/web")
         ),
         "size": Entry(
             "Find the cheapest set of nodes that fits the workloads",

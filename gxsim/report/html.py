@@ -9,8 +9,8 @@ from html import escape
 
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.common.answer import Answer, Fix
-from gxsim.report.common.caveats import detail_grids, ranked_caveats
-from gxsim.report.terminal import MAX_FIXES
+from gxsim.report.common.caveats import detail_grids
+from gxsim.report.common.closing import MAX_FIXES, brief_closing, full_closing
 from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, with_inline_notes
 from gxsim.report.text.printable import printable
 
@@ -29,12 +29,27 @@ def answer_html(answer: Answer, *, figure: str = "", footer: str = "", max_rows:
         verdict_html(answer),
         figure,
         table_html(answer.table, max_rows) if answer.table is not None else "",
-        paragraph(answer.facts),
-        fixes_html(answer.fixes),
-        paragraph(ranked_caveats(answer), small=True),
+        closing_html(answer),
         details_html(answer, max_rows),
         footer,
     )
+
+
+def closing_html(answer: Answer) -> str:
+    """Return the facts, fixes and caveats that fit below the table of a terminal, and the others collapsed."""
+    brief, full = brief_closing(answer), full_closing(answer)
+    shown = _sentences_html(brief.facts, brief.fixes, brief.caveats)
+    facts = [fact for fact in full.facts if fact not in brief.facts]
+    fixes = [fix for fix in full.fixes if fix not in brief.fixes]
+    caveats = [caveat for caveat in full.caveats if caveat not in brief.caveats]
+    if hidden := len(facts) + len(fixes) + len(caveats):
+        title = "More fixes and notes" if fixes else "More notes"
+        return shown + collapsed(f"{title} ({hidden})", _sentences_html(facts, fixes, caveats))
+    return shown
+
+
+def _sentences_html(facts: Sequence[str], fixes: Sequence[Fix], caveats: Sequence[str]) -> str:
+    return paragraph(facts) + "".join(map(_fix_html, fixes)) + paragraph(caveats, small=True)
 
 
 def cell_html(*fragments: str) -> str:

@@ -1,6 +1,7 @@
 """Inspect the Answer of a result, and compare terminal output with transcripts."""
 
 from gxsim.report.common.answer import Answer
+from gxsim.report.common.closing import MAX_CLOSING_LINES
 from gxsim.report.render import render
 from gxsim.report.terminal import DEFAULT_WIDTH, SCREEN_LINES, Screen, terminal_lines
 from tests.support.paths import TESTS
@@ -29,6 +30,8 @@ def assert_fits_screen(text):
     lines = text.splitlines()
     assert len(lines) <= SCREEN_LINES, text
     assert max(map(len, lines)) <= DEFAULT_WIDTH, text
+    after_table = "\n".join(text.split("\n\n")[2:])
+    assert len(after_table.splitlines()) <= MAX_CLOSING_LINES, text
 
 
 def assert_transcript(request, name, text):

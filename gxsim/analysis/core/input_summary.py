@@ -54,6 +54,7 @@ from gxsim.model.base.notes import (
     Action,
     Gap,
     Note,
+    NoteCode,
     missing_kind_note,
 )
 from gxsim.model.base.object_ref import ObjectRef
@@ -426,7 +427,7 @@ def _placement_file_notes(case: Case) -> Iterator[Note]:
     )  # a patch may come from another file
     subject = f"the placement in {listed([case.file_names.get(file, file) for file in files])}"
     reason = "not read from a running cluster"
-    yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)
+    yield Note(category=ASSUMED, subject=subject, reason=reason, first=True, code=NoteCode.GIVEN_PLACEMENT)
 
 
 def find_overcommitted_nodes(case: Case, state: ClusterState) -> dict[str, str]:

@@ -65,7 +65,7 @@ def audit(
         strict=strict,
     )
     arguments = command_words([path], {"--claims": [claims], "--record": record})[1:]
-    show_answer(render(result, arguments=arguments), view)
+    show_answer(render(result, arguments=arguments), view, reserved_lines=1 if out else 0)
     if out is not None:
         from gxsim.report.files.audit_page import write_audit  # start-up time
         from gxsim.report.page.files import summary

@@ -96,5 +96,5 @@ def _show(result: "Availability", out: Path | None, view: View) -> None:
     from gxsim.report.page.files import summary
 
     written = write_availability(result, out)  # before printing, which a closed pipe may cut short
-    show_answer(render(result), view)
+    show_answer(render(result), view, reserved_lines=1)
     echo(summary(written, out), err=not view.is_terminal)

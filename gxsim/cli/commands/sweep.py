@@ -91,7 +91,8 @@ def _show(result: Sweep, folder: Path, plot: Path | None, view: View) -> None:
     written = write_sweep(result, folder)
     if result.resumed:
         echo(f"Reused {result.resumed} of {result.played} runs from {folder}/.", err=True)
-    show_answer(render(result), view._replace(input_options=()))  # the replay command already names its input
+    # The replay command already names its input.
+    show_answer(render(result), view._replace(input_options=()), reserved_lines=1)
     if not view.quiet:
         echo(f"Written: {summary(written, folder)}", err=not view.is_terminal)
     if plot:
@@ -129,6 +130,7 @@ def _run_point(plan: StudyPlan, point: int, out: Path | None, view: View) -> Non
         result = run(case, advise=False)
         answer, write = render(result), partial(files.write, result)
     written = write(out) if out else []
-    show_answer(replace(answer, next_command=()), view)  # another command would lack the values of this point
+    # Another command would lack the values of this point.
+    show_answer(replace(answer, next_command=()), view, reserved_lines=1 if out else 0)
     if out:
         echo(f"Written: {files.summary(written, out)}", err=not view.is_terminal)

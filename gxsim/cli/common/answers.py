@@ -27,8 +27,11 @@ from gxsim.simulation.results.scope import NamespaceScope, unknown_namespace
 from gxsim.util.progress import watch_verdict
 
 
-def show_answer(answer: Answer, view: View) -> None:
-    """Print *answer* in the format of *view*. Raises ScenarioError for an unknown namespace or table."""
+def show_answer(answer: Answer, view: View, *, reserved_lines: int = 0) -> None:
+    """Print *answer* in the format of *view*. Raises ScenarioError for an unknown namespace or table.
+
+    The screen leaves space for *reserved_lines* that the command prints afterwards.
+    """
     answer = explain_gaps(answer)
     row_filter = _namespace_filter(answer, view)
     if view.is_data or view.output == Format.markdown:
@@ -36,7 +39,7 @@ def show_answer(answer: Answer, view: View) -> None:
     if view.is_data:
         _show_data(answer, view, row_filter)
     else:
-        _show_report(answer, view, row_filter)
+        _show_report(answer, view, row_filter, reserved_lines)
 
 
 def show_early_verdict(verdict: Verdict, headline: str) -> None:
@@ -72,7 +75,7 @@ def _early_line(verdict: Verdict, headline: str) -> str:
     return f"So far: {STATUS_WORDS[verdict]}  {headline}"
 
 
-def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:
+def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None, reserved_lines: int) -> None:
     """Print *answer* for a person: as the verdict alone, as Markdown, or as terminal text."""
     if row_filter:
         answer = _filter_answer(answer, row_filter, view.namespace)
@@ -96,6 +99,7 @@ def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None)
             colour=use_colour(),
             namespace=namespace,
             input_options=view.input_options,
+            reserved_lines=reserved_lines,
         )
         echo_text("".join(f"{line}\n" for line in terminal_lines(answer, screen)))
 

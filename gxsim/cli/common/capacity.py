@@ -31,5 +31,5 @@ def show_capacity(result: "CapacityResult", answer: "Answer", case: "Case", out:
     from gxsim.report.page.files import summary
 
     written = write_capacity_page(result, answer, case, out)  # before printing, which a closed pipe may cut short
-    show_answer(answer, view)
+    show_answer(answer, view, reserved_lines=1)
     echo(f"Written: {summary(written, out)}", err=not view.is_terminal)

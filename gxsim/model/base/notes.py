@@ -41,9 +41,11 @@ class NoteCode(Enum):
     """Identifies the notes that later steps act on."""
 
     ASSUMED_NODES = auto()  # the input has no nodes, so gxsim made some up
+    ASSUMED_RAFT_GROUP = auto()  # the orderers of a namespace count as one group
     CONTROL_PLANE_CONTINUES = auto()  # it is assumed to outlive the removal of its nodes
     DUPLICATE = auto()  # an object is given twice with different content
     GATED_FIELD = auto()  # the API server drops a field, because its feature gate is off
+    GIVEN_PLACEMENT = auto()  # a Placement says where the pods run
     HOOK = auto()  # a Helm or Argo CD hook, which is no part of the running release
     INVALID_SELECTOR = auto()  # a DRA object is left out, because its CEL selector cannot be parsed
     MANIFEST_ADDS = auto()  # a manifest adds a workload to a snapshot

@@ -57,7 +57,6 @@ from gxsim.report.text.grid import Grid
 from gxsim.simulation.reasons import brief_text
 
 WEBHOOK_FIX = "Run gxsim survive --advise for the fixes that keep the admission webhook up."
-MAX_CLOSING_LINES = 5  # below the table of limits
 FULL_SHARE = 0.9  # of a resource that is requested; chosen
 
 
@@ -152,7 +151,6 @@ def _with_load(counts: Answer, result: Headroom, load: LoadLimits, *, keeps_tabl
         fixes=[*fixes, *counts.fixes] if result.leads_with_load else [*counts.fixes, *fixes],
         next_command=overload_command(load) if has_outage else counts.next_command or overload_command(load),
         caveats=[*load_caveats(load), *counts.caveats],
-        max_closing_lines=MAX_CLOSING_LINES,
         details=lambda: [by_situation, *filter(None, [other_table]), *counts.details()],
     )
 

@@ -58,7 +58,6 @@ from gxsim.traffic.results.tables import QUANTILES, is_endless
 from gxsim.traffic.run import ASSUMPTIONS
 
 MAX_FACTS = 3
-MAX_TRACED_LINES = 5  # below the table
 MIN_REMEDY_SHARE = 0.02  # of the failed requests, for a remedy to be listed as a fix
 MIN_LOST_SHARE = 0.2  # of the failed requests, for the assumed shutdown time to matter
 QUEUEING_PROBLEMS = (ProblemKind.OVERLOAD, ProblemKind.RETRY_STORM, ProblemKind.GROWING_QUEUE)
@@ -114,12 +113,12 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
 
 
 def _relate_to_traces(answer: Answer, result: PathsAnswer, comparison: TraceComparison) -> Answer:
-    """Lead with the load relative to the traces, or with their disagreement, and keep the closing lines few."""
+    """Lead with the load relative to the traces, or with their disagreement."""
     if result.is_contradicted:
         return replace(answer, headline=describe_mismatch(comparison), facts=(), fixes=list(trace_fixes(result)))
     facts = [describe_mismatch(comparison), *answer.facts] if comparison.mismatch else answer.facts
     headline = with_traced_load(answer.headline, comparison)
-    return replace(answer, headline=headline, facts=facts, max_closing_lines=MAX_TRACED_LINES)
+    return replace(answer, headline=headline, facts=facts)
 
 
 def _summarise(

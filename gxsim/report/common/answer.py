@@ -31,6 +31,18 @@ def verdict_tone(verdict: Verdict | None) -> Tone:
     return "bad" if verdict >= Verdict.BLOCKED else "warn"
 
 
+class Essential(str):
+    """A fact, caveat or text of a fix that is never left to ``-v``, such as lost data or what settles an UNKNOWN."""
+
+    __slots__ = ()
+
+
+class Detail(str):
+    """A fact, caveat or text of a fix that is left to ``-v`` even if there is space for it."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True)
 class Fix:
     """A remediation: an imperative sentence, and the shell commands that carry it out.
@@ -63,15 +75,13 @@ class Answer:
     table
         The one table of the default output, worst row first. The terminal cuts rows that do not fit the screen.
     facts
-        Up to three short lines below the table.
+        Short sentences below the table, most important first. ``brief_closing`` chooses those of the default output.
     fixes
-        Best first. The default output shows the first ``MAX_FIXES``.
+        Best first. A fix is shown whole or not at all, so its text includes the conditions under which it is safe.
     next_command
         Arguments of the gxsim command to run next, without the input options.
     caveats
         Short sentences that could change this answer, most important first. Those about the input are added.
-    max_closing_lines
-        If set, the terminal leaves later fixes and facts to ``-v`` until so many lines follow the table.
     details
         Builds the tables that ``-v`` adds.
     document, main_table
@@ -102,7 +112,6 @@ class Answer:
     fixes: Sequence[Fix] = ()
     next_command: Sequence[str] = ()
     caveats: Sequence[str] = ()
-    max_closing_lines: int = 0
     details: Callable[[], Iterable[Grid]] = tuple
     document: Callable[[], dict[str, Any]]
     main_table: str = ""

@@ -24,13 +24,14 @@ from gxsim.model.base.notes import (
     NoteCode,
 )
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, NEEDED_WITH
-from gxsim.report.common.answer import Answer
+from gxsim.report.common.answer import Answer, Detail, Essential
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
 
 MAX_CAVEAT_LENGTH = 100
 MAX_ASSUMPTION_LENGTH = 180  # leaves the end of the second line for the pointer to -v
 MAX_SUBJECTS = 5  # per row of the notes table
+RANKED_CODES = (NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP, NoteCode.GIVEN_PLACEMENT)  # not by category
 TITLES = {
     LEFT_OUT: "Skipped",
     NOT_MODELLED: "Not simulated",
@@ -57,16 +58,22 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         notes = (note for note in beginning.notes if not (note.gap and note.gap.reason in reasons))
         beginning = replace(beginning, notes=tuple(notes))
     judges_services = answer.verdict is not None and (ABOUT_SERVICES in answer.about or not answer.reports_baseline)
-    on_rate = [note for note in beginning.notes if note.code is NoteCode.UNSAMPLED_TRACES]  # it may be far too low
+    ranked: dict[NoteCode | None, list[Note]] = defaultdict(list)
+    for note in beginning.notes:
+        if note.category != LEFT_OUT:
+            ranked[note.code if note.code in RANKED_CODES else None].append(note)
     caveats = [
         *_describe_replaced_models(beginning.notes),
         *input_gaps(beginning, answer.about),
-        *note_caveats(on_rate),
+        *note_caveats(ranked[NoteCode.UNSAMPLED_TRACES]),  # the request rate may be far too low
         *answer.caveats,
-        *note_caveats([note for note in beginning.notes if note.category != LEFT_OUT and note not in on_rate]),
-        *(describe_planned(beginning) if judges_services else ()),
+        *note_caveats(ranked[None]),
         *([] if answer.reports_baseline else _baseline_problems(beginning)),
         *_uncertainties(beginning, answer.about),
+        *note_caveats(ranked[NoteCode.ASSUMED_RAFT_GROUP]),  # any sign against it would be a gap
+        # These repeat what the user's own files say.
+        *map(Detail, note_caveats(ranked[NoteCode.GIVEN_PLACEMENT])),
+        *map(Detail, describe_planned(beginning) if judges_services else ()),
     ]
     return [caveat for caveat in dict.fromkeys(caveats) if caveat not in answer.facts]
 
@@ -75,7 +82,7 @@ def _describe_replaced_models(notes: Sequence[Note]) -> Iterator[str]:
     """Yield a sentence on each dropped Model. It is never shortened, because any part of the answer may differ."""
     for note in notes:
         if note.code is NoteCode.REPLACED_MODEL:
-            yield f"Ignored: {note.subject} ({note.reason})."
+            yield Essential(f"Ignored: {note.subject} ({note.reason}).")
 
 
 def describe_planned(beginning: InputSummary) -> Iterator[str]:

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.model.base.notes import Gap, GapReason
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.caveats import export_hint
 from gxsim.util.units import listed
 
@@ -132,12 +132,13 @@ def explain_gaps(answer: Answer) -> Answer:
         # Missing kinds have a caveat of their own.
         specific = [text.problem for gap, text in zip(gaps, texts, strict=True) if TEXTS[gap.reason].remedy]
         return replace(answer, caveats=[*answer.caveats, *specific], explains_gaps=True)
+    remedies = dict.fromkeys(text.remedy for text in texts)
     return replace(
         answer,
         status="",
         headline=problems[0],
         facts=[*problems[1:], f"Ignoring that: {answer.headline}", *answer.facts],
-        fixes=[*map(Fix, dict.fromkeys(text.remedy for text in texts)), *answer.fixes],
+        fixes=[*(Fix(Essential(remedy)) for remedy in remedies), *answer.fixes],
         explains_gaps=True,
     )
 

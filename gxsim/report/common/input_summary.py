@@ -16,7 +16,7 @@ PUBLIC_NOTE_FIELDS = ("category", "subject", "reason", "value", "source", "about
 
 def answer_document(answer: Answer) -> dict[str, Any]:
     """Return the JSON document of *answer* with its sentences and the description of its input."""
-    content = answer.json_document() | {"answer": [answer.headline, *answer.facts]}
+    content = answer.json_document() | {"answer": [answer.headline, *map(str, answer.facts)]}
     if answer.beginning is not None:
         notes = to_json_types(input_summary_document(answer.beginning, about=answer.about))
         content |= {name: value for name, value in notes.items() if name not in content}

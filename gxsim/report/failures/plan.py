@@ -17,7 +17,7 @@ from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Answer, Fix
-from gxsim.report.terminal import MAX_FIXES
+from gxsim.report.common.closing import MAX_FIXES
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import fit_names

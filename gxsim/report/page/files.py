@@ -83,7 +83,7 @@ def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnsw
     if loss is not None:  # the same answer as in the terminal and on the page
         answer = render_answer(loss, with_fixes=False)
         content |= {"verdict": str(answer.verdict), "headline": answer.headline}
-        content["answer"] = [answer.headline, *answer.facts]
+        content["answer"] = [answer.headline, *map(str, answer.facts)]
     texts = {DOCUMENT: document.format_json(content) + "\n", **table_files(result.tables)}
     if page:
         from gxsim.report.page.html import render

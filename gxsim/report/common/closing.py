@@ -1,0 +1,175 @@
+"""Choose and lay out the lines below the table: facts, fixes, the next command and caveats."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix
+from gxsim.report.common.caveats import ranked_caveats
+from gxsim.report.text.paragraphs import DEFAULT_WIDTH, fold_command, labelled_lines, paragraph_lines
+from gxsim.report.text.printable import printable_line
+from gxsim.report.text.terminal_table import Line, Span, line_text
+from gxsim.report.text.wrapping import display_width, wrap_text
+from gxsim.util.units import counted
+
+MAX_CLOSING_LINES = 5
+MAX_CAVEAT_LINES = 2
+MAX_FIXES = 3
+DETAILS_POINTER = "Details: -v"
+SHORT_POINTER = "More: -v"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Closing:
+    """What follows the table of an answer.
+
+    ``pointer`` says that ``-v`` shows more. Further tables alone (``has_details``) do not justify a line for that.
+    In a compact closing, short facts share a line, and the pointer goes wherever there is space.
+    """
+
+    facts: Sequence[str]
+    fixes: Sequence[Fix]
+    command: str
+    caveats: Sequence[str]
+    pointer: str = ""
+    has_details: bool = False
+    is_compact: bool = False
+
+
+def full_closing(answer: Answer, command: str = "", namespace: str = "") -> Closing:
+    """Return all that *answer* says below its table, each sentence once. *command* is the one to run next."""
+    facts = list(dict.fromkeys(answer.facts))
+    return Closing(facts=facts, fixes=answer.fixes, command=command, caveats=ranked_caveats(answer, namespace))
+
+
+def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserved_lines: int = 0) -> Closing:
+    """Choose what fits ``MAX_CLOSING_LINES`` at the default width, less the *reserved_lines* of the caller.
+
+    Essential sentences and the best fix are always chosen. The others are tried in turns: the first caveat, the
+    command and the first fact, then the second fact, fix and caveat, and so on. Each list ends at its first entry that
+    does not fit, because a later one may rely on it. Without a table, the facts take its place and do not count.
+    """
+    full = replace(full_closing(answer, command, namespace), has_details=answer.details is not tuple)
+    facts, caveats = _without_details(full.facts), _without_details(full.caveats)
+    fixes = _without_details([fix.text for fix in full.fixes if not fix.is_contingency])
+    chosen = {text for text in (*facts, *fixes, *caveats) if isinstance(text, Essential)}
+    chosen.update(fixes[:1])
+    max_lines = MAX_CLOSING_LINES - reserved_lines
+    has_table = answer.table is not None and bool(answer.table.rows)
+    if not has_table:
+        chosen.update(facts)
+
+    def fits(closing: Closing) -> bool:
+        return len(closing_lines(closing if has_table else replace(closing, facts=()), DEFAULT_WIDTH)) <= max_lines
+
+    leading_caveats = caveats[: _count_leading_caveats(caveats, len(full.caveats))]
+    everything = _select(full, chosen.union(facts, fixes[:MAX_FIXES], [command], leading_caveats))
+    if fits(everything):
+        return everything
+    for sentences in _by_priority(facts, fixes[:MAX_FIXES], command, leading_caveats):
+        if fits(replace(_select(full, chosen.union(sentences)), is_compact=True)):
+            chosen.update(sentences)
+    closing = _select(full, chosen)
+    return replace(closing, is_compact=not fits(closing))
+
+
+def _without_details(sentences: Sequence[str]) -> list[str]:
+    return [text for text in sentences if not isinstance(text, Detail)]
+
+
+def _count_leading_caveats(caveats: Sequence[str], total: int) -> int:
+    """Count the *caveats* that fit ``MAX_CAVEAT_LINES`` beside the pointer to the rest of *total*; at least one."""
+    for count in range(len(caveats), 1, -1):
+        pointer = [_caveat_pointer(total - count)] if count < total else []
+        if len(_pack([*caveats[:count], *pointer], DEFAULT_WIDTH)) <= MAX_CAVEAT_LINES:
+            return count
+    return 1
+
+
+def _caveat_pointer(hidden: int, *, is_any_shown: bool = True) -> str:
+    return f"{counted(hidden, 'other caveat' if is_any_shown else 'caveat')}: -v"
+
+
+def _by_priority(facts: list[str], fixes: list[str], command: str, caveats: list[str]) -> Iterator[list[str]]:
+    """Yield each sentence in its turn, with those before it in its list, on which it may rely."""
+    yield from (caveats[:1], [command], facts[:1])
+    for count in range(2, max(len(facts), len(fixes), len(caveats)) + 1):
+        yield from (facts[:count], fixes[:count], caveats[:count])
+
+
+def _select(full: Closing, chosen: set[str]) -> Closing:
+    """Reduce *full* to the *chosen* sentences and a pointer to the others."""
+    facts = [fact for fact in full.facts if fact in chosen]
+    fixes = {fix.text: fix for fix in full.fixes if fix.text in chosen}
+    caveats = [caveat for caveat in full.caveats if caveat in chosen]
+    command = full.command if full.command in chosen else ""
+    hidden_fixes = [fix for fix in full.fixes if fix.commands or fix.text not in chosen]
+    pointer = ""
+    if hidden := len(full.caveats) - len(caveats):
+        pointer = _caveat_pointer(hidden, is_any_shown=bool(caveats))
+    elif hidden_fixes or facts != full.facts or command != full.command:
+        pointer = DETAILS_POINTER
+    return replace(full, facts=facts, fixes=list(fixes.values()), command=command, caveats=caveats, pointer=pointer)
+
+
+def closing_lines(closing: Closing, width: int, *, verbose: bool = False) -> list[Line]:
+    """Lay out *closing*. With *verbose*, fixes have their commands, and each caveat starts a line."""
+    sentences = _pack(closing.facts, width) if closing.is_compact else closing.facts
+    facts = [line for text in sentences for line in paragraph_lines(text, width)]
+    fixes = list(_fix_lines(closing.fixes, width, verbose=verbose))
+    sentences = closing.caveats if verbose else _pack(closing.caveats, width)
+    caveats = [line for text in sentences for line in paragraph_lines(text, width, "quiet")]
+    if not closing.pointer:
+        if closing.has_details:
+            _append(caveats, DETAILS_POINTER, width)
+    elif not _append(caveats, closing.pointer, width):
+        blocks = (caveats, fixes, facts) if closing.is_compact else ()
+        if not any(_append(block, SHORT_POINTER, width) for block in blocks):
+            caveats.append([Span(closing.pointer, "quiet")])
+    return [*facts, *fixes, *_command_lines(closing.command, width), *caveats]
+
+
+def _append(lines: list[Line], pointer: str, width: int) -> bool:
+    """Add *pointer* to the last of *lines*. Return False if there is no space."""
+    if not lines or display_width(f"{line_text(lines[-1], colour=False)} {pointer}") > width:
+        return False
+    lines[-1] = [*lines[-1], Span(f" {pointer}", "quiet")]
+    return True
+
+
+def _pack(sentences: Sequence[str], width: int) -> list[str]:
+    """Wrap *sentences*. One continues the line of another only if all of it fits there."""
+    lines: list[str] = []
+    for sentence in map(printable_line, sentences):
+        if lines and display_width(f"{lines[-1]} {sentence}") <= width:
+            lines[-1] += f" {sentence}"
+        else:
+            lines += wrap_text(sentence, width)
+    return lines
+
+
+def _command_lines(command: str, width: int) -> Iterator[Line]:
+    if command:
+        first, *continued = fold_command(command, width - len("Next: "))
+        yield [Span("Next: ", is_bold=True), Span(first)]
+        yield from ([Span(f"      {text}")] for text in continued)
+
+
+def _fix_lines(fixes: Sequence[Fix], width: int, *, verbose: bool) -> Iterator[Line]:
+    for number, fix in enumerate(sorted(fixes, key=lambda fix: fix.is_decision)):
+        if fix.is_decision:
+            verb, _, rest = fix.text.partition(" ")
+            yield from labelled_lines(f"{verb} ", rest, width)
+        else:
+            yield from labelled_lines("     " if number else "Fix: ", fix.text, width)
+        if verbose:
+            yield from _fix_commands(fix, width)
+
+
+def _fix_commands(fix: Fix, width: int) -> Iterator[Line]:
+    indent = " " * 7
+    for command in fix.safeguard:
+        yield from ([Span(indent + text)] for text in fold_command(command, width - len(indent)))
+    if fix.is_destructive:
+        yield [Span(f"{indent}# Destructive:", "bad")]
+    for command in fix.commands:
+        yield from ([Span(indent + text)] for text in fold_command(command, width - len(indent)))

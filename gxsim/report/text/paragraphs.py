@@ -1,0 +1,42 @@
+"""Lay out sentences and commands as lines of a terminal."""
+
+import re
+
+from gxsim.report.text.grid import Tone
+from gxsim.report.text.printable import printable_line
+from gxsim.report.text.terminal_table import Line, Span
+from gxsim.report.text.wrapping import display_width, wrap_text
+
+DEFAULT_WIDTH = 100  # when the output is not a terminal
+SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
+
+
+def paragraph_lines(text: str, width: int, tone: Tone = "") -> list[Line]:
+    """Wrap *text* to *width*."""
+    return [[Span(line, tone)] for line in wrap_text(printable_line(text), width)]
+
+
+def labelled_lines(label: str, text: str, width: int, tone: Tone = "") -> list[Line]:
+    """Wrap *text* with a hanging indent after *label*."""
+    first, *others = wrap_text(printable_line(text), max(width - len(label), 20))
+    return [[Span(label, tone, is_bold=True), Span(first)], *([Span(" " * len(label) + line)] for line in others)]
+
+
+def fold_command(command: str, width: int) -> list[str]:
+    """Break *command* with backslashes so that it can be pasted. An option stays beside its value."""
+    parts: list[str] = []
+    for word in SHELL_WORD.findall(printable_line(command)):
+        awaits_value = bool(parts) and parts[-1].startswith("-") and not {" ", "="} & set(parts[-1])
+        if awaits_value and not word.startswith("-"):
+            parts[-1] += f" {word}"
+        else:
+            parts.append(word)
+    if display_width(" ".join(parts)) <= width:
+        return [" ".join(parts)]
+    lines = [parts[0]]
+    for part in parts[1:]:
+        if display_width(f"{lines[-1]} {part} \\") <= width:
+            lines[-1] += f" {part}"
+        else:
+            lines[-1:] = [f"{lines[-1]} \\", f"  {part}"]
+    return lines

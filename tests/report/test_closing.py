@@ -1,0 +1,90 @@
+"""What follows the table: five lines, chosen by priority."""
+
+from dataclasses import replace
+
+import pytest
+
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix
+from gxsim.report.common.closing import brief_closing
+from gxsim.report.html import closing_html
+from gxsim.report.text.grid import Grid, Heading, row
+from tests.support.answers import screen
+
+
+def sentence(name, lines=1):
+    return f"{name}{' word' * (18 * lines - 5)}."
+
+
+CROWDED = Answer(
+    headline="Down.",
+    table=Grid(name="pods", title="Pods", columns=(Heading("Pod"),), rows=(row("web"),)),
+    facts=[sentence(f"fact{number}") for number in range(3)],
+    fixes=[Fix(sentence(f"fix{number}")) for number in range(3)],
+    next_command=["check"],
+    caveats=[sentence(f"caveat{number}") for number in range(3)],
+    document=dict,
+)
+
+
+def closing(answer, **options):
+    return screen(answer, **options).split("\n\n")[-1]
+
+
+def shown(answer, **options):
+    return [word for word in closing(answer, **options).split() if word[:-1] in ("fact", "fix", "caveat")]
+
+
+def test_the_first_of_each_kind_precedes_any_second():
+    assert closing(CROWDED).splitlines() == [
+        *CROWDED.facts[:2],
+        f"Fix: {sentence('fix0')}",
+        "Next: gxsim check",
+        f"{sentence('caveat0')} 2 other caveats: -v",
+    ]
+    assert len(shown(CROWDED, verbose=True)) == 9
+
+
+@pytest.mark.parametrize("width", [40, 80, 300])
+def test_the_choice_does_not_depend_on_the_width(width):
+    assert shown(CROWDED, width=width) == shown(CROWDED)
+
+
+def test_essential_sentences_displace_others():
+    facts = [*CROWDED.facts, Essential(sentence("fact3"))]
+    fixes = [*CROWDED.fixes, Fix(Essential(sentence("fix3")))]
+    assert shown(replace(CROWDED, facts=facts, fixes=fixes)) == ["fact3", "fix0", "fix3", "caveat0"]
+
+
+def test_essential_sentences_and_the_best_fix_outrank_the_limit():
+    answer = replace(CROWDED, facts=[Essential(sentence("fact0", 4))], fixes=[Fix(sentence("fix0", 3))])
+    assert shown(answer) == ["fact0", "fix0"]
+
+
+def test_no_fix_follows_a_hidden_one_which_may_state_its_condition():
+    fixes = [Fix("fix0 now."), Fix(sentence("fix1", 4)), Fix("fix2 now.")]
+    assert shown(replace(CROWDED, facts=(), fixes=fixes, caveats=())) == ["fix0"]
+
+
+def test_details_and_repetitions_are_left_out_although_there_is_space():
+    answer = replace(CROWDED, facts=["Twice.", "Twice.", Detail("Minor.")], fixes=(), caveats=(), next_command=())
+    assert closing(answer) == "Twice.\nDetails: -v\n"
+    assert closing(answer, verbose=True) == "Twice.\nMinor.\n"
+
+
+def test_short_facts_share_a_line_before_any_is_dropped():
+    assert closing(replace(CROWDED, facts=["One.", "Two.", "Three."])).startswith("One. Two. Three.\n")
+
+
+def test_without_a_table_the_facts_are_the_answer():
+    assert brief_closing(replace(CROWDED, table=None)).facts == CROWDED.facts
+
+
+def test_lines_that_the_command_appends_count():
+    assert brief_closing(CROWDED, "gxsim check", reserved_lines=1).facts == CROWDED.facts[:1]
+
+
+def test_a_notebook_collapses_the_rest():
+    visible, _, collapsed = closing_html(CROWDED).partition("<details>")
+    for kind in ("fact", "fix", "caveat"):
+        assert f"{kind}0" in visible
+        assert f"{kind}2" in collapsed
