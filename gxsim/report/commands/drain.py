@@ -15,6 +15,7 @@ from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
 from gxsim.analysis.outage.effects import Effect, UnselectedPods
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import HOST, Impact, worst_verdict
+from gxsim.analysis.outage.user_harms import list_entry_points
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
@@ -32,7 +33,7 @@ from gxsim.report.failures.drain_outages import (
     outage_end,
     time_range,
 )
-from gxsim.report.failures.impacts import background_clause, describe_entry_points, list_entry_points
+from gxsim.report.failures.impacts import background_clause, describe_entry_points
 from gxsim.report.failures.overloads import overload_clause, overload_facts, overload_fixes
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import with_store_notes

@@ -10,6 +10,7 @@ from gxsim.analysis.lose.immediate_impact import ImmediateImpact
 from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.effects import Effect, Pauses, StoreLoss
 from gxsim.analysis.outage.impact import Impact, is_route, worst_verdict
+from gxsim.analysis.outage.user_harms import find_user_harms, has_modelled_outage, list_entry_points
 from gxsim.analysis.remediation.advice_tables import advised_patches
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, ObjectTarget
@@ -22,7 +23,7 @@ from gxsim.report.common.unknown import why_data_is_unknown
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.connection_errors import error_clause, error_fixes
 from gxsim.report.failures.data_recovery import describe_copy, describe_loss, disk_loss_facts
-from gxsim.report.failures.impacts import background_clause, describe_entry_points, full_title, list_entry_points
+from gxsim.report.failures.impacts import background_clause, describe_entry_points, full_title
 from gxsim.report.failures.lose import (
     ABOUT_LOSSES,
     ImpactRow,
@@ -35,6 +36,7 @@ from gxsim.report.failures.lose import (
 from gxsim.report.failures.overloads import overload_clause, overload_facts, overload_fixes, with_load
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import list_standby_fixes, with_store_notes
+from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -45,6 +47,7 @@ from gxsim.simulation.results.ranges import DURATION
 from gxsim.util.units import duration_argument, human_bytes, human_duration
 
 MAX_FACTS = 3
+MAX_HEADLINE_LENGTH = 92  # one line after "OUTAGE"
 MAX_QUORUM_NAME = 16  # a longer one would wrap the headline; the table has it
 AREA_KINDS = ("Zone", "Region", DOMAIN)
 
@@ -164,7 +167,7 @@ def _headline(result: LossAnswer, rows: Sequence[ImpactRow]) -> str:
         subject += f" at {result.at}"
     if result.duration_s is not None:
         subject += f" for {human_duration(result.duration_s)}"
-    if clause := _outage_clause(result):
+    if clause := _user_clause(result, MAX_HEADLINE_LENGTH - len(f"{subject} .")) or _outage_clause(result):
         return with_load(f"{subject} {clause}.", result.case.cluster.load)
     if result.taken_down:
         return f"The changes take down {listed(result.taken_down, 2)} even before the failure."
@@ -183,19 +186,42 @@ def _down_now(result: LossAnswer) -> list[str]:
     return list(dict.fromkeys(impact.object.name if is_route(impact) else impact.name for impact in ongoing))
 
 
+def _user_clause(result: LossAnswer, max_length: int) -> str:
+    """Return the end of the headline if the Model's users or ledgers have an outage, and otherwise "".
+
+    It adds the control plane, or the Services that stay down after users have recovered.
+    """
+    harms = find_user_harms(result.impacts, result.case.model)
+    if not has_modelled_outage(harms):
+        return ""
+    down = [impact for impact in result.impacts if impact.is_felt]
+    permanent = sum(service.is_permanent for service in _services_and_workloads(down)[0])
+    remark = ""
+    if any(impact.vertex == CONTROL_PLANE for impact in down):
+        remark = " and takes down the control plane"
+    elif permanent and all(harm.downtime_s < math.inf for harm in harms):
+        remark = f"; {counted(permanent, 'Service')} {plural(permanent, 'stays', 'stay')} down"
+    return describe_user_harms(harms, _until_recovery(result, down), max_length - len(remark)) + remark
+
+
+def _until_recovery(result: LossAnswer, down: Sequence[Impact]) -> str:
+    """Say what ends the permanent outages among *down*."""
+    causes = {str(impact.root_object) for impact in down if impact.is_permanent}
+    return "until a new node starts" if causes and causes <= set(result.on_new_nodes) else until_the_end(result)
+
+
 def _outage_clause(result: LossAnswer) -> str:
     """Return the end of the headline, such as "takes down shop/web for ~5m", or "" if nobody feels an outage."""
     down = [impact for impact in result.impacts if impact.is_felt and impact.outage]
     quorums, dns = ([impact for impact in down if impact.object.kind == kind] for kind in (GROUP, DNS.kind))
-    parts = []
+    entry_points = list_entry_points(down)
+    parts = describe_entry_points(entry_points)
     if any(impact.vertex == CONTROL_PLANE for impact in down):
         parts.append("the control plane")
     elif len(quorums) == 1 and len(quorums[0].object.name) <= MAX_QUORUM_NAME:
         parts.append(f"{quorums[0].object.name} quorum")
     elif quorums:
         parts.append(counted(len(quorums), "quorum"))
-    entry_points = list_entry_points(down)
-    parts += describe_entry_points(entry_points)
     if dns:
         parts.append("cluster DNS")
 
@@ -214,10 +240,7 @@ def _outage_clause(result: LossAnswer) -> str:
     else:
         parts.append(counted(len(workloads), "workload"))
     if not parts:
-        errors = [impact for impact in result.impacts if impact.effect is Effect.CONNECTIONS_FAIL and impact.is_certain]
-        longest_s = max((impact.downtime_s or 0.0 for impact in (*down, *errors)), default=0.0)
-        lasts = f" for up to {approximate_duration(longest_s)}" if errors and longest_s < math.inf else ""
-        return f"makes requests fail{lasts}" if down else ""
+        return "makes requests fail" if down else ""
     return f"takes down {listed(parts, len(parts))}{_describe_recovery(result, down, main)}"
 
 

@@ -11,6 +11,7 @@ from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.damage import AREAS, ONE_NODE, REGIONS, SPOT_POOLS, TWO_NODES, ZONES, EvaluationMethod
 from gxsim.analysis.outage.effects import CriticalDomain, Effect, Overloaded
 from gxsim.analysis.outage.impact import Impact, is_election
+from gxsim.analysis.outage.user_harms import list_entry_points
 from gxsim.analysis.remediation.advice_tables import advised_patches
 from gxsim.analysis.survive.planning import propose_for_spot
 from gxsim.analysis.survive.result import IGNORES_REPAIR, Survival
@@ -39,7 +40,7 @@ from gxsim.report.failures.applications import (
 from gxsim.report.failures.connection_errors import detection_facts, error_fixes
 from gxsim.report.failures.drift import drift_caveats
 from gxsim.report.failures.effects import NAMES, describe_effect
-from gxsim.report.failures.impacts import background_names, describe_entry_points, list_entry_points
+from gxsim.report.failures.impacts import background_names, describe_entry_points
 from gxsim.report.failures.lose import impact_rows
 from gxsim.report.failures.luck import luck_clause, luck_fixes
 from gxsim.report.failures.overloads import describe_lack, overload_facts, overload_fixes, overloaded_names, with_load

@@ -132,7 +132,7 @@ def _connections_fail(impact: Impact) -> Wording:
 def _loses_member(impact: Impact) -> Wording:
     group = impact.dependency.name if impact.dependency else "its group"
     clause = f"redundancy is lost without {NAMES}"
-    return Wording("member down", f"{group} carries on", clause, detail=brief_text(impact.reason))
+    return Wording("member down", f"{group} can do without it", clause, detail=brief_text(impact.reason))
 
 
 def _loses_dependency(impact: Impact) -> Wording:
@@ -270,7 +270,9 @@ def _slow_writes(impact: Impact) -> Wording:
 def _writes_repeated(impact: Impact) -> Wording:
     writes = counted(impact.payload_as(effects.Count).times, "write")
     fix = "Resubmit the original envelope, not a new transaction."
-    return Wording(f"{writes} repeated", "clients resubmit them anew", f"{NAMES} applies {writes} twice", fix)
+    return Wording(
+        f"{writes} repeated", "clients resubmit them as new transactions", f"{NAMES} applies {writes} twice", fix
+    )
 
 
 def _writes_conflict(impact: Impact) -> Wording:

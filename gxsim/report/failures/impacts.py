@@ -72,13 +72,6 @@ def entry_point_name(impact: Impact) -> str:
     return impact.object.with_kind if is_route(impact) else impact.name
 
 
-def list_entry_points(impacts: Iterable[Impact]) -> list[Impact]:
-    """Return the entry points among *impacts*. A LoadBalancer Service is left out if a host stands for it."""
-    entry_points = [impact for impact in impacts if impact.is_entry_point]
-    behind_hosts = {impact.dependency for impact in entry_points if is_route(impact)}
-    return [impact for impact in entry_points if impact.object not in behind_hosts]
-
-
 def describe_entry_points(entry_points: Sequence[Impact]) -> list[str]:
     """Name *entry_points* for a headline, as one or two items of a list: both names, or the first and a count."""
     names = list(dict.fromkeys(map(entry_point_name, entry_points)))

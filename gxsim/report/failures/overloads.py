@@ -6,11 +6,12 @@ from math import isfinite
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Overloaded
 from gxsim.analysis.outage.impact import Impact, is_route
+from gxsim.analysis.outage.user_harms import list_entry_points
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.model.k8s.metrics import LoadFactors
 from gxsim.report.common.answer import Fix
 from gxsim.report.common.proposals import proposal_fix
-from gxsim.report.failures.impacts import describe_entry_points, list_entry_points
+from gxsim.report.failures.impacts import describe_entry_points
 from gxsim.report.text.formatting import approximate_duration, counted, listed
 from gxsim.simulation.reasons import Cause, ReasonCode, brief_text
 

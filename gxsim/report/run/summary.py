@@ -6,9 +6,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.effects import Effect, FailedRequests, Meaning, MeasuredStall
+from gxsim.analysis.outage.effects import Effect, Meaning
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, is_route, worst_verdict
+from gxsim.analysis.outage.user_harms import HarmKind, find_user_harms, list_entry_points
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import FAULT, REQUESTS
 from gxsim.report.common.answer import verdict_tone
@@ -20,10 +21,10 @@ from gxsim.report.failures.impacts import (
     ShortNames,
     background_clause,
     describe_entry_points,
-    list_entry_points,
 )
+from gxsim.report.failures.user_harms import describe_request_share, word_harm
 from gxsim.report.run.outages import OutageWording
-from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent, plural
+from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies import graph
@@ -105,7 +106,7 @@ class RunSummary:
         Request paths are described by their share of all requests.
         """
         if group[0].object.kind == graph.PATH:
-            requests = _share_of_requests(sum(self._shares.get(path.name, 0.0) for path in group))
+            requests = describe_request_share(sum(self._shares.get(path.name, 0.0) for path in group))
             return requests if width else f"{requests} ({', '.join(path.name for path in group)})"
         if width is None:
             has_title = group[0].object.kind in TITLES or is_route(group[0])
@@ -143,7 +144,8 @@ class RunSummary:
         worst = next(impact for impact in self.caused if impact.verdict is verdict)
         if _is_pause(worst):
             return f"The run {background_clause(filter(_is_pause, self.caused))}."
-        if worst_verdict(self.outages) < verdict:
+        is_stated = worst.effect is Effect.STALLS and verdict.is_error
+        if worst_verdict(self.outages) < verdict and not is_stated:
             clauses = list(dict.fromkeys([self._clause(worst), *clauses]))
         if worst.effect is Effect.LATENCY_UNKNOWN:  # what is known comes first
             clauses[:0] = [self._clause(impact) for impact in self.caused if impact.effect is Effect.SLOW_WRITES][:1]
@@ -182,16 +184,8 @@ class RunSummary:
         return "Nothing goes down."
 
     def _outage_clauses(self) -> Iterator[str]:
-        """Yield what users notice first, then the control plane, Services, quorums, channels and workloads.
-
-        Simulated requests and ledger writes take the place of the dependency graph's times.
-        """
-        measured = [impact for impact in self.caused if _is_measured(impact)]
-        requests = [self.wording(impact).clause for impact in measured if impact.effect is Effect.REQUESTS_FAIL]
-        yield from requests or self._user_clauses()
-        for impact in measured:
-            if impact.object.kind == graph.CHANNEL:
-                yield f"{self.title(impact)} stalls {_lasts([impact])}" if impact.outage else self._clause(impact)
+        """Yield what users notice first, then the control plane, Services, quorums and workloads."""
+        yield from self._user_clauses()
         for outage in self._outages_of(graph.CONTROL_PLANE.kind):
             yield f"the control plane is down {_lasts([outage])}"
         if services := self.services_down:
@@ -201,7 +195,6 @@ class RunSummary:
         others = (outage for outage in self.outages if outage.object.kind not in (*LEADING_KINDS, graph.SERVICE))
         by_noun = {
             "quorum": self._outages_of(graph.GROUP),
-            "channel": [outage for outage in self._outages_of(graph.CHANNEL) if outage not in measured],
             "workload": [outage for outage in others if not is_route(outage)],
         }
         for noun, down in by_noun.items():
@@ -211,47 +204,21 @@ class RunSummary:
         yield from (f"cluster DNS is down {_lasts([dns])}" for dns in self._outages_of(graph.DNS.kind))
 
     def _user_clauses(self) -> Iterator[str]:
-        """Yield the entry points that go down, and the most precise statement on the requests that fail."""
-        if entry_points := list_entry_points(self.outages):
-            names = describe_entry_points(entry_points)
-            yield f"{listed(names)} {plural(len(names), 'is', 'are')} down {_lasts(entry_points)}"
+        """Yield the harms to users, worst first. Lost data has the clause of its own row."""
+        harms = [
+            harm for harm in find_user_harms(self.caused, self.result.case.model) if harm.kind is not HarmKind.DATA
+        ]
+        for harm in harms:
+            words = word_harm(harm, UNTIL_THE_END)
+            yield f"{words.statement} {words.lasts}"
         failing_effects = (Effect.SOME_REQUESTS_FAIL, Effect.REQUESTS_FAIL)
         failing = [impact for impact in self.caused if impact.effect in failing_effects]
-        paths = self._outages_of(graph.PATH)
-        if users := self._find_failing_users(longer_than=paths):
-            yield self._clause(users)
-        elif paths:
-            yield self._request_clause(paths)
-        elif failing and self.outages:
+        if failing and self.outages and all(harm.kind in (HarmKind.HOSTS, HarmKind.LEDGER) for harm in harms):
             yield self.wording(failing[0]).clause
-        else:
-            yield from (
-                f"users in {users.name} are cut off {_lasts([users])}" for users in self._outages_of(graph.ENTRY)
-            )
-
-    def _find_failing_users(self, longer_than: Sequence[Impact]) -> Impact | None:
-        """Return the longest errors of any population, if they outlast the outages *longer_than*."""
-        errors = (impact for impact in self.caused if impact.effect is Effect.CONNECTIONS_FAIL and impact.is_certain)
-        of_users = [impact for impact in errors if impact.object.kind == graph.ENTRY]
-        longest = max([*longer_than, *of_users], key=lambda impact: impact.downtime_s or 0.0, default=None)
-        return longest if longest in of_users else None
-
-    def _request_clause(self, paths: Sequence[Impact]) -> str:
-        """State the share and the duration that together account for the most failed requests."""
-
-        def share(shortest: Impact) -> float:
-            return sum(self._shares[path.name] for path in paths if path.observed_s >= 0.9 * shortest.observed_s)
-
-        worst = max(paths, key=lambda path: share(path) * path.observed_s)
-        return f"{_share_of_requests(share(worst))} fail {_lasts([worst])}"
 
 
 def _is_pause(impact: Impact) -> bool:
     return impact.is_down and impact.is_background
-
-
-def _is_measured(impact: Impact) -> bool:
-    return isinstance(impact.payload, FailedRequests | MeasuredStall) and impact.payload.is_measured
 
 
 def _cut(text: str, width: int) -> str:
@@ -259,10 +226,6 @@ def _cut(text: str, width: int) -> str:
         return text
     shortened = textwrap.shorten(text, width, placeholder="…", break_on_hyphens=False)
     return shortened if len(shortened) > width * 2 // 3 else f"{text[: width - 1]}…"
-
-
-def _share_of_requests(share: float) -> str:
-    return "all requests" if share >= 0.999 else f"{percent(min(100 * share, 99))} of requests"
 
 
 def _lasts(outages: Sequence[Impact]) -> str:

@@ -1,0 +1,89 @@
+"""Word the harms to users and data with which the headlines of all commands lead."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from gxsim.analysis.outage.effects import Effect, FailedConnections
+from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE, HarmKind, UserHarm, longest_downtime_s
+from gxsim.report.capacity.names import first_that_fits, join_names
+from gxsim.report.failures.data_recovery import loses_recent_writes
+from gxsim.report.failures.impacts import describe_entry_points
+from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, listed, percent, plural
+
+MAX_NAMES_LENGTH = 32
+
+
+class HarmWords(NamedTuple):
+    """A harm as an *action* that follows "Losing node-1" and as a *statement* of its own, both before *lasts*."""
+
+    action: str
+    statement: str
+    lasts: str
+
+
+def describe_user_harms(harms: Sequence[UserHarm], permanent: str = UNTIL_REPAIR, max_length: int = 70) -> str:
+    """Return a verb phrase such as "stops all requests until repair", or "" if there are no *harms*.
+
+    It has the second harm too if that fits *max_length*. *permanent* is the phrase for a harm that does not end.
+    """
+    if not harms:
+        return ""
+    first, *others = (word_harm(harm, permanent) for harm in harms[:2])
+    phrases = [f"{first.action} {first.lasts}".strip()]
+    for second in others:
+        opening = first.action if first.lasts == second.lasts else phrases[0]
+        phrases.insert(0, f"{opening} and {second.action} {second.lasts}")
+    return first_that_fits(*phrases, max_length=max_length)
+
+
+def word_harm(harm: UserHarm, permanent: str) -> HarmWords:
+    """Word *harm*. *permanent* is the phrase for a harm that does not end."""
+    names, lasts = list(dict.fromkeys(impact.name for impact in harm.impacts)), _describe_length(harm, permanent)
+    match harm.kind:
+        case HarmKind.DATA:
+            stores = join_names(names, MAX_NAMES_LENGTH)
+            if all(impact.recovery and loses_recent_writes(impact.recovery) for impact in harm.impacts):
+                return HarmWords(f"loses recent writes to {stores}", f"recent writes to {stores} are lost", "")
+            return HarmWords(f"loses the data of {stores}", f"the data of {stores} is lost", "")
+        case HarmKind.REQUESTS:
+            requests = describe_request_share(harm.share or 0.0)
+            return HarmWords(f"stops {requests}", f"{requests} fail", lasts)
+        case HarmKind.LOCKOUT:
+            users = f"users in {listed(names, 3)}"
+            return HarmWords(f"locks out {users}", f"{users} are locked out", lasts)
+        case HarmKind.ERRORS:
+            connections = f"{_describe_error_share(harm)} of new connections from users in {listed(names, 2)}"
+            return HarmWords(f"fails {connections}", f"{connections} fail", lasts)
+        case HarmKind.HOSTS:
+            hosts = describe_entry_points(harm.impacts)
+            verb = plural(len(hosts), "is", "are")
+            return HarmWords(f"takes down {listed(hosts)}", f"{listed(hosts)} {verb} down", lasts)
+        case HarmKind.LEDGER:
+            verb = "stalls" if all(impact.effect is Effect.STALLS for impact in harm.impacts) else "stops"
+            channels = f"channel {names[0]} stalls" if len(names) == 1 else f"{len(names)} channels stall"
+            return HarmWords(f"{verb} ledger writes", channels, lasts)
+
+
+def describe_request_share(share: float) -> str:
+    """Return "all requests", or a phrase such as "25% of requests"."""
+    return "all requests" if share >= MIN_WHOLE_SHARE else f"{percent(min(100 * share, 99))} of requests"
+
+
+def _describe_error_share(harm: UserHarm) -> str:
+    errors = [impact.payload_as(FailedConnections).series for impact in harm.impacts]
+    peaks = {round(series.peak, 2) for series in errors}
+    is_constant = len(peaks) == 1 and all(series.is_constant for series in errors)
+    return f"{max(peaks):.0%}" if is_constant else f"up to {max(peaks):.0%}"
+
+
+def _describe_length(harm: UserHarm, permanent: str) -> str:
+    """Say how long *harm* lasts, as in "for up to ~6m", or how many of its objects stay down."""
+    if count := sum(impact.is_permanent for impact in harm.impacts):
+        return permanent if count == len(harm.impacts) else f"({count} {permanent})"
+    if any(impact.downtime_s is None for impact in harm.impacts):
+        return "for an unknown time"
+    longest = approximate_duration(harm.downtime_s)
+    if any(max(impact.downtimes_s) > longest_downtime_s(impact) for impact in harm.impacts):
+        return f"for at least {longest}"
+    shortest = approximate_duration(min(min(impact.downtimes_s) for impact in harm.impacts))
+    return f"for {longest}" if shortest == longest else f"for up to {longest}"
