@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.core.assumed_load import AssumedLoad, find_assumed_load
 from gxsim.analysis.core.external_controllers import (
     changed_workloads,
     changes_capacity,
@@ -201,6 +202,8 @@ class InputSummary:
         Whether the ``running`` pods come from no snapshot, but from gxsim's placement before a change.
     touches
         What the answer did with which objects. It decides which notes are ``gaps``.
+    assumed
+        The usage and rates in the Model that were not measured.
     """
 
     running: int
@@ -232,6 +235,7 @@ class InputSummary:
     namespaces: frozenset[str] = frozenset()
     without_nodes: int = 0  # number of pods in an input without Nodes, for commands that need none
     touches: tuple[Touch, ...] = ()
+    assumed: AssumedLoad = field(default_factory=AssumedLoad)
 
     @property
     def pods(self) -> int:
@@ -403,6 +407,7 @@ def summarise_input(case: Case, state: ClusterState) -> InputSummary:
         file_names=case.file_names,
         lacks_pods=state.cluster.lacks("Pod"),
         separate_databases=databases,
+        assumed=find_assumed_load(case.model),
         namespaces=frozenset(state.cluster.namespaces),
         has_jobs=any(workload.kind in BATCH_KINDS and not workload.finished for workload in state.cluster.workloads),
     )

@@ -8,10 +8,9 @@ import numpy as np
 
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.headroom.load_placement import LoadPlacer
-from gxsim.analysis.utilisation.table import Basis
 from gxsim.kube.demand.supply import NO_ROW, CpuModel
 from gxsim.kube.state.usage import PodUsage
-from gxsim.simulation.results.overloads import Resource
+from gxsim.simulation.results.overloads import Basis, Resource
 
 MIN_COVERAGE = 0.5  # of the requested CPU, for load to lead an answer
 

@@ -8,11 +8,10 @@ from gxsim.analysis.core.failures import Failure, FailureKind
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.headroom.load_basis import MIN_COVERAGE, LoadBasis
-from gxsim.analysis.utilisation.table import Basis
 from gxsim.model.base.notes import Note
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.simulation.results.overloads import Bottleneck, Resource, Shortage
+from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage
 
 NOW, N_MINUS_1, ZONE_DOWN = "now", "n-1", "zone"
 # The factors that are tried, a few percent apart. A search works with their indices.

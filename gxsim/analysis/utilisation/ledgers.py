@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.utilisation.table import Basis, Limit
+from gxsim.analysis.core.assumed_load import find_assumed_load
+from gxsim.analysis.utilisation.table import Limit
 from gxsim.errors import ScenarioError
 from gxsim.fabric.assembly import build_channel
 from gxsim.fabric.capacity import stage_limits, without_faults
@@ -18,11 +19,11 @@ from gxsim.simulation.dependencies.delays import node_delays
 from gxsim.simulation.dependencies.graph import CHANNEL
 from gxsim.simulation.dependencies.health import steady_state_health
 from gxsim.simulation.engine.raft_groups import simulate_elections
-from gxsim.simulation.results.overloads import Resource
+from gxsim.simulation.results.overloads import Basis, Resource
 from gxsim.util.rng import Streams
 
 
-def find_ledger_limits(model: Model, state: ClusterState, basis: Basis) -> Iterator[tuple[Limit, float]]:
+def find_ledger_limits(model: Model, state: ClusterState) -> Iterator[tuple[Limit, float]]:
     """Yield the limit of each channel with its writes per second. Those that ``gxsim ledger`` rejects have none."""
     if state.cluster.has_placeholder_nodes or any(find_run_problems(model, state.cluster, ("ledger",))):
         return
@@ -38,7 +39,8 @@ def find_ledger_limits(model: Model, state: ClusterState, basis: Basis) -> Itera
     for history in simulate_elections(health.timeline, groups, delays_s, Streams(1)):
         ledgers = (ledger for ledger in model.ledgers if ledger.orderers == history.members.group.name)
         channels += (build_channel(ledger, history, health, delays_s) for ledger in ledgers)
+    assumed_writes = find_assumed_load(model).writes
     for channel in share_peer_resources(channels, [write_rate(model, channel.ledger) for channel in channels]):
         slowest, name = stage_limits(without_faults(channel))[0], channel.ledger.name
-        rate_basis = basis if channel.ledger.rate is None else Basis.ASSUMED_RATE
+        rate_basis = Basis.ASSUMED_RATE if assumed_writes[name] else Basis.MEASURED_RATE
         yield Limit(ObjectRef(CHANNEL, "", name), Resource.LEDGER, slowest.stage, rate_basis), slowest.rate

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.utilisation.table import Basis, Limit, Pods, Reading
+from gxsim.analysis.utilisation.table import Limit, Pods, Reading
 from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.demand.memory_growth import MemoryGrowth, fit_memory_growth
 from gxsim.kube.demand.supply import NO_ROW, CpuModel
@@ -18,7 +18,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.metrics import WHOLE_POD, MeasuredUsage
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import Model
-from gxsim.simulation.results.overloads import Resource
+from gxsim.simulation.results.overloads import Basis, Resource
 
 
 def fit_memory_growths(demand: Demand, measured: MeasuredUsage) -> dict[int, MemoryGrowth]:

@@ -11,24 +11,24 @@ from weakref import WeakKeyDictionary
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.analysis.core.assumed_load import find_assumed_load
 from gxsim.analysis.utilisation.memory import (
     NodeMemory,
     find_growing_containers,
     fit_memory_growths,
     measure_containers,
 )
-from gxsim.analysis.utilisation.table import NO_POD, Basis, Limit, Load, Pods, Reading, Utilisation
+from gxsim.analysis.utilisation.table import NO_POD, Limit, Load, Pods, Reading, Utilisation
 from gxsim.errors import ScenarioError
 from gxsim.kube.demand.supply import CpuModel
 from gxsim.kube.demand.workloads import Demand, get_demand
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import Workload
-from gxsim.model.k8s.metrics import MEASURED
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.rates import has_changing_rate, writing_paths
-from gxsim.simulation.results.overloads import Bottleneck, Resource, Shortage, find_hpa
+from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource, Shortage, find_hpa
 
 if TYPE_CHECKING:
     from gxsim.analysis.core.runner import SimulationStart
@@ -56,8 +56,7 @@ class LoadMeter:
 
     def __init__(self, model: Model, state: ClusterState, began_unix_s: float = 0.0, *, node_memory: bool = False):
         self.model, self._began_unix_s, self._has_node_memory = model, began_unix_s, node_memory
-        is_measured = all(users.source.startswith(MEASURED) for users in model.populations)
-        self._rate_basis = Basis.MEASURED_RATE if is_measured else Basis.ASSUMED_RATE
+        self._rate_basis = Basis.ASSUMED_RATE if find_assumed_load(model).requests else Basis.MEASURED_RATE
         self.requests: RequestMeter | None = None
         self._ledgers = self._find_ledgers(state)
         self._read_pods(state, _find_usage(model, state))
@@ -88,7 +87,7 @@ class LoadMeter:
             return {}
         from gxsim.analysis.utilisation.ledgers import find_ledger_limits  # start-up time
 
-        return dict(find_ledger_limits(model, state, self._rate_basis))
+        return dict(find_ledger_limits(model, state))
 
     def _read_pods(self, state: ClusterState, usage: Demand) -> None:
         self.state, self._usage = state, CpuModel(state, usage, self.model.host_usage)
@@ -225,6 +224,7 @@ class LoadMeter:
             hpa=find_hpa(self.state.cluster, workload) if workload else None,
             shares_work=entry is None or entry.shares_work,
             has_hot_pods=entry is not None and entry.has_hot_pods,
+            basis=limit.basis,
         )
 
 

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.utilisation.table import NO_POD, Basis, Limit, Load, Pods, Reading
+from gxsim.analysis.utilisation.table import NO_POD, Limit, Load, Pods, Reading
 from gxsim.kube.controllers.hpa.load import ConfiguredLoad
 from gxsim.kube.demand.supply import NO_ROW, CpuModel
 from gxsim.kube.demand.visit_cpu import find_measured_endpoints
@@ -28,7 +28,7 @@ from gxsim.model.spec.rates import peak_rate
 from gxsim.model.spec.request_paths import CPU_BOUND_SERVERS
 from gxsim.model.spec.users import Population
 from gxsim.simulation.dependencies.entry_nodes import entry_nodes
-from gxsim.simulation.results.overloads import Resource
+from gxsim.simulation.results.overloads import Basis, Resource
 from gxsim.traffic.capacity import (
     CORES,
     MAX_CONNECTIONS,

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from enum import StrEnum
 from functools import cached_property
 from typing import NamedTuple
 
@@ -11,22 +10,9 @@ from numpy.typing import NDArray
 
 from gxsim.kube.demand.supply import CpuSupply
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.simulation.results.overloads import Resource
+from gxsim.simulation.results.overloads import Basis, Resource
 
 NO_POD = -1
-
-
-class Basis(StrEnum):
-    """The source of a demand figure. The values appear in result tables."""
-
-    MEASURED_USAGE = "measured usage"
-    ASSUMED_USAGE = "assumed usage"
-    MEASURED_RATE = "measured rate"
-    ASSUMED_RATE = "assumed rate"
-
-    @classmethod
-    def of_usage(cls, *, is_measured: bool) -> "Basis":
-        return cls.MEASURED_USAGE if is_measured else cls.ASSUMED_USAGE
 
 
 class Limit(NamedTuple):

@@ -19,13 +19,12 @@ from gxsim.analysis.headroom.load_result import (
     PathOutage,
 )
 from gxsim.analysis.remediation.propose import propose_for_overload
-from gxsim.analysis.utilisation.table import Basis
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
 from gxsim.report.common.answer import Fix
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.results.overloads import Bottleneck, Resource
+from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource
 from gxsim.util.units import human_cpu
 
 FAILURES = {N_MINUS_1: "a node", ZONE_DOWN: "a zone"}

@@ -73,11 +73,24 @@ BOTTLENECKS = {
 }
 
 
+class Basis(StrEnum):
+    """The source of a demand figure. The values appear in result tables."""
+
+    MEASURED_USAGE = "measured usage"
+    ASSUMED_USAGE = "assumed usage"
+    MEASURED_RATE = "measured rate"
+    ASSUMED_RATE = "assumed rate"
+
+    @classmethod
+    def of_usage(cls, *, is_measured: bool) -> "Basis":
+        return cls.MEASURED_USAGE if is_measured else cls.ASSUMED_USAGE
+
+
 class Shortage(NamedTuple):
     """A workload, Service, edge proxy or channel, the ``object``, runs out of a ``resource``.
 
     ``place`` is the container, the called step, or the slowest stage of the ledger. ``workload`` owns the busiest pod.
-    ``limit`` names the quota or node pool behind the ``bottleneck``, if known.
+    ``limit`` names the quota or node pool behind the ``bottleneck``, and ``basis`` the source of the demand, if known.
     """
 
     object: ObjectRef
@@ -89,6 +102,7 @@ class Shortage(NamedTuple):
     shares_work: bool = True
     has_hot_pods: bool = False
     limit: str = ""
+    basis: Basis | None = None
 
     @property
     def subject(self) -> ObjectRef:

@@ -9,9 +9,9 @@ from gxsim.analysis.outage.overload_screen import OverloadScreen
 from gxsim.analysis.remediation.proposal import Remedy
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.analysis.utilisation.meter import LoadMeter, find_ready_pods
-from gxsim.analysis.utilisation.table import Basis, Load
+from gxsim.analysis.utilisation.table import Load
 from gxsim.kube.controllers.hpa.load import ConfiguredLoad, find_targets
-from gxsim.simulation.results.overloads import Resource
+from gxsim.simulation.results.overloads import Basis, Resource
 from tests.support import builders as b
 from tests.support.cases.call_trees import station
 from tests.support.cases.effects import on, usage

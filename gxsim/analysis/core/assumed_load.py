@@ -1,0 +1,87 @@
+"""Find the value of the Model that a result rests on, if that usage or rate was not measured.
+
+A value counts as measured if its ``source`` starts with "measured", as it does for metrics and traces.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import NamedTuple
+
+from gxsim.model.k8s.metrics import MEASURED, Usage
+from gxsim.model.spec.model import Model, find_usage
+from gxsim.simulation.results.overloads import Basis, Resource, Shortage
+
+
+class Quantity(Enum):
+    """What the value of an ``Assumption`` counts."""
+
+    CPU_MILLI = auto()
+    MEMORY_BYTES = auto()
+    REQUESTS_PER_S = auto()
+    WRITES_PER_S = auto()
+    USERS = auto()
+
+
+class Assumption(NamedTuple):
+    """An unmeasured ``value``, the ``entry`` of the Model that holds it, such as ``usage[8]``, and its ``source``."""
+
+    quantity: Quantity
+    value: float
+    entry: str
+    source: str
+
+    @property
+    def basis(self) -> Basis:
+        is_usage = self.quantity in (Quantity.CPU_MILLI, Quantity.MEMORY_BYTES)
+        return Basis.ASSUMED_USAGE if is_usage else Basis.ASSUMED_RATE
+
+
+@dataclass(frozen=True, slots=True)
+class AssumedLoad:
+    """The assumptions behind the ``requests``, the ``writes`` of each channel, and the usage. None means measured."""
+
+    requests: Assumption | None = None
+    writes: Mapping[str, Assumption | None] = field(default_factory=dict)
+    usage: Sequence[Usage] = ()
+
+    def find_for_workload(self, workload: str, *, is_memory: bool = False) -> Assumption | None:
+        """Return the assumed CPU or memory usage of *workload* (``namespace/name``)."""
+        namespace, _, name = workload.partition("/")
+        usage = find_usage(self.usage, namespace, name)
+        if usage is None or usage.source.startswith(MEASURED):
+            return None
+        entry = f"usage[{self.usage.index(usage)}]"
+        if is_memory:
+            return Assumption(Quantity.MEMORY_BYTES, usage.memory_bytes, entry, usage.source)
+        return Assumption(Quantity.CPU_MILLI, usage.cpu_milli, entry, usage.source)
+
+    def find_for_shortage(self, shortage: Shortage) -> Assumption | None:
+        """Return the assumption behind the demand of an overload or a limit."""
+        if shortage.resource is Resource.LEDGER:
+            return self.writes.get(shortage.object.name)
+        if shortage.basis in (Basis.ASSUMED_RATE, Basis.MEASURED_RATE):
+            return self.requests
+        return self.find_for_workload(str(shortage.subject), is_memory=shortage.resource.is_memory)
+
+
+def find_assumed_load(model: Model) -> AssumedLoad:
+    """Collect the unmeasured usage and rates of *model*."""
+    requests = _find_assumed_requests(model)
+    writes = {}
+    for ledger in model.ledgers:
+        writes[ledger.name] = requests if ledger.rate is None else None
+        if ledger.rate is not None and not ledger.source.startswith(MEASURED):
+            entry = f"ledgers[{ledger.name}]"
+            writes[ledger.name] = Assumption(Quantity.WRITES_PER_S, ledger.rate, entry, ledger.source)
+    return AssumedLoad(requests, writes, model.usage)
+
+
+def _find_assumed_requests(model: Model) -> Assumption | None:
+    assumed = [users for users in model.populations if users.trace is None and not users.source.startswith(MEASURED)]
+    if not assumed:
+        return None
+    largest = max(assumed, key=lambda population: (population.rate, population.users))
+    if largest.users:
+        return Assumption(Quantity.USERS, sum(users.users for users in assumed), "populations", largest.source)
+    return Assumption(Quantity.REQUESTS_PER_S, sum(users.rate for users in assumed), "populations", largest.source)
