@@ -26,7 +26,7 @@ from gxsim.analysis.core.reschedule import (
 )
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.headroom.peak import ReplicaFactory, find_autoscaled_workloads
-from gxsim.analysis.utilisation.meter import LoadMeter
+from gxsim.analysis.utilisation.meter import TODAY, LoadMeter
 from gxsim.analysis.utilisation.table import Load, Pods, Utilisation
 from gxsim.kube.controllers.admission.admission import AdmissionError
 from gxsim.kube.controllers.hpa.steady_state import SteadyState, find_steady_states
@@ -77,10 +77,10 @@ class LoadPlacement:
         """Return how full each limit is if these pods carry *load*."""
         return self.meter.measure(self._pods, load)
 
-    def measure_busiest_node(self, rows: Sequence[int]) -> float:
-        """Return the share of its CPU that today's load needs on the busiest node of the workloads in *rows*."""
+    def measure_busiest_node(self, rows: Sequence[int], load: Load = TODAY) -> float:
+        """Return the share of its CPU that *load* needs on the busiest node of the workloads in *rows*."""
         cpu, running = self.cpu, self._pods.running
-        used_milli = np.minimum(self.meter.measure_pods(self._pods)[1], cpu.limit)
+        used_milli = np.minimum(self.meter.measure_pods(self._pods, load)[1], cpu.limit)
         shares = (cpu.host + np.bincount(self.nodes[running], used_milli[running], len(cpu.host))) / cpu.capacity
         return float(shares[self.nodes[running & np.isin(cpu.rows, rows)]].max(initial=0.0))
 

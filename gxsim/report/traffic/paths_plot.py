@@ -144,11 +144,16 @@ def _has_responses(lines: list[dict[str, object]], path: str) -> bool:
 
 def _load(axes: Axes, table: Table) -> None:
     """Plot p50, mean and p99 latency against the request rate."""
-    rates = table.columns["rate"]
-    for number, (name, label) in enumerate({"p50_s": "p50", "mean_s": "mean", "p99_s": "p99"}.items()):
-        axes.plot(rates, [_ms(value) for value in table.columns[name]], color=_hue(number), marker="o", label=label)
-    axes.set(xlabel="requests per second", ylabel="ms")
+    plot_load_latency(axes, table, {"p50_s": "p50", "mean_s": "mean", "p99_s": "p99"})
     _finish(axes, "Latency under load, up to 95% of saturation")
+
+
+def plot_load_latency(axes: Axes, table: Table, labels: Mapping[str, str], linestyle: str = "-") -> None:
+    """Plot the columns of the table ``load_latency`` that have *labels* against the request rate."""
+    for number, (name, label) in enumerate(labels.items()):
+        latency_ms = [_ms(value) for value in table.columns[name]]
+        axes.plot(table.columns["rate"], latency_ms, color=_hue(number), marker="o", linestyle=linestyle, label=label)
+    axes.set(xlabel="requests per second", ylabel="ms")
 
 
 def _hue(number: int) -> str:

@@ -330,6 +330,11 @@ class Admission:
         self.check_claim(state, claim, now=now)
         state.storage.put_claim(claim)
 
+    def quota_usage(self, state: ClusterState, namespace: str, now: float) -> QuotaUsage:
+        """Return what the pods and PVCs of *namespace* use of each of its quotas."""
+        self._update_usage(state, namespace, now)
+        return self.used[namespace]
+
     def charged_pods(self, state: ClusterState, owner: int, now: float) -> int:
         """Return how many pods of *owner* count against quotas."""
         self._update_usage(state, state.owners[owner].namespace, now)
