@@ -73,6 +73,8 @@ class ObjectionCode(Enum):
     FAILS_OVER = "it already fails over to a standby; shorten its failover timeout, or accept the pause"
     ONE_MEMBER = "it is one of several members that hold the same data; let its clients use the others"
     ONE_PRIMARY = "its Service selects one pod; add a failover"
+    BACKUP_ON_DISK = "its backup is on the same disk as its data"
+    ONE_ENTRY = "the entry point is a single node"
     FEW_SERVERS = "too few control-plane nodes remain"
     OVERLOADED = "it runs out of {}"
     SHORT_OF_CPU = "it gets too little CPU (bottleneck: {})"

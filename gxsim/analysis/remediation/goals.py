@@ -8,6 +8,7 @@ from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.plan import Advice, Standing
+from gxsim.analysis.targets.applications import ApplicationKind
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.analysis.targets.suite import Target
@@ -78,4 +79,5 @@ def summarise_standing(assessment: Assessment, damages: Sequence[Damage]) -> Sta
         applications=len(assessment.applications),
         has_targets=assessment.has_targets,
         lucky_applications=tuple(sorted(set(map(label, assessment.lucky_applications)) - failing)),
+        users=tuple(sorted(label(item) for item in assessment.applications if item.kind is ApplicationKind.USERS)),
     )

@@ -125,7 +125,10 @@ class Step(NamedTuple):
 
 
 class Decision(NamedTuple):
-    """Outages that no patch ends safely. *name* is the workload or subject."""
+    """Outages that no patch ends safely. *name* is the workload or subject.
+
+    A decision on backups or on the entry point of users has no *outages*.
+    """
 
     name: str
     grounds: Grounds
@@ -160,6 +163,16 @@ class Standing(NamedTuple):
     applications: int = 0
     has_targets: bool = False
     lucky_applications: tuple[str, ...] = ()  # those that meet their target only by luck
+    users: tuple[str, ...] = ()  # those of the applications that stand for users
+
+    def without_users(self) -> "Standing":
+        """Return the standing of the applications proper."""
+        return self._replace(
+            failing_applications=tuple(name for name in self.failing_applications if name not in self.users),
+            undecided_applications=tuple(name for name in self.undecided_applications if name not in self.users),
+            applications=self.applications - len(self.users),
+            users=(),
+        )
 
 
 class AddedRequests(NamedTuple):

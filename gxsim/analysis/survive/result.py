@@ -30,6 +30,7 @@ from gxsim.analysis.placement.restart_tables import (
 )
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.plan import Plan
+from gxsim.analysis.survive.cause_groups import CauseGroup, cause_groups_table, group_causes, with_design_decisions
 from gxsim.analysis.survive.drift import SourceDrift
 from gxsim.analysis.survive.planning import LazyPlan
 from gxsim.analysis.survive.score import Score
@@ -212,6 +213,7 @@ class Survival(CommandResult):
     workloads_down_now: tuple[Impact, ...] = field(default=(), repr=False)  # those without a Service
     drains: JudgedFailure | None = field(default=None, repr=False)  # only if a target asks for them
     _explained: dict[Failure, LossAnswer] = field(default_factory=dict, repr=False, compare=False)
+    _cause_groups: list[CauseGroup] = field(default_factory=list, init=False, repr=False, compare=False)
 
     def explain(self, damage: Damage) -> LossAnswer:
         """Simulate the failure of *damage* as ``lose`` does, which also finds why pods stay down and what helps."""
@@ -248,6 +250,13 @@ class Survival(CommandResult):
         return self.assessment.root_causes
 
     @property
+    def cause_groups(self) -> tuple[CauseGroup, ...]:
+        """The root causes that need a fix or a decision, grouped by their remedy, worst first."""
+        if not self._cause_groups:
+            self._cause_groups.extend(group_causes(self.assessment))
+        return tuple(self._cause_groups)
+
+    @property
     def score(self) -> Score:
         """The score against the standard failures. It is simulated on first access."""
         return self.scoring.score if self.scoring else Score()
@@ -255,7 +264,7 @@ class Survival(CommandResult):
     @property
     def plan(self) -> Plan | None:
         """All safe fixes, simulated together on first access. None without Nodes, or if ``advise`` is False."""
-        return self.planning.plan if self.planning else None
+        return with_design_decisions(self.planning.plan, self.cause_groups) if self.planning else None
 
     @property
     def gains(self) -> ScoreFixes:
@@ -269,6 +278,7 @@ class Survival(CommandResult):
             self.matrix, self.failing, self.failing_before, self.not_restartable, self._impacts_table()
         )
         tables |= tables_by_name(*self.assessment.tables(), root_causes_table(self.root_causes))
+        tables |= tables_by_name(cause_groups_table(self.cause_groups))
         tables |= {table.name: table for table in (self.new_nodes, self.pool_refusals) if table is not None}
         return ChainMap(cast("dict[str, Table]", self.scoring), tables) if self.scoring else tables
 

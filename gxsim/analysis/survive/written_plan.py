@@ -15,6 +15,7 @@ from gxsim.analysis.remediation.outcomes import count_affordable_nodes
 from gxsim.analysis.remediation.plan import Decision, Plan, Step
 from gxsim.analysis.remediation.planner import REDUNDANCY_FIXES
 from gxsim.analysis.survive.assess import HORIZON_S
+from gxsim.analysis.survive.cause_groups import with_design_decisions
 from gxsim.analysis.survive.proposed_exceptions import propose_for_plan, with_exceptions
 from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.survive.survive import survive
@@ -94,7 +95,7 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     return WrittenPlan(
         full=full,
         change=change,
-        plan=plan,
+        plan=with_design_decisions(plan, result.cause_groups),
         assessment=assessment,
         by_hand=by_hand,
         exceptions=exceptions,

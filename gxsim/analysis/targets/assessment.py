@@ -11,7 +11,7 @@ from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect, Meaning
-from gxsim.analysis.outage.impact import LEADING_KINDS, Impact, object_ref
+from gxsim.analysis.outage.impact import CLUSTER, LEADING_KINDS, Impact, object_ref
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.judge import (
     Judge,
@@ -21,6 +21,7 @@ from gxsim.analysis.targets.judge import (
 )
 from gxsim.analysis.targets.luck import Luck
 from gxsim.analysis.targets.root_causes import (
+    Harm,
     JudgedFailure,
     RootCause,
     describe_reason,
@@ -271,6 +272,18 @@ class Assessment:
         """The causes of all ``outcomes``, worst first. Those that decide the verdict come before the others."""
         causes = find_root_causes(self.judge, self.failures, _is_harm)
         return tuple(sorted(causes, key=lambda cause: not self.counts(cause.worst)))
+
+    @cached_property
+    def open_causes(self) -> list[RootCause]:
+        """The causes that need a fix or a decision, worst first, each in the kind of failure where it is worst."""
+        causes: dict[tuple[ObjectRef, Harm], RootCause] = {}
+        for cause in self.root_causes:
+            is_down_now = cause.harm is Harm.DOWN_NOW and not self.is_asked
+            is_ok = all(item.verdict is Verdict.OK for item in cause.judgements) and not is_down_now
+            is_harmless = is_ok or cause.worst.is_settled or cause.is_pause
+            if self.counts(cause.worst) and not is_harmless and cause.object != CLUSTER:
+                causes.setdefault(cause.key, cause)
+        return list(causes.values())
 
     def _weigh(self, outcome: ApplicationOutcome) -> tuple[float, ...]:
         """Return a key that is larger for a worse outcome. Among similar ones, what users and clients need leads."""

@@ -179,6 +179,8 @@ def survive(
     )
     if out:
         _write_report(result, written, out, case, edits.list_flags(changes))
+        if written and not _shows_instructions(view):
+            _echo_instructions(written, out)
     raise typer.Exit(_exit_code(result, fail_on))
 
 
@@ -239,14 +241,16 @@ def _show_cluster(
     answer = survive_answer(result, options=options, command=command, with_fixes=with_fixes and not plan)
     drift = [*drift_caveats(result.drift)]
     if written and out:
-        from gxsim.report.failures.written_plan import with_written_plan
+        from gxsim.report.failures.written_plan import with_instructions, with_written_plan
 
-        answer = with_written_plan(answer, written, options, out)
+        answer = with_written_plan(answer, result, written, options, out)
+        if _shows_instructions(view):
+            answer = with_instructions(answer, written, out)
     elif plan:
-        answer = with_plan_summary(answer, plan, options)
+        answer = with_plan_summary(answer, result, plan, options)
     if plan:
         answer = replace(answer, caveats=[*dict.fromkeys((*drift, *answer.caveats))])
-    show_answer(answer, view)
+    show_answer(answer, view, reserved_lines=1 if out else 0)
     if view.is_data or view.quiet:  # otherwise the report has them
         for warning in (*drift, *result.warnings):
             echo(f"warning: {warning}", err=True)
@@ -255,16 +259,25 @@ def _show_cluster(
 def _write_report(
     result: "Survival", written: "WrittenPlan | None", folder: Path, case: "Case", changed_by: Sequence[str]
 ) -> None:
-    from gxsim.report.failures.written_plan import exception_instructions, plan_files
+    from gxsim.report.failures.written_plan import plan_files
     from gxsim.report.files.survive_page import survive_files
     from gxsim.report.page import files
 
     texts = survive_files(result, written, changed_by) | (plan_files(written) if written else {})
     echo(f"Written: {files.summary(files.write_texts(texts, folder, case), folder)}", err=True)
-    if written:
-        echo_source_instructions(written.change, folder)
-        for sentence in exception_instructions(written, folder):
-            echo(sentence, err=True)
+
+
+def _shows_instructions(view: View) -> bool:
+    """Return True if the answer itself says how to use a written plan. Otherwise standard error does."""
+    return not (view.quiet or view.is_data or view.table or view.output == Format.markdown)
+
+
+def _echo_instructions(written: "WrittenPlan", folder: Path) -> None:
+    from gxsim.report.failures.written_plan import exception_instructions
+
+    echo_source_instructions(written.change, folder)
+    for sentence in exception_instructions(written, folder):
+        echo(sentence, err=True)
 
 
 def _show_fleet(

@@ -5,26 +5,28 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any
 
+from gxsim.analysis.core.assumed_load import Assumption
 from gxsim.analysis.core.service_status import ServiceStatus
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.outage.damage import AREAS, ONE_NODE, REGIONS, SPOT_POOLS, TWO_NODES, ZONES, EvaluationMethod
 from gxsim.analysis.outage.effects import CriticalDomain, Effect, Overloaded
 from gxsim.analysis.outage.impact import Impact, is_election
-from gxsim.analysis.outage.user_harms import list_entry_points
 from gxsim.analysis.remediation.advice_tables import advised_patches
+from gxsim.analysis.survive.cause_groups import CAUSE_GROUPS
 from gxsim.analysis.survive.planning import propose_for_spot
 from gxsim.analysis.survive.result import IGNORES_REPAIR, Survival
 from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome
 from gxsim.analysis.targets.exceptions import EXCEPTIONS
 from gxsim.analysis.targets.judge import Status
-from gxsim.analysis.targets.root_causes import ROOT_CAUSES
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.capacity.names import join_names
 from gxsim.report.commands.lose import loss_fixes
 from gxsim.report.common.advice import advice_caveats, as_sentence, no_fix_facts
 from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.proposals import proposal_fix
@@ -36,12 +38,13 @@ from gxsim.report.failures.applications import (
     suite_fields,
     targets_sentence,
     with_accepted_risks,
+    without_users,
 )
+from gxsim.report.failures.cause_groups import count_causes, design_fixes
 from gxsim.report.failures.connection_errors import detection_facts, error_fixes
 from gxsim.report.failures.drift import drift_caveats
 from gxsim.report.failures.effects import NAMES, describe_effect
-from gxsim.report.failures.impacts import background_names, describe_entry_points
-from gxsim.report.failures.lose import impact_rows
+from gxsim.report.failures.impacts import background_names
 from gxsim.report.failures.luck import luck_clause, luck_fixes
 from gxsim.report.failures.overloads import describe_lack, overload_facts, overload_fixes, overloaded_names, with_load
 from gxsim.report.failures.quorum_risks import describe_quorum_risks
@@ -63,17 +66,16 @@ from gxsim.report.failures.unseen import (
     with_absent_backends,
     with_unseen,
 )
-from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, approximate_range, counted, listed, plural
+from gxsim.report.failures.user_outages import describe_worst_failure
+from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.short_names import fit_names
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, PATH, SERVICE
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, SERVICE
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
-MAX_FACTS = 3
 MAX_PAUSED_WIDTH = 72
 CRITICAL_EFFECTS = {
     CONTROL_PLANE.kind: "The control plane",
-    PATH: "User requests",
     DNS.kind: "Cluster DNS",
 }
 
@@ -97,21 +99,21 @@ def survive_answer(
     fixes = _fixes(loss, command) if loss else overload_fixes(_overloads(result) if with_fixes else ())
     if result.verdict is not Verdict.OK and (spot := propose_for_spot(result.single_points(SPOT_POOLS), result.judge)):
         fixes.insert(1, proposal_fix(spot))
+    if with_fixes:
+        fixes[:0] = design_fixes(result)
     fixes += (fix for fix in error_fixes(result.assessment) if fix not in fixes)
     if not result.verdict.is_error:
         fixes += luck_fixes(result.assessment.lucky)
-    if loss:
-        position = 2 if result.judge.suite.files else 1  # after the summary and the names of the suites
-        position += bool(result.quorum_warnings)
-        facts[position:position] = _worst_facts(loss)
+    if loss and not list_standby_fixes(loss.health.timeline.state, loss.impacts):
+        facts += no_fix_facts(loss.advice)
     answer = Answer(
         verdict=result.verdict,
         headline=survive_headline(result),
         table=main_grid(result),
-        facts=facts[:MAX_FACTS],
+        facts=facts,
         fixes=fixes,
         next_command=_next_command(result, options, has_patches=bool(loss and advised_patches(loss.advice))),
-        caveats=[*_caveats(result), *(advice_caveats(loss.advice) if loss else ()), *facts[MAX_FACTS:]],
+        caveats=[*_caveats(result), *(advice_caveats(loss.advice) if loss else ())],
         details=lambda: [
             *detail_grids(result, with_causes=with_causes),
             unseen_grid(result.assessment),
@@ -125,7 +127,7 @@ def survive_answer(
         beginning=result.beginning,
         about=ABOUT_SURVIVAL,
         reports_baseline=bool(len(result.failing_before)),
-        unfiltered_tables=(APPLICATIONS.name, ROOT_CAUSES.name, EXCEPTIONS.name),
+        unfiltered_tables=(APPLICATIONS.name, CAUSE_GROUPS.name, ROOT_CAUSES.name, EXCEPTIONS.name),
         cluster_wide_parts="the control plane and node loads",
     )
     impacts = (judgement.impact for judgement in result.assessment.judgements)
@@ -140,19 +142,8 @@ def _fixes(worst: LossAnswer, command: Sequence[str]) -> list[Fix]:
     return loss_fixes(worst, lose)
 
 
-def _worst_facts(worst: LossAnswer) -> Iterator[str]:
-    """Yield a sentence on the user requests that fail in the *worst* failure, and one if no fix for it was found."""
-    requests = (item for item in impact_rows(worst) if item.first.is_down and item.first.object.kind == PATH)
-    for impact in islice(requests, 1):
-        downtime = approximate_range(impact.downtimes_s)
-        lasts = downtime if math.inf in impact.downtimes_s else f"for {downtime}"
-        yield f"Without {worst.targets[0].name}, {impact.name} fail {lasts}."
-    if not list_standby_fixes(worst.health.timeline.state, worst.impacts):
-        yield from no_fix_facts(worst.advice)
-
-
 def survive_headline(result: Survival) -> str:
-    """Say how many applications miss their target, or go down, or else what the worst finding is."""
+    """Say what users and data suffer, or how many applications miss their target or go down, or what else is worst."""
     return with_accepted_risks(_main_finding(result), result.assessment)
 
 
@@ -160,11 +151,14 @@ def _main_finding(result: Survival) -> str:
     assessment = result.assessment
     if result.runs_nothing:
         return "No pod is running even before a failure."
-    targets = targets_sentence(assessment)
+    targets = targets_sentence(assessment, sum(group.status is Status.VIOLATED for group in result.cause_groups))
     if result.has_one_node:
         risk = "The only node is a single point of failure."
+    elif result.verdict >= Verdict.AT_RISK and (worst := describe_worst_failure(result)):
+        risk = f"{worst} {count_causes(result)}".strip()
     elif assessment.applications_with(Status.VIOLATED):
-        risk = targets
+        is_only_overload = all(cause.harm is Harm.OVERLOAD for cause in assessment.open_causes)
+        risk = mark_assumed(targets, _find_assumption(result) if is_only_overload else None)
     elif outages := _describe_outages(result):
         risk = f"{outages} {targets}" if assessment.undecided else outages
     else:
@@ -191,7 +185,7 @@ def _describe_outages(result: Survival) -> str:
     unknown = {item.application for item in felt if item.downtime_s is None} - staying
     recovering = down - staying - unknown
     longest_s = max((item.downtime_s or 0.0 for item in felt if item.application in recovering), default=0.0)
-    share = f"{len(down)} of {counted(len(assessment.applications), 'application')}"
+    share = f"{len(down)} of {counted(len(without_users(assessment.applications)), 'application')}"
     longest = approximate_duration(longest_s)
     durations = {UNTIL_REPAIR: staying, f"for up to {longest}": recovering, "for an unknown time": unknown}
     counts = {duration: len(group) for duration, group in durations.items() if group}
@@ -199,22 +193,18 @@ def _describe_outages(result: Survival) -> str:
         outcome = f"{share} {next(iter(counts))}"
     else:
         outcome = f"{share}: {', '.join(f'{count} {duration}' for duration, count in counts.items())}"
-    return f"Node failures take down {outcome}. {_describe_entry_points([item.impact for item in felt])}".strip()
+    return f"Node failures take down {outcome}. {_describe_critical([item.impact for item in felt])}".strip()
 
 
-def _describe_entry_points(outages: Sequence[Impact]) -> str:
-    """Say how long the worst-hit entry points are down. Without any, say it of the control plane, requests or DNS."""
-    entry_points = list_entry_points(outages)
-    for kind, effect in CRITICAL_EFFECTS.items():
-        of_kind = [impact for impact in outages if impact.object.kind == kind and not is_election(impact)]
-        if hit := entry_points or of_kind:
-            longest = approximate_duration(max(impact.downtime_s or 0.0 for impact in hit))
-            worst = [impact for impact in hit if approximate_duration(impact.downtime_s or 0.0) == longest]
-            names = describe_entry_points(worst) if entry_points else [effect]
-            subject = f"{listed(names)} {'are' if len(names) > 1 or kind == PATH else 'is'} down"
-            if worst[0].downtime_s is None:
-                return f"{subject}."
-            return f"{subject} {longest}." if worst[0].is_permanent else f"{subject} for {longest}."
+def _describe_critical(outages: Sequence[Impact]) -> str:
+    """Say how long the control plane is down, or else cluster DNS. Return "" if both stay up."""
+    for kind, subject in CRITICAL_EFFECTS.items():
+        if hit := [impact for impact in outages if impact.object.kind == kind and not is_election(impact)]:
+            worst = max(hit, key=lambda impact: impact.downtime_s or 0.0)
+            if worst.downtime_s is None:
+                return f"{subject} is down."
+            longest = approximate_duration(worst.downtime_s)
+            return f"{subject} is down {longest}." if worst.is_permanent else f"{subject} is down for {longest}."
     return ""
 
 
@@ -246,7 +236,7 @@ def _overload_headline(result: Survival) -> str:
     else:
         nodes = damages[0].label if len(damages) == 1 else f"any of {len(damages)} nodes"
         headline = f"Losing {nodes} overloads {overloaded_names(overloads)}."
-    return with_load(headline, result.start.case.cluster.load)
+    return mark_assumed(with_load(headline, result.start.case.cluster.load), _find_assumption(result))
 
 
 def _single_points(count: int) -> str:
@@ -303,6 +293,7 @@ def _overloads(result: Survival) -> Sequence[Impact]:
 
 
 def _facts(result: Survival) -> Iterator[str]:
+    yield from _list_undecided_clients(result)
     if not result.runs_nothing and (summary := " ".join(_summary(result))):
         yield summary
     if result.quorum_warnings:
@@ -339,17 +330,26 @@ def _facts(result: Survival) -> Iterator[str]:
         yield f"A failover to another pod would restore {listed(services, 2)} sooner."
 
 
+def _list_undecided_clients(result: Survival) -> Iterator[str]:
+    """Yield a sentence on the undecided applications that have no row, because their cause misses a target."""
+    assessment = result.assessment
+    with_row = {cause.application for cause in assessment.open_causes}
+    clients = [item for item in assessment.undecided if item not in with_row and not assessment.find_unseen(item)]
+    if clients and assessment.applications_with(Status.VIOLATED):
+        yield f"Undecided: {fit_names(list(map(assessment.judge.applications.label, clients)), MAX_PAUSED_WIDTH)}."
+
+
 def _summary(result: Survival) -> Iterator[str]:
     """Yield sentences that count the applications without a row, and the single points of failure."""
     assessment = result.assessment
     with_rows = list_shown(assessment)
-    others = len(assessment.applications) - len(with_rows)
+    others = len(without_users(assessment.applications)) - len(without_users(with_rows))
     if result.verdict is Verdict.OK and (accepted := summarise_accepted_risks(assessment)):
         yield accepted
     elif others and with_rows and not result.has_one_node:
         is_uncertain = result.inconclusive_nodes or result.lacks_nodes or _may_miss_races(result)
         outage = "known outage" if is_uncertain else "outage"
-        yield f"{others} {plural(others, 'other has', 'others have')} no {outage}."
+        yield f"{others} {plural(others, 'other application has', 'other applications have')} no {outage}."
     if has_assumed_nodes(result.beginning):  # It is arbitrary how many of them run the pods.
         return
     nodes = len(result.single_points()) if result.verdict.is_error else 0
@@ -398,6 +398,7 @@ def _caveats(result: Survival) -> Iterator[str]:
     if IGNORES_REPAIR in result.warnings:
         yield as_sentence(IGNORES_REPAIR)
     yield from drift_caveats(result.drift)
+    yield from assumed_caveats(_find_assumption(result))
     yield from suite_caveats(result.assessment)
     if result.beginning is not None and result.beginning.lacks_pods:
         yield "The snapshot has no pods, so gxsim placed them."
@@ -411,6 +412,14 @@ def _caveats(result: Survival) -> Iterator[str]:
         yield f"Down at times even without a failure: {listed(result.anyway, 2)}."
     if result.region_label or ZONES in result.asked or REGIONS in result.asked:
         yield from (as_sentence(warning) for warning in result.warnings if warning != IGNORES_REPAIR)
+
+
+def _find_assumption(result: Survival) -> Assumption | None:
+    """Return the assumed usage or rate behind the worst overload, if there is one."""
+    for cause in result.assessment.open_causes:
+        if result.beginning and isinstance(cause.lead.impact.payload, Overloaded):
+            return result.beginning.assumed.find_for_shortage(cause.lead.impact.payload.overload.cause)
+    return None
 
 
 def _next_command(result: Survival, options: Sequence[str], *, has_patches: bool) -> list[str]:

@@ -9,13 +9,13 @@ from typing import NamedTuple
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, is_election, is_route
-from gxsim.analysis.targets.applications import Application
+from gxsim.analysis.targets.applications import Application, ApplicationKind
 from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome, Assessment
 from gxsim.analysis.targets.exceptions import EXCEPTIONS, EXPIRED
 from gxsim.analysis.targets.judge import Judgement, Status
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target
-from gxsim.report.common.answer import Answer
+from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.failures.connection_errors import describe_share
 from gxsim.report.failures.data_recovery import describe_loss
 from gxsim.report.failures.impacts import ROUTE_CAUSES, dependency_name, entry_point_name, route_cause
@@ -323,25 +323,48 @@ def describe_cause(judgement: Judgement, place: str = "") -> str:
     return cause or ("not simulated" if judgement.downtime_s is None else impact.effect.kind.phrase)
 
 
-def targets_sentence(assessment: Assessment) -> str:
-    """Say how many applications miss their recovery target. Return "" if no target applies."""
-    total = counted(len(assessment.applications), "application")
-    if violated := len(assessment.applications_with(Status.VIOLATED)):
-        causes = len({cause.key for cause in assessment.root_causes if cause.status is Status.VIOLATED})
-        count = f", for {counted(causes, 'cause')}" if max(violated, causes) > 1 else ""
-        sentence = f"{violated} of {total} {plural(violated, 'misses its', 'miss their')} recovery target{count}."
-        return with_undecided(sentence, len(assessment.undecided))
-    if undecided := len(assessment.applications_with(Status.UNDECIDED)):
-        return f"{undecided} of {total} may miss {plural(undecided, 'its', 'their')} recovery target."
+def without_users(applications: Iterable[Application]) -> list[Application]:
+    """Leave out the users, who have rows and targets like applications but are not counted as such."""
+    return [application for application in applications if application.kind is not ApplicationKind.USERS]
+
+
+def _count_subjects(subjects: Sequence[Application], total: str) -> tuple[str, int]:
+    """Return a subject such as "Users and 2 of 5 applications", and its grammatical number."""
+    count = len(without_users(subjects))
+    if count == len(subjects):
+        return f"{count} of {total}", count
+    return (f"Users and {count} of {total}" if count else "Users"), 2
+
+
+def targets_sentence(assessment: Assessment, causes: int | None = None) -> str:
+    """Say how many applications miss their recovery target. Return "" if no target applies.
+
+    *causes* replaces the number of root causes, for a table that groups them.
+    """
+    applications = len(without_users(assessment.applications))
+    total = counted(applications, "application")
+    if violated := assessment.applications_with(Status.VIOLATED):
+        if causes is None:
+            causes = len({cause.key for cause in assessment.root_causes if cause.status is Status.VIOLATED})
+        count = f", for {counted(causes, 'cause')}" if causes and max(len(violated), causes) > 1 else ""
+        subject, number = _count_subjects(violated, total)
+        sentence = f"{subject} {plural(number, 'misses its', 'miss their')} recovery target{count}."
+        return with_undecided(sentence, len(without_users(assessment.undecided)))
+    if undecided := assessment.applications_with(Status.UNDECIDED):
+        subject, number = _count_subjects(undecided, total)
+        return f"{subject} may miss {plural(number, 'its', 'their')} recovery target."
     if incomplete := assessment.incomplete:
         return f"The recovery targets are undecided for {listed([failure.name for failure in incomplete], 2)}."
     if not assessment.has_targets:
         return ""
-    covered = len(assessment.covered)
-    scope = total if covered == len(assessment.applications) else f"{covered} of {total}"
-    met = len(set(assessment.covered).difference(assessment.applications_with(Status.ACCEPTED)))
-    if met == covered:
+    covered = len(without_users(assessment.covered))
+    scope = total if covered == applications else f"{covered} of {total}"
+    if assessment.covered and not covered:
+        scope = "users"
+    unaccepted = set(assessment.covered).difference(assessment.applications_with(Status.ACCEPTED))
+    if len(unaccepted) == len(assessment.covered):
         return f"All recovery targets are met for {scope}."
+    met = len(without_users(unaccepted))
     if not met:
         return f"Targets cover {scope}, and each miss has an exception."
     return f"{met} of {total} {plural(met, 'meets its', 'meet their')} recovery target."
@@ -361,19 +384,20 @@ def suite_facts(assessment: Assessment) -> Iterator[str]:
         names = [bundled_name(name) or name for name in suite.names]
         expired = [row["object"] for row in assessment.judge.exceptions.table().rows() if row["state"] == EXPIRED]
         remark = f" Exceptions have expired for {listed(expired, 2)}." if expired else ""
-        yield f"{plural(len(names), 'Suite', 'Suites')}: {', '.join(names)}.{remark}"
+        sentence = f"{plural(len(names), 'Suite', 'Suites')}: {', '.join(names)}.{remark}"
+        yield Essential(sentence) if expired else sentence
     if suite.exceptions and assessment.fails and (unmatched := assessment.judge.unmatched_exceptions()):
         yield f"Exceptions that match no object: {listed([*dict.fromkeys(item.object for item in unmatched)], 2)}."
-    yield from unknown_start_facts(assessment)
+    yield from map(Essential, unknown_start_facts(assessment))
     undecided = [item.impact for item in assessment.judgements if item.fails and not item.unknown_start]
     doubts = [impact for impact in undecided if impact.effect is Effect.AT_RISK]
     if not doubts or assessment.applications_with(Status.VIOLATED):
         return
     unseen = [str(impact.dependency) for impact in doubts if is_route(impact) and impact.is_preexisting]
     if unseen:
-        yield f"Add {listed([*dict.fromkeys(unseen)], 2)} to the input, or correct the route."
+        yield Essential(f"Add {listed([*dict.fromkeys(unseen)], 2)} to the input, or correct the route.")
     if len(unseen) < len(doubts):
-        yield "Declare or reject each possible dependency under needs in a Model, or add an exception."
+        yield Essential("Declare or reject each possible dependency under needs in a Model, or add an exception.")
 
 
 def suite_caveats(assessment: Assessment) -> Iterator[str]:

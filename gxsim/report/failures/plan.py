@@ -12,29 +12,33 @@ from gxsim.analysis.remediation.describe import TOLERATION_CAVEAT
 from gxsim.analysis.remediation.fixes import FixKind
 from gxsim.analysis.remediation.plan import Decision, Plan, Step
 from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, CONFIRM_HINT, STATELESS_CONDITION
+from gxsim.analysis.survive.cause_groups import find_step
+from gxsim.analysis.survive.result import Survival
 from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.report.common.advice import as_sentence
-from gxsim.report.common.answer import Answer, Fix
-from gxsim.report.common.closing import MAX_FIXES
+from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.failures.cause_groups import cause_groups_grid
 from gxsim.report.text.formatting import counted, listed, plural
-from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.report.text.grid import Grid, Heading, RowNote, row
 from gxsim.report.text.short_names import fit_names
 from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NAMES_WIDTH = 48
-MAX_FACTS = 3
 
 
-def with_plan_summary(answer: Answer, plan: Plan, options: Sequence[str] = (), folder: Path | None = None) -> Answer:
-    """Return *answer* about the present cluster with *plan* in place of its fixes.
+def with_plan_summary(
+    answer: Answer, result: Survival, plan: Plan, options: Sequence[str] = (), folder: Path | None = None
+) -> Answer:
+    """Return *answer* about the *result* for the present cluster, with *plan* in place of its fixes.
 
     *options* are those of this ``survive``, and *folder* is where the patches are written, if anywhere.
     """
-    decisions, details = decision_fixes(plan), answer.details
+    decisions = [*decision_fixes(plan), *(fix for fix in answer.fixes if isinstance(fix.text, Essential))]
+    details = answer.details
     if not plan.fixes:
-        facts = [*answer.facts[: MAX_FACTS - 1], _describe_rest(plan)]
+        facts = [_describe_rest(plan), *answer.facts]
         next_command = () if folder and "--out" in answer.next_command else answer.next_command
         return replace(
             answer,
@@ -49,16 +53,27 @@ def with_plan_summary(answer: Answer, plan: Plan, options: Sequence[str] = (), f
         shapes = (f"like={name},count={count}".removesuffix(",count=1") for name, count in counts.items())
         added = [word for shape in shapes for word in ("--add-node", shape)]
         next_command = ["survive", *options, *(["--apply", str(folder / PATCHES)] if plan.patches else []), *added]
-    facts = list(plan_facts(plan))
+    table, replaced = change_grid(plan), answer.table
+    if result.cause_groups:
+        table, replaced = _with_other_changes(cause_groups_grid(result, plan), result, plan), None
     return replace(
         answer,
-        table=change_grid(plan),
-        facts=facts,
+        table=table,
+        facts=[*plan_facts(plan), *(fact for fact in answer.facts if isinstance(fact, Essential))],
         fixes=decisions,
         next_command=next_command,
-        caveats=[*(caveat for caveat in plan_caveats(plan) if caveat not in facts), *answer.caveats],
-        details=lambda: [_step_grid(plan), _decision_grid(plan), *filter(None, [answer.table]), *details()],
+        caveats=[*plan_caveats(plan), *answer.caveats],
+        details=lambda: [_step_grid(plan), _decision_grid(plan), *filter(None, [replaced]), *details()],
     )
+
+
+def _with_other_changes(grid: Grid, result: Survival, plan: Plan) -> Grid:
+    """End the table of causes with the changes of *plan* that belong to none of its rows."""
+    shown = [find_step(plan, cause) for cause in result.assessment.open_causes]
+    notes = list(grid.notes.get(grid.rows[-1], ()))
+    if names := [_short_name(plan, step.target.key) for step in plan.steps if step not in shown]:
+        notes.append(RowNote(f"(the plan also patches {fit_names(names, MAX_NAMES_WIDTH)})"))
+    return replace(grid, notes={**grid.notes, grid.rows[-1]: tuple(notes)})
 
 
 def change_grid(plan: Plan) -> Grid:
@@ -88,13 +103,14 @@ def describe_step(step: Step) -> str:
 
 def plan_facts(plan: Plan) -> Iterator[str]:
     """Yield sentences on the cluster before and after *plan*, on its cost, and on what remains."""
-    yield from compare_standings(plan)
+    for number, sentence in enumerate(compare_standings(plan)):
+        yield sentence if number else Essential(sentence)
+    if plan.new_nodes:
+        models = fit_names(list(dict.fromkeys(list_models(plan))), MAX_NAMES_WIDTH)
+        yield Essential(f"First add {counted(len(plan.new_nodes), 'node')} like {models}.")
+        yield describe_nodes(plan)
     if plan.steps:
         yield describe_requests(plan)
-    if any(fix.kind == FixKind.FAST_EVICTION for fix in plan.fixes):
-        yield as_sentence(TOLERATION_CAVEAT)
-    if plan.new_nodes:
-        yield describe_nodes(plan)
     yield _describe_rest(plan)
 
 
@@ -114,9 +130,9 @@ def describe_requests(plan: Plan) -> str:
 
 def compare_standings(plan: Plan) -> Iterator[str]:
     """Yield sentences on the applications before and after *plan*, and without targets on the nodes and zones too."""
-    before, after = plan.before, plan.after
-    if not (before and after):
+    if not (plan.before and plan.after):
         return
+    before, after = plan.before.without_users(), plan.after.without_users()
     subject = "miss their target" if before.has_targets else "a node failure disrupts"
     counts = f"{len(before.failing_applications)} → {len(after.failing_applications)} of {before.applications}"
     if plan.new_nodes:
@@ -126,6 +142,8 @@ def compare_standings(plan: Plan) -> Iterator[str]:
         counts += f" (undecided: {were_undecided} → {undecided})"
     elif undecided:  # a rise is progress if they missed their target before
         counts += f"; {undecided} {plural(undecided, 'other is', 'others are')} undecided"
+    if after.failing_applications != plan.after.failing_applications:
+        counts += "; users are still hit"
     yield f"Applications that {subject}: {counts}."
     if before.lucky_applications or after.lucky_applications:
         yield f"Met only by luck: {len(before.lucky_applications)} → {len(after.lucky_applications)}."
@@ -160,7 +178,7 @@ def decision_fixes(plan: Plan) -> list[Fix]:
         for (only_zonal, grounds), names in sorted(groups.items(), key=lambda group: group[0][0])
     ]
     if plan.optional_replicas:
-        fixes.insert(MAX_FIXES - 1, replica_decision(plan))  # the last place that the screen shows
+        fixes.append(replica_decision(plan))
     return fixes
 
 
@@ -178,7 +196,7 @@ def replica_decision(plan: Plan) -> Fix:
 
 def is_zonal(decision: Decision) -> bool:
     """Return True if *decision* matters only when a whole zone fails."""
-    return all(advice.failure.kind == FailureKind.ZONE for advice in decision.outages)
+    return {advice.failure.kind for advice in decision.outages} == {FailureKind.ZONE}
 
 
 def _describe_rest(plan: Plan) -> str:
@@ -187,15 +205,13 @@ def _describe_rest(plan: Plan) -> str:
     if not count and plan.after and (names := [*plan.after.failing_applications, *plan.after.undecided_applications]):
         return f"No safe change is enough for {listed(names, 3)}."
     if not count and plan.optional_replicas:
-        return "Nothing else needs a fix, but a second replica would avoid the downtime that remains:"
+        return "Nothing else needs a fix, but a second replica would avoid the downtime that remains."
     if not count:
         return "Nothing else needs a fix." if plan.fixes else "Nothing needs a fix."
-    subject = f"{counted(count, 'workload')} {plural(count, 'needs', 'need')} your decision"
+    subject = f"{counted(count, 'decision')} {plural(count, 'remains', 'remain')}"
     if zonal := sum(map(is_zonal, plan.decisions)):
         subject += f" ({zonal} only for a zone failure)"
-    if len(decision_fixes(plan)) > MAX_FIXES:
-        subject += "; -v lists all"
-    return f"After that, {subject}:" if plan.fixes else f"No safe patch is left; {subject}:"
+    return f"After that, {subject}." if plan.fixes else f"No safe patch is left; {subject}."
 
 
 def describe_nodes(plan: Plan) -> str:
@@ -213,7 +229,7 @@ def describe_nodes(plan: Plan) -> str:
 
 
 def _short_name(plan: Plan, key: str) -> str:
-    return plan.advice[0].change.short_name(key)
+    return plan.advice[0].change.short_name(key) if plan.advice else key
 
 
 def _step_grid(plan: Plan) -> Grid:
@@ -232,7 +248,10 @@ def _step_grid(plan: Plan) -> Grid:
 
 def _decision_grid(plan: Plan) -> Grid:
     rows = tuple(
-        row(decision.name, decision.outages[0].failure.label, decision.grounds.cause) for decision in plan.decisions
+        row(
+            decision.name, decision.outages[0].failure.label if decision.outages else "its node", decision.grounds.cause
+        )
+        for decision in plan.decisions
     )
     for target in plan.optional_replicas:
         rows += (row(target.key, "its node", f"a second replica needs {CONFIRM_FLAG} {target.key}"),)

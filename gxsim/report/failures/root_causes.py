@@ -1,8 +1,7 @@
-"""The main table of ``survive``: one row for each root cause, with what it takes down folded below it."""
+"""The table of all root causes, settled ones too. ``survive`` shows it with ``-v``, or if none is open."""
 
 import math
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
@@ -29,10 +28,6 @@ from gxsim.report.text.formatting import counted, listed
 from gxsim.report.text.grid import Cell, Grid, RowNote, Tone, row
 from gxsim.report.text.short_names import shorten
 
-MAX_UNMERGED_ROWS = 8  # with more open causes, those that read alike share a row
-MAX_MERGED_NAMES = 16
-# Causes that miss a target, or else last until repair, are shown even if the screen is full.
-MAX_PINNED_MISSES, MAX_PINNED_OUTAGES = 16, 9
 MAX_PLACE_WIDTH = 24  # a longer name of a node would crowd out the cause
 MAX_COMPONENT_WIDTH = 36
 MAX_ACCEPTED_NAMES = 4
@@ -41,23 +36,16 @@ Owners = Callable[[Iterable[Impact]], Sequence[str]]
 
 
 class _Row(NamedTuple):
-    """The *cells* of a row and the *notes* below it. Rows with the same *likeness* can be merged.
+    """The *cells* of a row and the *notes* below it.
 
-    A merged row is named by its *title* and *harm*. The *general_cause* names no node, and so holds for all of them.
     *application* is set if the row counts towards the status of that application.
     """
 
     cells: tuple[Cell, ...]
     status: Status
     is_open: bool
-    is_pinned: bool = False
     is_pause: bool = False
     notes: tuple[RowNote, ...] = ()
-    title: str = ""
-    harm: str = ""
-    place: str = ""
-    general_cause: str = ""
-    likeness: Hashable = None
     application: Application | None = None
 
 
@@ -66,7 +54,7 @@ def root_causes_grid(
 ) -> Grid:
     """Tabulate the root causes, worst first. *owners* adds a column.
 
-    Accepted risks are left to ``-v`` if the answer *is_ok*, and all that is settled if open causes fill the screen.
+    Accepted risks are left to ``-v`` if the answer *is_ok*.
     So is a cause within the target of an application that has a worse outcome, which is shown in its place.
     """
     by_key: dict[Hashable, list[RootCause]] = {}
@@ -88,23 +76,18 @@ def root_causes_grid(
 
     open_rows = [item for item in rows if item.is_open]
     open_rows.sort(key=lambda item: item.status < Status.UNDECIDED)
-    is_crowded = len(open_rows) > MAX_UNMERGED_ROWS
-    if is_crowded and may_merge:
-        open_rows = _merge_alike(open_rows)
     settled, minor = list[_Row](), list[_Row]()
     for item in (item for item in rows if not item.is_open):
         is_summarised = is_ok and item.status is Status.ACCEPTED and item.application not in partly_met
-        is_minor = item.is_pause or (is_crowded and assessment.fails) or is_summarised or _understates(assessment, item)
+        is_minor = item.is_pause or is_summarised or _understates(assessment, item)
         (minor if is_minor else settled).append(item)
     rows = [*open_rows, *settled, *minor]
-    pinned = max((number for number, item in enumerate(rows, 1) if item.is_pinned), default=0)
     return Grid(
         name=ROOT_CAUSES.name,
         title="Root causes",
         columns=application_columns(assessment, has_owners=owners is not None),
         rows=tuple(item.cells for item in rows),
         notes={item.cells: item.notes for item in rows if item.notes},
-        min_rows=min(pinned, MAX_PINNED_MISSES if assessment.fails else MAX_PINNED_OUTAGES),
         minor_rows=len(minor),
     )
 
@@ -197,25 +180,17 @@ def _build_row(assessment: Assessment, causes: Sequence[RootCause], owners: Owne
         impacts = (judgement.impact for cause in causes for judgement in cause.judgements)
         details.append(Cell(", ".join(owners(impacts)) or "–"))
     component = shorten(name_component(assessment, main.lead), MAX_COMPONENT_WIDTH)
-    place = _name_place(assessment, main)
+    place = name_place(assessment, main)
     prefix = f"{component}: " if component else ""
-    counts, is_permanent = assessment.counts(main.worst), main.lead.downtime_s == math.inf
+    counts = assessment.counts(main.worst)
     is_open = counts and not (main.worst.is_settled or main.is_pause)
-    notes = _list_notes(assessment, main)
-    is_entry_point = any(judgement.impact.is_entry_point for judgement in main.own)
-    likeness = (main.harm, is_permanent, is_entry_point, main.lead.impact.is_certain, _explain(causes), *details)
+    notes = list_notes(assessment, main)
     return _Row(
         row(*cells, *details, prefix + _explain(causes, place)),
         main.status if counts else Status.MET,
         is_open,
-        is_pinned=is_open and (main.worst.fails or (is_permanent and main.lead.impact.is_felt)),
         is_pause=all(cause.is_pause for cause in causes),
         notes=notes,
-        title=f"{name} {component}".strip(),
-        harm=describe_harm(main.lead),
-        place=place,
-        general_cause=prefix + _explain(causes),
-        likeness=None if notes else likeness,
         application=main.lead.application if counts else None,
     )
 
@@ -243,7 +218,7 @@ def _explain(causes: Sequence[RootCause], place: str = "") -> str:
     return text
 
 
-def _name_place(assessment: Assessment, cause: RootCause) -> str:
+def name_place(assessment: Assessment, cause: RootCause) -> str:
     """Return a phrase such as "on worker-1" if one real node sets off *cause*, or else ""."""
     is_one_node = cause.failure is Disruption.NODE and len(cause.failed) == 1
     if not is_one_node or has_assumed_nodes(assessment.judge.classifier.state.cluster):
@@ -251,7 +226,7 @@ def _name_place(assessment: Assessment, cause: RootCause) -> str:
     return f"on {cause.failed[0]}" if len(cause.failed[0]) <= MAX_PLACE_WIDTH else ""
 
 
-def _list_notes(assessment: Assessment, cause: RootCause) -> tuple[RowNote, ...]:
+def list_notes(assessment: Assessment, cause: RootCause) -> tuple[RowNote, ...]:
     """Say what *cause* takes down. If it is accepted, say only what its exception does not cover."""
     dependants = [item for item in cause.dependants if item.impact.object != cause.lead.impact.object]
     uncovered = [item for item in dependants if not item.is_settled]
@@ -261,25 +236,3 @@ def _list_notes(assessment: Assessment, cause: RootCause) -> tuple[RowNote, ...]
     if note and is_partly_accepted:
         return (RowNote(f"is accepted, but also {note.text}; see takesDown"),)
     return (note,) if note else ()
-
-
-def _merge_alike(rows: Sequence[_Row]) -> list[_Row]:
-    """Keep the first of the *rows* that read alike, and name the others below it."""
-    groups: dict[Hashable, list[_Row]] = {}
-    for position, item in enumerate(rows):
-        groups.setdefault(item.likeness or position, []).append(item)
-    merged = []
-    for first, *others in groups.values():
-        names = [item.title if item.harm == first.harm else f"{item.title} ({item.harm})" for item in others]
-        names = [name.removeprefix(f"{first.cells[0].text} ") for name in dict.fromkeys(names) if name != first.title]
-        cause = first.cells[-1] if all(item.place == first.place for item in others) else Cell(first.general_cause)
-        notes = (RowNote(f"the same for {listed(names, MAX_MERGED_NAMES)}"),) if names else first.notes
-        merged.append(first._replace(cells=(*first.cells[:-1], cause), notes=notes))
-    return merged
-
-
-def folded_grids(assessment: Assessment, shown: Grid, owners: Owners | None) -> Iterator[Grid]:
-    """Yield a table with a row for each cause, if the *shown* one has merged some."""
-    unmerged = root_causes_grid(assessment, owners, may_merge=False)
-    if shown.name == unmerged.name and len(shown.rows) < len(unmerged.rows):
-        yield replace(unmerged, title="All root causes")

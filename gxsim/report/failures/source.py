@@ -41,6 +41,13 @@ def describe_place(place: Place) -> str:
 
 def source_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
     """Yield sentences on how to use the files of *change* in the output *folder*, and on what they lack."""
+    yield from apply_instructions(change, folder)
+    yield from source_caveats(change)
+    yield from describe_previews(change)
+
+
+def apply_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
+    """Yield the steps that apply the files of *change* in the output *folder*."""
     for name, root in diff_roots(change).items():
         is_here = root == Path.cwd().resolve()
         diff = str(folder / name)
@@ -54,8 +61,6 @@ def source_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
         values = f"the files in {first.parent}/" if charts[1:] else str(first)
         releases = f"{plural(len(charts), 'release', 'releases')} {listed([chart.release for chart in charts], 3)}"
         yield f"Add {values} to the values of Helm {releases}."
-    yield from source_caveats(change)
-    yield from describe_previews(change)
 
 
 def source_caveats(change: SourceChange) -> Iterator[str]:

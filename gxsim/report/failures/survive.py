@@ -21,10 +21,11 @@ from gxsim.analysis.survive.result import REGION, ZONE_LABELS, Survival
 from gxsim.analysis.utilisation.meter import has_load
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
 from gxsim.report.failures.applications import applications_grid, exceptions_grid
+from gxsim.report.failures.cause_groups import cause_groups_grid
 from gxsim.report.failures.impacts import ShortNames, background_clause
 from gxsim.report.failures.lose import ImpactRow, outage_causes
 from gxsim.report.failures.overloads import overload_clause
-from gxsim.report.failures.root_causes import folded_grids, root_causes_grid
+from gxsim.report.failures.root_causes import root_causes_grid
 from gxsim.report.sections.node_pools import pool_facts
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
@@ -51,12 +52,14 @@ def area_noun(result: Survival, kind: str) -> str:
 
 
 def main_grid(result: Survival) -> Grid:
-    """Tabulate the root causes. If there are none, tabulate the nodes or pairs that do damage."""
-    owners = result.owners_of if result.owner_label else None
-    grid = root_causes_grid(result.assessment, owners, is_ok=result.verdict is Verdict.OK)
+    """Tabulate the open causes by remedy, or else the settled ones, or else the nodes or pairs that do damage."""
     damages = list(filter(_is_listed, result.harmful()))
     if result.already_down and not damages:
         return drop_constant_columns(_already_down_grid(result))
+    if result.cause_groups:
+        return cause_groups_grid(result)
+    owners = result.owners_of if result.owner_label else None
+    grid = root_causes_grid(result.assessment, owners, is_ok=result.verdict is Verdict.OK)
     if len(grid.rows) > grid.minor_rows or result.judge.suite.relaxes:
         return grid
     areas = [damage for kind in AREAS for damage in result.harmful(kind) if damage.felt or damage.overloads]
@@ -144,7 +147,8 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
 def detail_grids(result: Survival, *, with_causes: bool = True) -> Iterator[Grid]:
     """Yield the tables that ``-v`` adds."""
     owners = result.owners_of if result.owner_label else None
-    yield from folded_grids(result.assessment, main_grid(result), owners)
+    if result.cause_groups or len(result.assessment.lucky_applications) > 1:
+        yield root_causes_grid(result.assessment, owners, may_merge=False)
     if any(cause.dependants for cause in result.root_causes):
         yield applications_grid(result.assessment, owners)
     yield _already_down_grid(result)

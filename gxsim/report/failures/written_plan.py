@@ -6,16 +6,17 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.remediation.plan import Standing
+from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.survive.written_plan import WrittenPlan
 from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.model.spec.suite import SUITE
-from gxsim.report.common.answer import STATUS_WORDS, Answer
+from gxsim.report.common.answer import STATUS_WORDS, Answer, Detail, Essential, Fix
 from gxsim.report.common.document import API_VERSION, to_json_types
 from gxsim.report.common.exception_entries import exception_fields
 from gxsim.report.common.patch_files import EXCEPTIONS, EXCEPTIONS_HEADER
 from gxsim.report.failures.connection_errors import error_fixes
 from gxsim.report.failures.plan import with_plan_summary
-from gxsim.report.failures.source import fix_files
+from gxsim.report.failures.source import apply_instructions, describe_previews, fix_files, source_caveats
 from gxsim.report.failures.unseen import unseen_fixes
 from gxsim.util.units import counted, listed
 
@@ -23,11 +24,13 @@ EXCEPTIONS_USAGE = """\
 # Each entry accepts a risk until its lastDay. Delete what you would rather fix, and put your own reasons.
 # A node-loss entry without maxDowntime accepts an outage until repair.
 # takesDown lists what may go down with the object. A client that is added later needs to be listed too.
-# gxsim ignores this file while its name ends in .proposed. It is not for the cluster.
+# gxsim ignores this file while its name ends in .proposed. Rename it and add it with -f. It is not for the cluster.
 """
 
 
-def with_written_plan(answer: Answer, written: WrittenPlan, options: Sequence[str], folder: Path) -> Answer:
+def with_written_plan(
+    answer: Answer, result: Survival, written: WrittenPlan, options: Sequence[str], folder: Path
+) -> Answer:
     """Return *answer* with the plan in place of its fixes, and with the key ``plan`` in its JSON document."""
 
     def document() -> dict[str, Any]:
@@ -35,11 +38,23 @@ def with_written_plan(answer: Answer, written: WrittenPlan, options: Sequence[st
         tables = content.pop("tables")
         return content | {"plan": to_json_types(_plan_document(written)), "tables": tables}
 
-    summary = with_plan_summary(answer, written.plan, options, folder)
+    summary = with_plan_summary(answer, result, written.plan, options, folder)
     summary = replace(
         summary, fixes=[*summary.fixes, *error_fixes(written.assessment), *unseen_fixes(written.assessment)]
     )
     return replace(summary, document=document, next_command=() if written.change.written else summary.next_command)
+
+
+def with_instructions(answer: Answer, written: WrittenPlan, folder: Path) -> Answer:
+    """Return *answer* with the steps that put the files in *folder* to use, and with what those files lack."""
+    steps = [Fix(Essential(text)) for text in apply_instructions(written.change, folder)]
+    facts = list(answer.facts)
+    if written.exceptions:
+        facts.insert(1, f"To accept what remains, review {folder / EXCEPTIONS}.")
+        facts += map(Detail, exception_instructions(written, folder))
+    omissions = [*source_caveats(written.change), *describe_previews(written.change)]
+    caveats = [*map(Essential, omissions[:1]), *answer.caveats[:1], *omissions[1:], *answer.caveats[1:]]
+    return replace(answer, facts=facts, fixes=[*steps, *answer.fixes], caveats=caveats)
 
 
 def plan_files(written: WrittenPlan) -> dict[str, str]:

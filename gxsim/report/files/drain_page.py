@@ -22,7 +22,7 @@ from gxsim.report.common.answer import Answer, Fix, verdict_tone
 from gxsim.report.failures.applications import name_component, status_cell, unharmed_cell
 from gxsim.report.failures.drain_outages import Plan, describe_impacts, outage_end, service_outages
 from gxsim.report.failures.overloads import overload_fixes
-from gxsim.report.page.cause_picture import NEEDED, NOW, Line, Source, draw_causes, list_open_causes
+from gxsim.report.page.cause_picture import NEEDED, NOW, Line, Source, draw_causes
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report, report_files
 from gxsim.report.page.drain_timeline import build_timeline
 from gxsim.report.render import render
@@ -137,7 +137,7 @@ def _list_first_steps(plan: Plan, assessment: Assessment, answer: Answer) -> lis
     fixes = list(answer.fixes)
     if Verdict.OK < plan.verdict < Verdict.PERMANENT_OUTAGE:
         by_cause = list(pool_fixes(plan.pool_refusals))
-        for cause in list_open_causes(assessment)[: 3 * MAX_FIRST_STEPS]:
+        for cause in assessment.open_causes[: 3 * MAX_FIRST_STEPS]:
             by_cause += _find_fixes(plan, [item.impact for item in cause.own])[:1]
         fixes = by_cause or fixes
     return list(dict.fromkeys(fix.text for fix in fixes if not fix.is_contingency))[:MAX_FIRST_STEPS]

@@ -36,6 +36,7 @@ from gxsim.report.failures.applications import (
     status_cell,
     unharmed_cell,
 )
+from gxsim.report.failures.cause_groups import cause_groups_grid, design_fixes
 from gxsim.report.failures.luck import describe_downtime
 from gxsim.report.failures.plan import (
     compare_standings,
@@ -48,8 +49,9 @@ from gxsim.report.failures.plan import (
     replica_decision,
 )
 from gxsim.report.failures.source import describe_place, describe_previews, source_caveats
+from gxsim.report.failures.user_outages import list_harm_bars
 from gxsim.report.failures.written_plan import with_written_plan
-from gxsim.report.page.cause_picture import draw_causes, list_open_causes
+from gxsim.report.page.cause_picture import draw_causes
 from gxsim.report.page.cluster_map import map_context
 from gxsim.report.page.cluster_report import ApplicationRow, Finding, render_report, report_files
 from gxsim.report.page.tiles import Tile
@@ -85,6 +87,8 @@ def survive_files(
         survival.assessment,
         [*application_rows(survival, written)],
         draw_causes(survival.assessment),
+        harm_bars=list_harm_bars(survival),
+        cause_groups=cause_groups_grid(survival, written.plan if written else None),
         outcome_titles=[TITLES[kind] for kind in survival.assessment.kinds],
         first_steps=[*_first_steps(survival, answer, written, steps)],
         repaired_after="" if survival.duration_s is None else duration(survival.duration_s),
@@ -95,7 +99,7 @@ def survive_files(
         **_plan_context(written) if written else {},
         **map_context(survival),
     )
-    stored = explain_gaps(with_written_plan(today, written, (), Path())) if written else answer
+    stored = explain_gaps(with_written_plan(today, survival, written, (), Path())) if written else answer
     return report_files(page, stored, survival.tables)
 
 
@@ -168,6 +172,7 @@ def _list_related_names(assessment: Assessment, judgement: Judgement) -> Iterato
     for ref in filter(None, (judgement.impact.object, judgement.impact.dependency)):
         yield API.name if ref.kind == CONTROL_PLANE.kind else str(ref)
         yield from (workload.key for workload in assessment.judge.applications.workloads(ref))
+    yield judgement.application.selector
 
 
 def _index_fixes(written: WrittenPlan) -> dict[str, list[Fix]]:
@@ -232,9 +237,9 @@ def _describe_node_step(plan: Plan) -> str:
 
 def _standing_tiles(plan: Plan) -> Iterator[Tile]:
     """Yield the counts before and after *plan*."""
-    before, after = plan.before, plan.after
-    if not (before and after):
+    if not (plan.before and plan.after):
         return
+    before, after = plan.before.without_users(), plan.after.without_users()
     subject = "miss their target" if before.has_targets else "a node failure disrupts"
     yield _compare(
         f"Applications that {subject}",
@@ -269,7 +274,8 @@ def _first_steps(
 
     changes, choices = [], []
     steps = sorted(steps, key=lambda row: position(row.step.target.key))
-    decisions = sorted(plan.decisions, key=lambda decision: position(decision.name))
+    decisions = [decision for decision in plan.decisions if decision.outages]
+    decisions.sort(key=lambda decision: position(decision.name))
     if plan.new_nodes:
         changes.append(_describe_node_step(plan))
     if steps:
@@ -277,6 +283,7 @@ def _first_steps(
         changes.append(" ".join([f"Change {first.step.target.name}: {describe_step(first.step)}.", *first.conditions]))
     if steps[1:]:
         changes.append(f"Apply the plan's changes to {counted(len(steps) - 1, 'more workload')}.")
+    yield from (fix.text for fix in design_fixes(survival))
     if decisions:
         names = [name_in(decision.name) for decision in decisions]
         choices.append(f"Decide on {listed(names, 3)}, which no safe patch fixes.")
@@ -290,6 +297,6 @@ def _first_steps(
 def _index_causes(assessment: Assessment) -> dict[str, int]:
     """Return the position in the picture of each open cause, by the name of its object."""
     positions: dict[str, int] = {}
-    for position, cause in enumerate(list_open_causes(assessment)):
+    for position, cause in enumerate(assessment.open_causes):
         positions.setdefault(API.name if cause.object.kind == CONTROL_PLANE.kind else str(cause.object), position)
     return positions

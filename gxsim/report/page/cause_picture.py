@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.impact import CLUSTER, is_route
+from gxsim.analysis.outage.impact import is_route
 from gxsim.analysis.targets.applications import ApplicationKind
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement, Status
@@ -86,18 +86,6 @@ Describe = Callable[[RootCause], Line]
 Locate = Callable[[RootCause], Source]
 
 
-def list_open_causes(assessment: Assessment) -> list[RootCause]:
-    """List the causes that need a fix or a decision, worst first, each in the kind of failure where it is worst."""
-    causes: dict[Hashable, RootCause] = {}
-    for cause in assessment.root_causes:
-        is_down_now = cause.harm is Harm.DOWN_NOW and not assessment.is_asked
-        is_ok = all(item.verdict is Verdict.OK for item in cause.judgements) and not is_down_now
-        is_harmless = is_ok or cause.worst.is_settled or cause.is_pause
-        if assessment.counts(cause.worst) and not is_harmless and cause.object != CLUSTER:
-            causes.setdefault(cause.key, cause)
-    return list(causes.values())
-
-
 def draw_causes(
     assessment: Assessment, describe: Describe | None = None, locate: Locate | None = None
 ) -> CausePicture | None:
@@ -106,7 +94,7 @@ def draw_causes(
     *describe* and *locate* replace the wording and the source of a cause, which otherwise are those of a node failure.
     """
     by_object: dict[Hashable, list[tuple[RootCause, Source]]] = {}
-    for cause in list_open_causes(assessment):
+    for cause in assessment.open_causes:
         source = locate(cause) if locate else _locate_failure(assessment, cause)
         by_object.setdefault((cause.object, source.name, source.event), []).append((cause, source))
     boxes = _merge_alike(_build_box(assessment, group, describe or _describe_failure) for group in by_object.values())

@@ -20,7 +20,7 @@ from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import has_assumed_nodes
 from gxsim.report.common.input_summary import answer_document
 from gxsim.report.failures.applications import exceptions_grid
-from gxsim.report.page.cause_picture import CausePicture, list_open_causes
+from gxsim.report.page.cause_picture import CausePicture
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
 from gxsim.report.page.templating import page_context, render_page
 from gxsim.report.text.formatting import counted, duration, listed
@@ -93,7 +93,7 @@ def render_report(
         name=_name_cluster(classifier.case),
         subtitle=[*_describe_input(assessment), counted(len(nodes), "node" if has_real_nodes else "assumed node")],
         picture=picture,
-        applications=fold_dependants(rows, list_open_causes(assessment)),
+        applications=fold_dependants(rows, assessment.open_causes),
         namespaces=sorted({row.application.namespace for row in rows} - {""}),
         max_findings=share_rows(sum(bool(row.findings) for row in rows)),
         has_real_nodes=has_real_nodes,

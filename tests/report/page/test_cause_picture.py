@@ -7,7 +7,7 @@ from gxsim.analysis.survive.written_plan import write_plan
 from gxsim.report.files.drain_page import drain_files
 from gxsim.report.files.survive_page import application_rows, survive_files
 from gxsim.report.page import files
-from gxsim.report.page.cause_picture import FIRST_BOXES, Source, draw_causes, list_open_causes
+from gxsim.report.page.cause_picture import FIRST_BOXES, Source, draw_causes
 from gxsim.report.page.cluster_report import fold_dependants
 from gxsim.report.page.drain_timeline import build_timeline
 from tests.support import builders as b
@@ -58,7 +58,7 @@ def test_a_branch_leads_from_the_node_through_the_cause_and_its_client_to_the_ho
 
 
 def test_a_dependant_is_folded_under_its_cause(survival):
-    rows = fold_dependants([*application_rows(survival, None)], list_open_causes(survival.assessment))
+    rows = fold_dependants([*application_rows(survival, None)], survival.assessment.open_causes)
     assert [(row.application.name, row.dependants, row.is_dependant) for row in rows] == [
         ("db", 1, False),
         ("web", 0, True),

@@ -1,0 +1,132 @@
+"""Group the open root causes by their remedy. Each group is one row of ``survive``."""
+
+import math
+from collections.abc import Hashable, Iterable
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from gxsim.analysis.remediation.decisions import Grounds
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
+from gxsim.analysis.remediation.mitigations import Mitigation, Mitigations, list_reason_codes
+from gxsim.analysis.remediation.plan import Decision, Plan, Step
+from gxsim.analysis.targets.assessment import Assessment
+from gxsim.analysis.targets.judge import Status
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm, RootCause
+from gxsim.model.base.object_ref import ObjectRef
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.simulation.dependencies.graph import ENTRY
+
+CAUSE_GROUPS = TableSchema(
+    "cause_groups",
+    "The root causes that need a fix or a decision, worst first. Those that share a remedy are one row",
+    (
+        Column("mitigation", str, "The kind of remedy, such as failover, off_disk_backup or dns_health_checks"),
+        Column("objects", tuple, "The objects in which the harm begins, as in root_causes"),
+        Column("mitigations", tuple, "The remedy for each object; they differ only under workload_edit and capacity"),
+        ROOT_CAUSES["harm"],
+        ROOT_CAUSES["failure"],
+        Column("downtime_s", float, "The longest that any of them is affected; empty if that is permanent or unknown"),
+        ROOT_CAUSES["permanent"],
+        Column("status", str, "violated, undecided or untargeted"),
+    ),
+    given_by=("gxsim survive",),
+)
+# Mitigations that are variants of one remedy.
+FAMILIES = {
+    Mitigation.REPLICA: Mitigation.WORKLOAD_EDIT,
+    Mitigation.REPLICA_IF_STATELESS: Mitigation.WORKLOAD_EDIT,
+    Mitigation.FASTER_EVICTION: Mitigation.WORKLOAD_EDIT,
+    Mitigation.CPU: Mitigation.CAPACITY,
+    Mitigation.MAX_REPLICAS: Mitigation.CAPACITY,
+    Mitigation.QUOTA: Mitigation.CAPACITY,
+}
+# What lies outside the manifests, so that the planner has no candidate for it.
+DESIGN_GROUNDS = {
+    Mitigation.OFF_DISK_BACKUP: Grounds((Objection(ObjectionCode.BACKUP_ON_DISK),), "store the backup off that disk"),
+    Mitigation.BACKUP: Grounds((Objection(ObjectionCode.NO_BACKUP, "its data"),), "keep a copy off its node"),
+    Mitigation.DNS_HEALTH_CHECKS: Grounds((Objection(ObjectionCode.ONE_ENTRY),), "add health checks to the public DNS"),
+    Mitigation.LOAD_BALANCER: Grounds((Objection(ObjectionCode.ONE_ENTRY),), "balance the traffic over several nodes"),
+}
+
+
+class CauseGroup(NamedTuple):
+    """The *causes* that share a remedy, worst first, and the *mitigations* for each of them.
+
+    They also share their status, harm and kind of failure.
+    """
+
+    causes: tuple[RootCause, ...]
+    mitigations: tuple[Mitigation, ...]
+
+    @property
+    def is_mixed(self) -> bool:
+        """True if the causes need different variants of the remedy."""
+        return len(set(self.mitigations)) > 1
+
+    @property
+    def mitigation(self) -> Mitigation:
+        return FAMILIES[self.mitigations[0]] if self.is_mixed else self.mitigations[0]
+
+    @property
+    def first(self) -> RootCause:
+        return self.causes[0]
+
+    @property
+    def status(self) -> Status:
+        return self.first.status
+
+    @property
+    def downtimes_s(self) -> list[float]:
+        """The known downtimes of the causes. Either all of them are inf, or none is."""
+        return [cause.lead.downtime_s for cause in self.causes if cause.lead.downtime_s is not None]
+
+
+def group_causes(assessment: Assessment) -> list[CauseGroup]:
+    """Group the open causes of *assessment*, worst first. Those without a known remedy must share their reason."""
+    mitigations = Mitigations(assessment.judge)
+    groups: dict[Hashable, list[tuple[RootCause, Mitigation]]] = {}
+    for cause in assessment.open_causes:
+        mitigation, impact = mitigations.choose(cause), cause.lead.impact
+        reason = (impact.effect, *list_reason_codes(impact.reason)) if mitigation is Mitigation.UNKNOWN else ()
+        likeness = (cause.status, cause.harm, cause.failure, cause.lead.downtime_s == math.inf, reason)
+        groups.setdefault((FAMILIES.get(mitigation, mitigation), likeness), []).append((cause, mitigation))
+    return [CauseGroup(*zip(*members, strict=True)) for members in groups.values()]
+
+
+def find_step(plan: Plan, cause: RootCause) -> Step | None:
+    """Return the step of *plan* that changes the object of *cause*. No step keeps data."""
+    if cause.harm is Harm.DATA_LOSS:
+        return None
+    for step in plan.steps:
+        if ObjectRef(step.target.kind, step.target.namespace, step.target.name) == cause.object:
+            return step
+    return None
+
+
+def with_design_decisions(plan: Plan, groups: Iterable[CauseGroup]) -> Plan:
+    """Return *plan* with the decisions on backups and entry points among *groups* before its own."""
+    decisions = []
+    for group in groups:
+        for cause in group.causes if group.mitigation in DESIGN_GROUNDS else ():
+            name = cause.application.selector if cause.object.kind == ENTRY else str(cause.object)
+            decisions.append(Decision(name, DESIGN_GROUNDS[group.mitigation], ()))
+    return replace(plan, decisions=(*decisions, *plan.decisions)) if decisions else plan
+
+
+def cause_groups_table(groups: Iterable[CauseGroup]) -> Table:
+    """Build the table ``cause_groups``."""
+    return CAUSE_GROUPS.table(map(_build_row, groups))
+
+
+def _build_row(group: CauseGroup) -> dict[str, Any]:
+    longest_s = max(group.downtimes_s, default=None)
+    return {
+        "mitigation": str(group.mitigation),
+        "objects": tuple(str(cause.object) for cause in group.causes),
+        "mitigations": tuple(map(str, group.mitigations)),
+        "harm": str(group.first.harm),
+        "failure": str(group.first.failure or ""),
+        "downtime_s": None if longest_s == math.inf else longest_s,
+        "permanent": longest_s == math.inf,
+        "status": group.status,
+    }

@@ -1,0 +1,78 @@
+"""Word the failures that harm users and data most, for the headline and the first chart of ``survive``."""
+
+import math
+from typing import NamedTuple
+
+from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.core.assumed_load import Assumption
+from gxsim.analysis.outage.user_harms import HarmKind, UserHarm
+from gxsim.analysis.survive.result import Survival
+from gxsim.analysis.survive.user_outages import UserOutage, find_user_outages
+from gxsim.model.spec.suite import Disruption
+from gxsim.report.common.assumed import mark_assumed
+from gxsim.report.failures.user_harms import describe_request_share, describe_user_harms, word_harm
+from gxsim.report.text.formatting import UNTIL_REPAIR
+
+MAX_BARS = 5
+
+
+class HarmBar(NamedTuple):
+    """The worst harm of one *event*. Its bar fills *percent* and has a *label*, unless the share is unknown."""
+
+    event: str
+    text: str
+    percent: int
+    label: str
+    is_severe: bool
+
+
+def describe_worst_failure(result: Survival) -> str:
+    """Say which failure is worst for users, and which for data. Return "" if the input shows neither."""
+    outages = find_user_outages(result.assessment)
+    for_users = next((outage for outage in outages if outage.harms[-1].kind is not HarmKind.DATA), None)
+    for_data = next((outage for outage in outages if outage.loses_data), None)
+    sentences = []
+    if for_users:
+        harm = next(harm for harm in for_users.harms if harm.kind is not HarmKind.DATA)
+        action = mark_assumed(describe_user_harms([harm]), find_share_assumption(harm, result))
+        sentences.append(f"{_name_event(for_users, result)} {action}.")
+    if for_data:
+        event = _name_event(for_data, result)
+        if for_users and for_users.failure.name == for_data.failure.name:
+            event = "A disk failure there" if for_data.is_disk_loss else "It also"
+        sentences.append(f"{event} {describe_user_harms(for_data.harms[:1])}.")
+    return " ".join(sentences)
+
+
+def find_share_assumption(harm: UserHarm, result: Survival) -> Assumption | None:
+    """Return the assumed rate behind the share of requests that *harm* stops, unless it stops all of them."""
+    has_share = harm.kind is HarmKind.REQUESTS and not harm.is_total
+    return result.beginning.assumed.requests if has_share and result.beginning else None
+
+
+def list_harm_bars(result: Survival) -> list[HarmBar]:
+    """List the worst failures for users and data, each with the share of requests that it hits."""
+    bars = []
+    assumption = result.beginning.assumed.requests if result.beginning else None
+    for outage in find_user_outages(result.assessment):
+        harm, label = outage.harms[0], ""
+        if harm.share is not None:
+            label = mark_assumed(describe_request_share(harm.share), None if harm.is_total else assumption)
+        words = (word_harm(harm, UNTIL_REPAIR) for harm in outage.harms[:2])
+        text = "; ".join(f"{word.action} {word.lasts}".strip() for word in words)
+        is_severe = outage.loses_data or harm.downtime_s == math.inf
+        bars.append(HarmBar(_name_event(outage, result), text, round(100 * (harm.share or 0.0)), label, is_severe))
+    return list(dict.fromkeys(bars))[:MAX_BARS]
+
+
+def _name_event(outage: UserOutage, result: Survival) -> str:
+    """Name the failure as the subject of a sentence. An assumed node has no name that the reader knows."""
+    failure = outage.failure
+    if failure.kind is Disruption.DRAIN:
+        return "Draining the nodes"
+    place = f"zone {failure.name}" if failure.kind is Disruption.ZONE else failure.name
+    if has_assumed_nodes(result.judge.classifier.state.cluster) or not failure.name:
+        place = f"one {failure.kind}"
+    if outage.is_disk_loss:
+        return f"A disk failure on {place}"
+    return f"A failure of {place}" if outage.loses_data else f"Losing {place}"
