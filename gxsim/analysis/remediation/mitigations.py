@@ -212,8 +212,7 @@ def mitigate_data_loss(impact: Impact) -> Mitigation:
     """Return what would keep the data that *impact* loses."""
     recovery = impact.recovery
     if recovery is None:
-        codes = set(list_reason_codes(impact.reason))
-        is_ephemeral = codes & {ReasonCode.EMPTY_DIR_DELETED, ReasonCode.CONTAINER_DATA_DELETED}
+        is_ephemeral = impact.effect in (Effect.STARTS_EMPTY, Effect.LEAVES_FILES)
         return Mitigation.PERSISTENT_VOLUME if is_ephemeral else Mitigation.BACKUP
     if not impact.is_certain:
         return Mitigation.DECLARE_VOLUME

@@ -15,7 +15,7 @@ from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
-from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, Vertex
+from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, GROUP, PATH, Vertex
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 
@@ -337,7 +337,9 @@ def _rank_cause(cause: RootCause) -> tuple[float, ...]:
         cause.loses_data,  # such as the emptyDir of a store that no target covers
         bool(certain),
         is_outage,
-        any(item.impact.is_entry_point or item.impact.object.kind in (PATH, ENTRY) for item in cause.judgements),
+        any(
+            item.impact.is_entry_point or item.impact.object.kind in (PATH, ENTRY, CHANNEL) for item in cause.judgements
+        ),
         cause.lead.downtime_s == math.inf,
         any(impact.object.kind == PATH for impact in certain),
         max((impact.impact_class for impact in certain), default=ImpactClass.BACKGROUND),

@@ -35,6 +35,7 @@ from gxsim.errors import ScenarioError
 from gxsim.util.atomic_write import check_folder, write_file
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
+from gxsim.util.units import counted
 
 if TYPE_CHECKING:
     from gxsim.analysis.survive.result import Survival
@@ -264,7 +265,8 @@ def _write_report(
     from gxsim.report.page import files
 
     texts = survive_files(result, written, changed_by) | (plan_files(written) if written else {})
-    echo(f"Written: {files.summary(files.write_texts(texts, folder, case), folder)}", err=True)
+    paths = files.write_texts(texts, folder, case)
+    echo(f"Written: {folder / 'report.html'} and {counted(len(paths) - 1, 'other file')}", err=True)
 
 
 def _shows_instructions(view: View) -> bool:

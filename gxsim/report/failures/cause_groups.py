@@ -29,10 +29,11 @@ from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_range, counte
 from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, Tone, row
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, Vertex
 
+CAUSE_COLUMN, EFFECT_COLUMN = 0, 1
+NUMBER_WORDS = dict(enumerate(("One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"), 1))
 MAX_CAUSE_WIDTH = 36  # more names go below the row
 MAX_EFFECT_WIDTH = 26
 MAX_NAMES = 12
-MAX_PATCHED_NAMES = 3
 MAX_PINNED_ROWS = 8  # shown even if the screen is full
 
 
@@ -124,7 +125,9 @@ def count_causes(result: Survival) -> str:
     clauses: list[str] = []
     for status, forms in predicates.items():
         if count := counts[status]:
-            subject = f"{count} more" if clauses else counted(count, "cause")
+            subject = (
+                f"{count} more" if clauses else f"{NUMBER_WORDS.get(count, count)} {plural(count, 'cause', 'causes')}"
+            )
             clauses.append(f"{subject} {plural(count, *forms)}")
     return f"{'; '.join(clauses)}." if clauses else ""
 
@@ -156,7 +159,8 @@ def _build_row(result: Survival, group: CauseGroup, plan: Plan | None) -> tuple[
     fix = WORDINGS[group.mitigation].fix
     if steps and all(steps):
         fix, notes = "patch", []  # the steps name the workloads
-    return row(*cells, fix), (*notes, *dependants, *_describe_steps([step for step in steps if step]))
+    notes += (note._replace(column=EFFECT_COLUMN) for note in dependants)
+    return row(*cells, fix), (*notes, *_describe_steps([step for step in steps if step]))
 
 
 def _describe_causes(assessment: Assessment, group: CauseGroup) -> tuple[str, list[RowNote]]:
@@ -173,7 +177,7 @@ def _describe_causes(assessment: Assessment, group: CauseGroup) -> tuple[str, li
     if len(names) == 1 or len(text) <= MAX_CAUSE_WIDTH:
         return text, []
     shown = listed(names, len(names) if first.loses_data else MAX_NAMES)
-    return f"{counted(len(names), 'workload')}: {reason}", [RowNote(shown)]
+    return f"{counted(len(names), 'workload')}: {reason}", [RowNote(shown, column=CAUSE_COLUMN)]
 
 
 def _list_variants(assessment: Assessment, group: CauseGroup) -> list[RowNote]:
@@ -203,7 +207,7 @@ def _describe_effect(result: Survival, group: CauseGroup) -> tuple[str, Sequence
         return mark_assumed("overload", assumption), ()
     if group.first.object.kind == ENTRY and lead.impact.is_down:
         names = [cause.object.name for cause in group.causes]
-        return "users are locked out", [RowNote(f"users in {listed(names, MAX_NAMES, 'or')}")]
+        return "users are locked out", [RowNote(f"those in {listed(names, MAX_NAMES, 'or')}")]
     accepted = [cause for cause in group.causes if cause.lead.status is Status.ACCEPTED]
     notes = [note for cause in accepted for note in list_notes(assessment, cause)]
     harm = _find_worst_harm(assessment, group)
@@ -264,4 +268,4 @@ def _describe_steps(steps: Sequence[Step]) -> Iterator[RowNote]:
     for step in steps:
         names.setdefault(format_changes(step.changes), []).append(step.target.name)
     for changes, workloads in names.items():
-        yield RowNote(f"patch {listed(workloads, MAX_PATCHED_NAMES)}: {changes}")
+        yield RowNote(f"change {listed(workloads, MAX_NAMES)}: {changes}")

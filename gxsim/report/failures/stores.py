@@ -15,7 +15,7 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.catalogue.store_rules import Form
 from gxsim.model.catalogue.store_settings import OPERATOR_SYNC_STANDBYS, PARITY
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.text.formatting import counted, duration, listed
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, find_requirement, member_count
@@ -79,8 +79,9 @@ def with_store_notes(answer: Answer, impacts: Iterable[Impact], assessment: Asse
     problems, fixes = [], []
     for pauses in _by_store(undecided):
         if pauses.question:
+            step = propose_declaration(pauses.store, pauses.question)
             problems.append(_describe_problem(pauses, pauses.question))
-            fixes.append(Fix(propose_declaration(pauses.store, pauses.question)))
+            fixes.append(Fix(Essential(step) if answer.verdict is Verdict.UNKNOWN and not fixes else step))
     fixes += _list_timeout_fixes(assessment) if assessment else ()
     fixes += list_standby_fixes(assessment.judge.classifier.state, assessment.unsettled) if assessment else ()
     headline = answer.headline

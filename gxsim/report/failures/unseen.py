@@ -12,7 +12,7 @@ from gxsim.analysis.targets.proposals import OpenFinding, propose_exceptions
 from gxsim.analysis.targets.unseen import NO_ENDPOINT
 from gxsim.loader.render.unrendered import UnrenderedCause
 from gxsim.model.base.notes import GapReason
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.exception_entries import format_entry
 from gxsim.report.common.gaps import describe_gap
 from gxsim.report.text.formatting import counted, listed, plural
@@ -56,7 +56,7 @@ def with_unseen(answer: Answer, assessment: Assessment) -> Answer:
         answer,
         headline=with_undecided(sentence, len(assessment.undecided) - count),
         facts=[*(text.problem for text in texts), *answer.facts],
-        fixes=[*map(Fix, dict.fromkeys(fixes)), *answer.fixes],
+        fixes=[*(Fix(Essential(text)) for text in dict.fromkeys(fixes)), *answer.fixes],
         explains_gaps=True,
     )
 

@@ -5,7 +5,8 @@ from typing import NamedTuple
 
 from gxsim.analysis.outage.effects import Effect, FailedConnections
 from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE, HarmKind, UserHarm, longest_downtime_s
-from gxsim.report.capacity.names import first_that_fits, join_names
+from gxsim.model.k8s.names import name_in
+from gxsim.report.capacity.names import first_that_fits
 from gxsim.report.failures.data_recovery import loses_recent_writes
 from gxsim.report.failures.impacts import describe_entry_points
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, listed, percent, plural
@@ -41,7 +42,8 @@ def word_harm(harm: UserHarm, permanent: str) -> HarmWords:
     names, lasts = list(dict.fromkeys(impact.name for impact in harm.impacts)), _describe_length(harm, permanent)
     match harm.kind:
         case HarmKind.DATA:
-            stores = join_names(names, MAX_NAMES_LENGTH)
+            short_names = listed([name_in(name) for name in names], 2)
+            stores = first_that_fits(listed(names, 3), short_names, max_length=MAX_NAMES_LENGTH)
             if all(impact.recovery and loses_recent_writes(impact.recovery) for impact in harm.impacts):
                 return HarmWords(f"loses recent writes to {stores}", f"recent writes to {stores} are lost", "")
             return HarmWords(f"loses the data of {stores}", f"the data of {stores} is lost", "")

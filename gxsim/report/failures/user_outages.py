@@ -1,6 +1,7 @@
 """Word the failures that harm users and data most, for the headline and the first chart of ``survive``."""
 
 import math
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
@@ -10,10 +11,11 @@ from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.survive.user_outages import UserOutage, find_user_outages
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.assumed import mark_assumed
-from gxsim.report.failures.user_harms import describe_request_share, describe_user_harms, word_harm
-from gxsim.report.text.formatting import UNTIL_REPAIR
+from gxsim.report.failures.user_harms import describe_request_share, describe_user_harms
+from gxsim.report.text.formatting import listed
 
-MAX_BARS = 5
+MAX_USER_BARS, MAX_DATA_BARS = 4, 2
+MAX_BAR_TEXT_LENGTH = 90
 
 
 class HarmBar(NamedTuple):
@@ -51,26 +53,30 @@ def find_share_assumption(harm: UserHarm, result: Survival) -> Assumption | None
 
 
 def list_harm_bars(result: Survival) -> list[HarmBar]:
-    """List the worst failures for users and data, each with the share of requests that it hits."""
-    bars = []
-    assumption = result.beginning.assumed.requests if result.beginning else None
+    """List the worst failures for users, then those for data. Failures that do the same harm share a bar."""
+    alike: dict[tuple[str, Disruption | None, bool], list[UserOutage]] = {}
     for outage in find_user_outages(result.assessment):
-        harm, label = outage.harms[0], ""
+        text = describe_user_harms(outage.harms, max_length=MAX_BAR_TEXT_LENGTH)
+        alike.setdefault((text, outage.failure.kind, outage.is_disk_loss), []).append(outage)
+    assumption = result.beginning.assumed.requests if result.beginning else None
+    for_users, for_data = list[HarmBar](), list[HarmBar]()
+    for (text, _, _), (first, *others) in alike.items():
+        harm, label = first.harms[0], ""
         if harm.share is not None:
             label = mark_assumed(describe_request_share(harm.share), None if harm.is_total else assumption)
-        words = (word_harm(harm, UNTIL_REPAIR) for harm in outage.harms[:2])
-        text = "; ".join(f"{word.action} {word.lasts}".strip() for word in words)
-        is_severe = outage.loses_data or harm.downtime_s == math.inf
-        bars.append(HarmBar(_name_event(outage, result), text, round(100 * (harm.share or 0.0)), label, is_severe))
-    return list(dict.fromkeys(bars))[:MAX_BARS]
+        is_severe = first.loses_data or harm.downtime_s == math.inf
+        bar = HarmBar(_name_event(first, result, others), text, round(100 * (harm.share or 0.0)), label, is_severe)
+        (for_data if first.loses_data else for_users).append(bar)
+    return [*for_users[:MAX_USER_BARS], *for_data[:MAX_DATA_BARS]]
 
 
-def _name_event(outage: UserOutage, result: Survival) -> str:
-    """Name the failure as the subject of a sentence. An assumed node has no name that the reader knows."""
+def _name_event(outage: UserOutage, result: Survival, others: Sequence[UserOutage] = ()) -> str:
+    """Name the failure, and *others* of its kind, as the subject of a sentence. Assumed nodes are not named."""
     failure = outage.failure
     if failure.kind is Disruption.DRAIN:
         return "Draining the nodes"
-    place = f"zone {failure.name}" if failure.kind is Disruption.ZONE else failure.name
+    names = listed([item.failure.name for item in (outage, *others)], 3, "or")
+    place = f"zone {names}" if failure.kind is Disruption.ZONE else names
     if has_assumed_nodes(result.judge.classifier.state.cluster) or not failure.name:
         place = f"one {failure.kind}"
     if outage.is_disk_loss:

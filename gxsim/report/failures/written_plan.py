@@ -39,9 +39,8 @@ def with_written_plan(
         return content | {"plan": to_json_types(_plan_document(written)), "tables": tables}
 
     summary = with_plan_summary(answer, result, written.plan, options, folder)
-    summary = replace(
-        summary, fixes=[*summary.fixes, *error_fixes(written.assessment), *unseen_fixes(written.assessment)]
-    )
+    further = [*error_fixes(written.assessment), *unseen_fixes(written.assessment)]
+    summary = replace(summary, fixes=[*summary.fixes, *(fix for fix in further if fix not in summary.fixes)])
     return replace(summary, document=document, next_command=() if written.change.written else summary.next_command)
 
 

@@ -178,7 +178,7 @@ def _name_others(cause: RootCause, source: Source) -> str:
 
 
 def _reaches_users(judgement: Judgement) -> bool:
-    return is_route(judgement.impact) or judgement.application.kind is ApplicationKind.USERS
+    return is_route(judgement.impact) or judgement.application.kind is not ApplicationKind.APP
 
 
 def _list_clauses(assessment: Assessment, dependants: Iterable[Judgement]) -> list[Clause]:

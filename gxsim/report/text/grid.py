@@ -34,10 +34,14 @@ class Cell(NamedTuple):
 
 
 class RowNote(NamedTuple):
-    """A line below a row. On a full screen it may give way to its ``brief`` form, if any, within the last cell."""
+    """A line below a row. On a full screen it may give way to its ``brief`` form, if any, within the last cell.
+
+    Outside a terminal, it ends the cell at the index ``column``.
+    """
 
     text: str
     brief: str = ""
+    column: int = -1
 
 
 class Heading(NamedTuple):
@@ -127,10 +131,16 @@ def row(*values: str | Cell) -> tuple[Cell, ...]:
 
 
 def with_inline_notes(grid: Grid) -> Grid:
-    """Return *grid* with the notes of each row at the end of its last cell."""
+    """Return *grid* with the notes of each row inside its cells."""
     if not grid.notes:
         return grid
-    rows = (_extend_row(cells, [note.text for note in grid.notes.get(cells, ())]) for cells in grid.rows)
+    rows = []
+    for cells in grid.rows:
+        extended = list(cells)
+        for note in grid.notes.get(cells, ()):
+            cell = extended[note.column]
+            extended[note.column] = cell._replace(text=f"{cell.text}; {note.text}")
+        rows.append(tuple(extended))
     return replace(grid, rows=tuple(rows), notes={})
 
 
