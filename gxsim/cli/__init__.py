@@ -215,7 +215,13 @@ def main() -> None:
 
 
 def _error_lines(error: ScenarioError) -> Iterator[str]:
-    yield from (f"error: {single}" for single in error.errors)
+    """Yield each problem once, with the other places that have it below."""
+    by_problem: dict[str, list[ScenarioError]] = {}
+    for single in error.errors:
+        by_problem.setdefault(single.problem, []).append(single)
+    for first, *others in by_problem.values():
+        yield f"error: {first}"
+        yield from (f"  also {other.path}" for other in others if other.path)
     yield from getattr(error, "__notes__", ())
     if len(error.errors) == MAX_ERRORS:
         yield f"Stopped after {MAX_ERRORS} errors."

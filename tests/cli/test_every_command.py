@@ -3,12 +3,15 @@
 import json
 import shutil
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
+from gxsim.cli.common import answers
 from tests.support import builders
+from tests.support.answers import assert_brief_closing, screen
 from tests.support.paths import ROOT, TESTS
 
 SNAPSHOT = "-f stored/snapshot.json"
@@ -64,9 +67,12 @@ def test_no_command_is_left_out():
 
 
 @pytest.mark.parametrize("command", WITH_TABLES)
-def test_the_command_prints_rows(invoke, command):
+def test_the_command_prints_rows_and_has_a_brief_screen(invoke, command, monkeypatch):
+    spy = Mock(wraps=answers.answer_document)  # yields the Answer without a second run
+    monkeypatch.setattr(answers, "answer_document", spy)
     tables = json.loads(invoke(f"{command} {WITH_TABLES[command]} -o rows"))["tables"]
     assert any(tables.values())
+    assert_brief_closing(screen(spy.call_args.args[0]))
 
 
 @pytest.mark.parametrize("command", WITH_LIST)

@@ -30,6 +30,10 @@ def assert_fits_screen(text):
     lines = text.splitlines()
     assert len(lines) <= SCREEN_LINES, text
     assert max(map(len, lines)) <= DEFAULT_WIDTH, text
+    assert_brief_closing(text)
+
+
+def assert_brief_closing(text):
     after_table = "\n".join(text.split("\n\n")[2:])
     assert len(after_table.splitlines()) <= MAX_CLOSING_LINES, text
 

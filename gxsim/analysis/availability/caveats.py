@@ -1,7 +1,7 @@
 """List the assumptions of the availability analysis, and detect downtime that it does not count."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -435,11 +435,14 @@ def _check_capacity(single_failures: SingleFailures) -> Iterator[Caveat]:
 
 def _check_restores(single_failures: SingleFailures) -> Iterator[Caveat]:
     """Yield a caveat for data that a disk failure erases and whose restore time is unknown."""
-    if unrestored := [workload for workload, is_known in single_failures.restores().items() if not is_known]:
-        yield Caveat(
-            CaveatCode.UNKNOWN_RESTORE,
-            f"a disk failure erases {listed(unrestored, 2)}; the restore time is not counted",
-        )
+    if text := describe_unknown_restores(single_failures.restores()):
+        yield Caveat(CaveatCode.UNKNOWN_RESTORE, text)
+
+
+def describe_unknown_restores(restores: Mapping[str, bool]) -> str:
+    """Name the workloads whose restore time is not known according to *restores*; "" if there are none."""
+    unrestored = [workload for workload, is_known in restores.items() if not is_known]
+    return f"a disk failure erases {listed(unrestored, 2)}; the restore time is not counted" if unrestored else ""
 
 
 def _check_node_local_data(single_failures: SingleFailures) -> Iterator[Caveat]:

@@ -59,8 +59,9 @@ from gxsim.model.base.notes import (
     missing_kind_note,
 )
 from gxsim.model.base.object_ref import ObjectRef
-from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.base.table import Column, Table, TableSchema, TypedCell
 from gxsim.model.k8s.cluster import Cluster, Unmodelled, Workload
+from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, POD_NAMESPACE_KINDS
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.image_names import image_matches
@@ -153,6 +154,17 @@ REJECTED_PODS = TableSchema(
     ),
     given_by=("gxsim place",),
 )
+
+
+@dataclass(frozen=True, slots=True)
+class RejectionMessage(TypedCell):
+    """The API server's *message* on a rejected pod, and the *denial* behind it if that is known."""
+
+    message: str
+    denial: Denial | None
+
+    def __str__(self) -> str:
+        return self.message
 
 
 class SingleRun(NamedTuple):
@@ -513,15 +525,16 @@ def pending_pods_table(state: ClusterState, profile: SchedulerProfile) -> Table:
 
 def rejected_pods_table(state: ClusterState) -> Table:
     """Tabulate the workloads whose pods admission rejected, with the API server's message."""
-    messages = {(event.kind, event.name): event.message for event in state.events if event.reason in NOT_CREATED}
+    events = {(event.kind, event.name): event for event in state.events if event.reason in NOT_CREATED}
     rows = []
     for index, owner in enumerate(state.owners):
-        message = messages.get((owner.kind, owner.key))
-        if message:
+        event = events.get((owner.kind, owner.key))
+        if event and event.message:
             owners = pod_top_owners(state) if owner.kind == "Deployment" else state.pod_owner
             existing = int(np.count_nonzero(state.pod_active & (owners == index)))
             missing = max(1, owner.replicas - existing) if owner.kind != "DaemonSet" else 1
-            rows.append({"workload": owner.key, "kind": owner.kind, "missing": missing, "why": message})
+            why = RejectionMessage(event.message, event.denial)
+            rows.append({"workload": owner.key, "kind": owner.kind, "missing": missing, "why": why})
     return REJECTED_PODS.table(rows)
 
 

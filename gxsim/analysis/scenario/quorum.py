@@ -71,6 +71,7 @@ class QuorumAnswer(CommandResult):
     beginning: InputSummary
     impacts: tuple[Impact, ...] = ()
     assumed_groups: tuple[str, ...] = ()  # the input does not show that their members belong together
+    initial_voters: Sequence[Voters] = field(default=(), compare=False, repr=False)
 
     @property
     def verdict(self) -> Verdict:
@@ -158,6 +159,7 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
         tables=scope.filter_tables(tables),
         beginning=summary,
         assumed_groups=tuple(group.name for group in assumed if scope.has(group.name)),
+        initial_voters=initial,
         impacts=sort_impacts(filter_impacts(impacts, namespace, case.model)),
     )
 

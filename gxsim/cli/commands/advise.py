@@ -15,6 +15,7 @@ from gxsim.cli.common.output import (
     Strict,
     Usage,
     Variables,
+    echo,
     variables_of,
 )
 from gxsim.cli.common.view import Format, View, with_view
@@ -78,6 +79,7 @@ def advise(
         }
         words = command_words([*answer.next_command, "--usage" if usage else ""], options)
         answer = replace(answer, next_command=words[1:])
-    show_answer(answer, view)
-    if out is not None:
-        write_patches(result.patches, out, case, result.plan)
+    instructions = write_patches(result.patches, out, case, result.plan) if out else []
+    show_answer(answer, view, reserved_lines=len(instructions))
+    for line in instructions:
+        echo(line, err=True)

@@ -153,15 +153,20 @@ def drain(
     with_fixes = not (view.quiet or view.is_data)
     if view.is_terminal:
         plan = replace(plan, advice=limit_to_quick_trials(plan.advice))
-    show_answer(render(plan, namespace=view.namespace, command=command, with_fixes=with_fixes), view)
+    answer = render(plan, namespace=view.namespace, command=command, with_fixes=with_fixes)
+    instructions = []
     if out is not None:
         from gxsim.report.files.drain_page import drain_files
         from gxsim.report.page.files import summary, write_texts
 
         texts = drain_files(plan, in_documents(command, case), edits.list_flags(changes))
         paths = write_texts(texts, out, case, replaces_patches=False)
-        echo(f"Written: {summary(paths, out)}", err=True)
-        write_patches([*plan.remedy_patches, *advised_patches(plan.advice)], out, case, advised_plan(plan.advice))
+        patches = [*plan.remedy_patches, *advised_patches(plan.advice)]
+        instructions = [f"Written: {summary(paths, out)}"]
+        instructions += write_patches(patches, out, case, advised_plan(plan.advice))
+    show_answer(answer, view, reserved_lines=len(instructions))
+    for line in instructions:
+        echo(line, err=True)
     raise typer.Exit(_exit_code(plan, fail_on))
 
 

@@ -102,12 +102,16 @@ def size(
     ]
     options += [flag for flag, is_set in (("--usage", usage), ("--max-replicas", max_replicas)) if is_set]
     is_changed = any(changes.values()) or max_replicas or bool(result.requests)
-    assert result.case is not None
-    show_capacity(result, size_answer(result, options, is_changed=is_changed), result.case, out, view)
-    if out is not None and result.plan:
-        write_patches(result.plan.patches, out, result.case, result.plan)
-    elif out is not None:
+    sized_case = result.case
+    assert sized_case is not None
+
+    def write_plan(folder: Path) -> list[str]:
         from gxsim.report.page.files import write_texts
 
-        write_texts({}, out, result.case, replaces_run=False)  # Earlier patches do not belong to this plan.
+        if result.plan:
+            return write_patches(result.plan.patches, folder, sized_case, result.plan)
+        write_texts({}, folder, sized_case, replaces_run=False)  # Earlier patches do not belong to this plan.
+        return []
+
+    show_capacity(result, size_answer(result, options, is_changed=is_changed), sized_case, out, view, write_plan)
     raise typer.Exit(0 if result.passed else 1)

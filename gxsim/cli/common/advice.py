@@ -71,14 +71,14 @@ PatchFolder = Annotated[
 ]
 
 
-def write_patches(patches: "Sequence[Patch]", folder: Path, case: "Case", plan: "Plan | None" = None) -> None:
-    """Write *patches* and their edits of the source in place of those of an earlier run, and say where they are.
+def write_patches(patches: "Sequence[Patch]", folder: Path, case: "Case", plan: "Plan | None" = None) -> list[str]:
+    """Write *patches* and their edits of the source in place of those of an earlier run.
 
-    With the *plan* that they come from, the edited source is simulated.
+    With the *plan* that they come from, the edited source is simulated. Returns lines on how to use the files.
     """
     from gxsim.analysis.edits.at_source import write_at_source
     from gxsim.loader.files.reader import PATCHES
-    from gxsim.report.failures.source import fix_files
+    from gxsim.report.failures.source import fix_files, source_instructions
     from gxsim.report.page.files import write_texts
     from gxsim.util.units import counted
 
@@ -87,10 +87,8 @@ def write_patches(patches: "Sequence[Patch]", folder: Path, case: "Case", plan: 
         plan = replace(plan, after=change.verification.standing)
     if written := write_texts(fix_files(patches, change, plan), folder, case, replaces_run=False):
         count = sum(path.parent == folder / PATCHES for path in written)
-        echo(f"Written: {folder / PATCHES}/ ({counted(count, 'file')})", err=True)
-        echo_source_instructions(change, folder)
-    else:
-        echo("No patches written: none of the fixes is a manifest change.", err=True)
+        return [f"Written: {folder / PATCHES}/ ({counted(count, 'file')})", *source_instructions(change, folder)]
+    return ["No patches written: none of the fixes is a manifest change."]
 
 
 def echo_source_instructions(change: "SourceChange", folder: Path) -> None:

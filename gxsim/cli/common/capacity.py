@@ -1,5 +1,6 @@
 """The option ``--out`` of the capacity commands."""
 
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -20,8 +21,18 @@ PageFolder = Annotated[
 ]
 
 
-def show_capacity(result: "CapacityResult", answer: "Answer", case: "Case", out: Path | None, view: View) -> None:
-    """Print *answer*, and write the files of *result* into the folder *out* if one is given."""
+def show_capacity(
+    result: "CapacityResult",
+    answer: "Answer",
+    case: "Case",
+    out: Path | None,
+    view: View,
+    write_more: Callable[[Path], Sequence[str]] | None = None,
+) -> None:
+    """Print *answer*, and write the files of *result* into the folder *out* if one is given.
+
+    *write_more* adds files to the folder, and returns lines on how to use them.
+    """
     from gxsim.cli.common.answers import show_answer
 
     if out is None:
@@ -31,5 +42,8 @@ def show_capacity(result: "CapacityResult", answer: "Answer", case: "Case", out:
     from gxsim.report.page.files import summary
 
     written = write_capacity_page(result, answer, case, out)  # before printing, which a closed pipe may cut short
-    show_answer(answer, view, reserved_lines=1)
+    instructions = write_more(out) if write_more else ()
+    show_answer(answer, view, reserved_lines=1 + len(instructions))
     echo(f"Written: {summary(written, out)}", err=not view.is_terminal)
+    for line in instructions:
+        echo(line, err=True)

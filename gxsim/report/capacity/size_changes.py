@@ -8,7 +8,7 @@ from gxsim.analysis.size.result import Sizing
 from gxsim.analysis.size.right_sizing import NEW_REQUESTS, REQUEST_DECISIONS
 from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Fix
+from gxsim.report.common.answer import Essential, Fix
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.units import human_bytes, human_cpu
@@ -38,10 +38,14 @@ def cap_fixes(caps: Sequence[ReplicaCap]) -> Iterator[Fix]:
 def right_sizing_fixes(result: Sizing) -> Iterator[Fix]:
     """Yield the change of requests that the plan rests on, and how to supply usage."""
     if result.requests:
-        yield Fix(f"First set the new requests of {counted(len(result.requests), 'workload')}; --out writes patches.")
+        yield Fix(
+            Essential(
+                f"First set the new requests of {counted(len(result.requests), 'workload')}; --out writes patches."
+            )
+        )
     reasons = result.request_decisions.columns["reason"] if result.request_decisions else ()
     if result.lacks_usage or HoldReason.SHORT_USAGE in reasons:
-        yield Fix(ADD_HISTORY)
+        yield Fix(Essential(ADD_HISTORY))
 
 
 def right_sizing_facts(result: Sizing) -> Iterator[str]:
@@ -51,7 +55,7 @@ def right_sizing_facts(result: Sizing) -> Iterator[str]:
     yield from _describe_decisions(result)
     if result.requests and (thin := sum(not known for known in result.requests.columns["has_history"])):
         samples = f"a single sample, or fewer than {MIN_P95_SAMPLES}"
-        yield f"Usage of {counted(thin, 'workload')} is {samples}. Check that peaks are no higher."
+        yield Essential(f"Usage of {counted(thin, 'workload')} is {samples}. Check that peaks are no higher.")
     if result.usage and result.usage.known and result.usage.is_partial:
         yield f"Usage is known for {result.usage.known} of {result.usage.pods} pods; the others keep their requests."
 

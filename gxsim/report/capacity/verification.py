@@ -3,11 +3,50 @@
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.size.verification import Check, Doubt, Verification, Violation
+from gxsim.analysis.outage.effects import Effect, Overloaded
+from gxsim.analysis.size.verification import Check, Doubt, Situation, Verification, Violation
 from gxsim.analysis.targets.judge import Status
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import Fix
+from gxsim.report.common.answer import Essential, Fix
+from gxsim.simulation.reasons import brief_text
+from gxsim.simulation.results.overloads import Bottleneck, Shortage
 from gxsim.util.units import counted
+
+OCCASIONS = {
+    Situation.PEAK: "the peak",
+    Situation.NODE: "a node failure",
+    Situation.NODES: "a failure of several nodes",
+    Situation.ZONE: "a zone failure",
+    Situation.DRAIN: "a drain",
+    Situation.REPLAY: "the replayed load",
+}
+
+
+def list_new_overloads(verification: Verification | None) -> list[Violation]:
+    """List the overloads that a plan adds because its nodes lack CPU. They show that the nodes are too small or few."""
+    violations = verification.new_violations if verification else ()
+    overloads = (violation for violation in violations if violation.impact.effect is Effect.OVERLOADED)
+    return [violation for violation in overloads if shortage_of(violation).bottleneck is Bottleneck.BUSY_NODES]
+
+
+def shortage_of(overload: Violation) -> Shortage:
+    """Return what runs out in *overload*."""
+    return overload.impact.payload_as(Overloaded).overload.cause
+
+
+def new_overload_fixes(overloads: Sequence[Violation]) -> Iterator[Fix]:
+    """Yield how to get a plan without the *overloads*, if there are any."""
+    if overloads:
+        yield Fix("Offer a larger --shape, or raise the CPU requests to what the pods use, and size again.")
+
+
+def describe_other_harm(verification: Verification | None) -> Iterator[str]:
+    """Yield a sentence on the worst violation that a plan adds besides overloads, with its cause."""
+    violations = verification.new_violations if verification else ()
+    others = [violation for violation in violations if violation.impact.effect is not Effect.OVERLOADED]
+    for violation in others[:1]:
+        cause = brief_text(violation.impact.reason)
+        yield Essential(f"Also, {violation}: {cause}." if cause else f"Also, {violation}.")
 
 
 def describe_problems(verification: Verification | None) -> Iterator[str]:
@@ -19,7 +58,7 @@ def describe_problems(verification: Verification | None) -> Iterator[str]:
         yield from _describe_other_effects(verification.new_violations)
     elif error := verification.checks[-1].error:
         yield "The plan is not verified, because it cannot be simulated."
-        yield error
+        yield Essential(error)
     elif names := verification.names_with(Status.VIOLATED):
         yield f"The recovery target of {join_names(names, 36)} is missed already."
     elif verification.doubtful:
@@ -53,7 +92,7 @@ def _describe_doubt(check: Check) -> str:
 def verification_fixes(verification: Verification | None) -> Iterator[Fix]:
     """Yield how to get a verified plan although an HPA cannot be replayed."""
     if verification and any(check.doubt is Doubt.UNFOLLOWED_HPAS for check in verification.checks):
-        yield Fix("Add --max-replicas to keep capacity for every pod that HPAs can add.")
+        yield Fix(Essential("Add --max-replicas to keep capacity for every pod that HPAs can add."))
 
 
 def verification_facts(verification: Verification | None) -> Iterator[str]:

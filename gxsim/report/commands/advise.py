@@ -4,6 +4,7 @@ import math
 import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.advise.advise import Improvements
@@ -12,11 +13,11 @@ from gxsim.analysis.remediation.second_replica import STANDBY_CONDITION
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.advice import WITHOUT_OUTAGE, as_sentence, instruction, short_instruction
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Detail, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.lose import ABOUT_LOSSES
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
+from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, headings, row
 from gxsim.report.text.short_names import shorten
 
 Row = Mapping[str, Any]
@@ -35,12 +36,13 @@ def advise_answer(result: Improvements, *, input_options: Sequence[str] = ()) ->
     command that simulates it.
     """
     gains = list(result.gains.typed_rows())
+    fixes = [_fix(gain, input_options) for gain in gains]
     return Answer(
         verdict=result.verdict,
         headline=_headline(result, gains),
         table=_change_grid(gains),
         facts=list(_facts(result)),
-        fixes=[_fix(gain, input_options) for gain in gains],
+        fixes=[*fixes[:1], *(replace(fix, text=Detail(fix.text)) for fix in fixes[1:])],  # the table has them
         next_command=["advise", "--out", "fixes"] if result.patches else (),
         caveats=list(_caveats(result)),
         details=lambda: [_outage_grid(gains), _rejected_grid(result)],
@@ -97,7 +99,11 @@ def _change_grid(gains: Sequence[Row]) -> Grid:
         for target, change, benefit in zip(targets, changes, benefits, strict=True)
     )
     columns = (Heading("Target"), Heading("Change"), Heading("Benefit"))
-    return Grid(name=GAINS.name, title="Changes by benefit", columns=columns, rows=rows)
+    notes = {}
+    for cells, gain in zip(rows[1:], gains[1:], strict=True):  # The first change is spelt out below the table.
+        if conditions := _list_conditions(gain):
+            notes[cells] = (RowNote(" ".join(conditions), column=1),)
+    return Grid(name=GAINS.name, title="Changes by benefit", columns=columns, rows=rows, notes=notes)
 
 
 def _target(gain: Row) -> str:
@@ -134,13 +140,18 @@ def _fix(gain: Row, input_options: Sequence[str]) -> Fix:
         step = instruction(gain["change"], gain["change"].short_name(gain["workload"]))
     elif gain["workload"]:
         step = f"for {name_in(gain['workload'])}, {step}"
-    clauses = [step, *gain["caveat"].items]
+    command = f"gxsim {gain['command']} {shlex.join(input_options)} {gain['options']}"
+    return Fix(" ".join([as_sentence(step), *_list_conditions(gain)]), [command] if input_options else [])
+
+
+def _list_conditions(gain: Row) -> list[str]:
+    """Return a sentence on each caveat of the change *gain*, and on any extra monthly cost."""
+    clauses = list(gain["caveat"].items)
     if gain["goal"] == OUTAGE and gain["change"].grounds:
         clauses = [clause for clause in clauses if clause != STANDBY_CONDITION]
     if gain["goal"] != PRICE and gain["saved_per_month"]:
         clauses.append(f"it costs {_monthly(-gain['saved_per_month'], gain)}")
-    command = f"gxsim {gain['command']} {shlex.join(input_options)} {gain['options']}"
-    return Fix(" ".join(map(as_sentence, clauses)), [command] if input_options else [])
+    return [as_sentence(clause) for clause in clauses]
 
 
 def _facts(result: Improvements) -> Iterator[str]:
@@ -171,7 +182,7 @@ def _caveats(result: Improvements) -> Iterator[str]:
     elif result.usage.is_partial:
         yield f"Usage is known for {result.usage.known} of {counted(result.usage.pods, 'pod')}."
     if not result.shapes:
-        yield "Use --shape to compare other node types."
+        yield Detail("Use --shape to compare other node types.")
     if UNKNOWN in result.no_advice.columns["verdict"]:
         yield "Other node types would fit, but their saving is unknown."
     if result.price_dates:

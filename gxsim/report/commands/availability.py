@@ -10,6 +10,7 @@ from operator import itemgetter
 from typing import Any
 
 from gxsim.analysis.availability.availability import BOUNDS, EXACT, Availability
+from gxsim.analysis.availability.caveats import describe_unknown_restores
 from gxsim.analysis.availability.formatting import format_availability, format_downtime
 from gxsim.analysis.availability.subjects import PRODUCT, SUBJECT_KINDS, AvailabilitySubject
 from gxsim.analysis.availability.tables import (
@@ -25,7 +26,7 @@ from gxsim.analysis.availability.tables import (
 )
 from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import approximate_duration, approximate_range, percent, plural
@@ -277,7 +278,9 @@ def _caveats(result: Availability) -> Iterator[str]:
     yield from rates_caveats(result)
     if result.lost_nodes:
         yield f"Assumed to stay down: {fit_names(result.lost_nodes, 60)}."
-    yield from map(_sentence, result.doubts)
+    lost_data = describe_unknown_restores(result.restores)
+    for doubt in result.doubts:
+        yield Essential(_sentence(doubt)) if doubt == lost_data else _sentence(doubt)
     if result.not_in_product:
         yield f"Excluded on request: {fit_names([*map(_display_name, result.not_in_product)], 70)}."
     if result.unneeded and _overall(result):

@@ -11,7 +11,7 @@ from gxsim.analysis.review.bench_measurement import CaseMeasurement
 from gxsim.model.spec.suite import SCORE
 from gxsim.report.ci.bench import describe_failure, format_number, metric_title
 from gxsim.report.ci.findings import MAX_HEADLINE_LENGTH, idle_exceptions, table_grid
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.caveats import input_gaps, input_grid, note_caveats
 from gxsim.report.common.document import tables_document, to_json_types
 from gxsim.report.common.gaps import GapText, describe_gap
@@ -53,7 +53,7 @@ def bench_answer(result: BenchResult) -> Answer:
             *([f"Checks: {summary}."] if summary else []),
             *idle_exceptions(result.exceptions),
         ],
-        fixes=[*_fixes(failures), *map(Fix, dict.fromkeys(text.remedy for text in _gap_texts(result)))],
+        fixes=[*_fixes(failures), *dict.fromkeys(Fix(Essential(text.remedy)) for text in _gap_texts(result))],
         caveats=list(_caveats(result)),
         details=lambda: _detail_grids(result, changes),
         document=lambda: _document(result),

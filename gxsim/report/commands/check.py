@@ -28,7 +28,7 @@ from gxsim.report.ci.findings import (
 )
 from gxsim.report.ci.unrendered import name_releases, unrendered_caveat, unrendered_document
 from gxsim.report.common.advice import MAX_FIX_LENGTH, as_sentence
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -58,7 +58,7 @@ def check_answer(checked: CheckResult) -> Answer:
         seen = f"Only {scope} checked" if checked.workloads else "No workload was checked"
         headline = f"{seen}: {name_releases(checked.unrendered)} could not be rendered."
     facts = [f"{counts}.{_format_hidden(hidden)}"] if counts else []
-    facts += [f"{CAPACITY_NOT_JUDGED}."] if checked.has_assumed_nodes and checked.workloads else []
+    facts += [Essential(f"{CAPACITY_NOT_JUDGED}.")] if checked.has_assumed_nodes and checked.workloads else []
     facts += [*name_suites(checked.suite), *idle_exceptions(checked.exceptions)]
     is_gap_reported = any(finding.rule == UNRENDERED for finding in problems)
     return Answer(

@@ -43,7 +43,7 @@ from gxsim.report.ci.findings import (
 )
 from gxsim.report.ci.unchanged import NO_EFFECT
 from gxsim.report.ci.unrendered import name_releases, unrendered_caveat, unrendered_document
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.caveats import notes_grid
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
@@ -231,7 +231,7 @@ def _rollout(review: DiffResult) -> str:
             for gap in review.down_services.rows()
         ]
         remark = "as in any restart" if len(review.unexcused_interruptions) else "which the suite allows"
-        return f"Rollout: downtime for {listed(gaps, 2)}, {remark}."
+        return Essential(f"Rollout: downtime for {listed(gaps, 2)}, {remark}.")
     if review.unprobed_services:
         return describe_unprobed(review.unprobed_services)
     if not review.has_effect:
@@ -280,7 +280,7 @@ def _caveats(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]
     kept = set(map(id, scoped.all_findings))
     hidden = (finding for finding in review.all_findings if finding.severity == ERROR and id(finding) not in kept)
     if namespaces := sorted({finding.namespace for finding in hidden}):
-        yield f"The change also causes errors in {listed(namespaces, MAX_NAMED)}."
+        yield Essential(f"The change also causes errors in {listed(namespaces, MAX_NAMED)}.")
     if all(finding.rule != UNRENDERED for finding in scoped.all_findings):
         yield from unrendered_caveat(scoped.changed_unrendered)
     if review.unjudged:

@@ -9,7 +9,7 @@ from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, EvaluationMet
 from gxsim.analysis.survive.fleet import CLUSTERS, Fleet, FleetMember
 from gxsim.analysis.survive.score import format_score
 from gxsim.report.commands.survive import ABOUT_SURVIVAL, survive_headline
-from gxsim.report.common.answer import Answer
+from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import describe_gap
@@ -30,7 +30,7 @@ def fleet_answer(fleet: Fleet) -> Answer:
     worst = next((member for member in fleet.members if member.survival.verdict.is_error), None)
     facts = [f"{names[worst.row['cluster']]}: {survive_headline(worst.survival)}"] if worst else []
     if fleet.errors:
-        facts.append(f"Could not analyse {listed([names[name] for name in fleet.errors], 3)}.")
+        facts.append(Essential(f"Could not analyse {listed([names[name] for name in fleet.errors], 3)}."))
     namespace = fleet.members[0].survival.namespace if fleet.members else ""
     scope = [f"Showing {namespace} only; the control plane, headroom and drains are cluster-wide."] if namespace else []
     return Answer(

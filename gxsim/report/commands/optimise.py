@@ -12,7 +12,7 @@ from gxsim.analysis.optimise.simulate_moves import DISRUPTED
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences
 from gxsim.report.text.formatting import approximate_duration, counted, plural
@@ -31,7 +31,7 @@ def optimise_answer(result: Optimised) -> Answer:
         verdict=result.verdict,
         headline=_headline(result, goal),
         table=_moves_grid(result) if len(result.planned_moves) else _goals_grid(result),
-        facts=[*risks, *_patch_facts(result, goal), _optimality(result, goal)],
+        facts=[*map(Essential, risks), *_patch_facts(result, goal), _optimality(result, goal)],
         fixes=list(_steps(result)),
         next_command=("optimise", "--goal", better_goals[0]) if better_goals else (),
         caveats=list(_caveats(result)),
@@ -122,7 +122,7 @@ def _patch_facts(result: Optimised, goal: Row) -> Iterator[str]:
         count = f"{len(patches.patches)} node affinity {plural(len(patches.patches), 'patch', 'patches')}"
         yield f"With {count} instead of moves: {goal['now']} → {patches.figure} ({METRICS[result.goal]})."
         if patches.confine:
-            yield "The patches pin pods to their nodes, even after a node failure."
+            yield Essential("The patches pin pods to their nodes, even after a node failure.")
     elif goal["best"] >= goal["now"]:
         yield "No patches: no better placement was found."
     elif patches.figure is None:
@@ -138,9 +138,9 @@ def _steps(result: Optimised) -> Iterator[Fix]:
     if result.goal == NODES:
         emptied = [node["node"] for node in result.node_loads.rows() if node["is_emptied"]]
         yield Fix(f"Cordon {join_nodes(emptied, 80)}.")
-    yield Fix("Evict the pods in this order. Wait for each replacement to be Ready and the old pod to go.")
+    yield Fix(Essential("Evict the pods in this order. Wait for each replacement to be Ready and the old pod to go."))
     if result.are_steered:
-        yield Fix("During each move, cordon all nodes except its target; the scheduler prefers others.")
+        yield Fix(Essential("During each move, cordon all nodes except its target; the scheduler prefers others."))
 
 
 def _caveats(result: Optimised) -> Iterator[str]:

@@ -9,9 +9,10 @@ from gxsim.analysis.core.input_summary import REJECTED_PODS
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.job_fit import describe_job_fit
 from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
-from gxsim.model.k8s.names import is_in_namespace
+from gxsim.model.k8s.names import is_in_namespace, namespace_in
 from gxsim.report.capacity.devices import device_facts, device_grids
-from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
+from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace, title_with_namespace
+from gxsim.report.capacity.rejections import describe_rejection, rejection_fixes
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
@@ -21,12 +22,13 @@ from gxsim.util.units import human_bytes, human_cpu
 
 Row = Mapping[str, Any]
 Rows = Sequence[Row]
+NAMES_WIDTH = 42
 
 
 def place_answer(placed: Placed, namespace: str = "", *, has_scheduler_config: bool = False) -> Answer:
     """Report the placement. With a *namespace*, only its pods count."""
     pods = [pod for pod in placed.pods().typed_rows() if is_in_namespace(pod["pod"], namespace)]
-    rejected = [workload for workload in placed.refused().rows() if is_in_namespace(workload["workload"], namespace)]
+    rejected = [entry for entry in placed.refused().typed_rows() if is_in_namespace(entry["workload"], namespace)]
     pending = [pod["pod"] for pod in pods if not pod["node"]]
     problems = list(_problems(placed, pods, rejected, namespace))
     jobs = [counted(count, kind) for kind, count in placed.unplaced(namespace).items()]
@@ -80,7 +82,7 @@ def _problems(placed: Placed, pods: Rows, rejected: Rows, namespace: str) -> Ite
 
 
 def _workloads_grid(pods: Rows, rejected: Rows) -> Grid:
-    """Tabulate the pods per workload: Pending ones, then those that admission *rejected*, then those with a node."""
+    """Tabulate Pending and *rejected* pods by their cause, then those with a node by their workload."""
     pending: Counter[tuple[str, str]] = Counter()
     nodes = defaultdict(list)
     for pod in pods:
@@ -88,15 +90,27 @@ def _workloads_grid(pods: Rows, rejected: Rows) -> Grid:
             nodes[pod["workload"]].append(pod["node"])
         else:
             pending[pod["workload"], short_refusal(pod["why"])] += 1
-    entries = [
-        *((name, count, Cell(f"Pending: {why}", "bad")) for (name, why), count in pending.most_common()),
-        *((entry["workload"], entry["missing"], Cell(f"Rejected: {entry['why']}", "bad")) for entry in rejected),
-        *((name, len(names), Cell(join_nodes(sorted(names), 46))) for name, names in nodes.items()),
-    ]
-    namespace = shared_namespace(name for name, _, _ in entries)
-    rows = tuple(row(join_names([name], 42, namespace), str(count), where) for name, count, where in entries)
+    unplaced = defaultdict[tuple[str, str], Counter[str]](Counter)  # pods per workload, by namespace and cause
+    for (name, why), count in pending.most_common():
+        unplaced[namespace_in(name), f"Pending: {why}"][name] += count
+    for entry in rejected:
+        name = entry["workload"]
+        unplaced[namespace_in(name), f"Rejected: {describe_rejection(entry['why'])}"][name] += entry["missing"]
+    namespace = shared_namespace(entry["workload"] for entry in (*pods, *rejected))
+    rows = []
+    for (_, cause), counts in unplaced.items():
+        rows.append(row(_name_workloads(list(counts), namespace), str(counts.total()), Cell(cause, "bad")))
+    for name, hosts in nodes.items():
+        rows.append(row(_name_workloads([name], namespace), str(len(hosts)), join_nodes(sorted(hosts), 46)))
     columns = (Heading(title_with_namespace("Workload", namespace)), Heading("Pods", numeric=True), Heading("Nodes"))
-    return Grid(name="placement", title="Workloads", columns=columns, rows=rows)
+    return Grid(name="placement", title="Workloads", columns=columns, rows=tuple(rows))
+
+
+def _name_workloads(keys: Sequence[str], shared: str) -> str:
+    """Name the workloads *keys* of one namespace, which is left out if it is the *shared* one of the table."""
+    if shared or len(keys) == 1:
+        return join_names(keys, NAMES_WIDTH, shared)
+    return first_that_fits(", ".join(keys), f"{keys[0]} +{len(keys) - 1}", max_length=NAMES_WIDTH)
 
 
 def _fullest_node(placed: Placed) -> Iterator[str]:
@@ -113,8 +127,7 @@ def _fullest_node(placed: Placed) -> Iterator[str]:
 
 
 def _fixes(placed: Placed, rejected: Rows, namespace: str) -> Iterator[Fix]:
-    if rejected:
-        yield Fix("Change the rejected pod templates, or the quota or policy that rejects them.")
+    yield from rejection_fixes(rejected)
     if placed.unattached_in(namespace):
         yield Fix("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
     if overfull := list(placed.overfull):

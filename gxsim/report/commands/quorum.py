@@ -13,6 +13,7 @@ from gxsim.analysis.scenario.quorum_tables import QUORUM_DOMAINS, WORST_MOMENT
 from gxsim.model.base.notes import ABOUT_DELAYS
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.node import REGION_LABELS
+from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.effects import UNTIL_THE_END, describe_effect
@@ -26,7 +27,6 @@ from gxsim.util.units import time_of_day
 
 Group = Mapping[str, Any]
 MIN_REDUNDANT_MEMBERS = 3
-MAX_FACTS, MAX_FACTS_AND_FIXES = 1, 2
 
 
 def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
@@ -40,10 +40,10 @@ def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
         verdict=result.verdict,
         headline=headline,
         table=by_member if members and by_member.rows else _summary_grid(result, groups),
-        facts=facts[:MAX_FACTS],
-        fixes=list(_fixes(result, initial))[: MAX_FACTS_AND_FIXES - len(facts[:MAX_FACTS])],
+        facts=[*facts, *_describe_down_members(groups)],
+        fixes=list(_fixes(result, initial)),
         next_command=_next_command(result),
-        caveats=[*facts[MAX_FACTS:], *_caveats(result, initial)],
+        caveats=list(_caveats(result, initial)),
         about=(ABOUT_DELAYS,),
         details=lambda: [
             quorum.groups_grid(tables),
@@ -118,6 +118,13 @@ def _describe_tolerance(groups: Sequence[Group]) -> str:
     return f"{keeps} if {failure}{already}."
 
 
+def _describe_down_members(groups: Sequence[Group]) -> Iterator[str]:
+    """Name the members that a Scenario's faults stop. The fixes name those that are down from the start."""
+    names = [name for group in groups if group.get("time_s") for name in group["down"]]
+    if names:
+        yield f"Down at the worst moment: {join_names(names, 70)}."
+
+
 def _summary_grid(result: QuorumAnswer, groups: Sequence[Group]) -> Grid:
     """Tabulate *groups* with their timings, or with the time of their worst moment if a fault weakens any."""
     initial = {group["group"]: group for group in result.tables["consensus_groups"].rows()}
@@ -160,10 +167,10 @@ def _domain_grid(domains: Table) -> Grid:
 
 
 def _next_command(result: QuorumAnswer) -> list[str]:
-    """Suggest running the Scenario, looking for the cause of a lost quorum, or failing the first critical domain."""
+    """Suggest running the Scenario, looking for why members are down, or failing the first critical domain."""
     if WORST_MOMENT.name in result.tables:
         return ["run"] if result.verdict.is_error else []
-    if _select(result, Effect.DOWN):
+    if _select(result, Effect.DOWN) or _select(result, Effect.LACKS_MEMBERS):
         return ["check"]
     risks = _select(result, Effect.QUORUM_AT_RISK)
     if not risks:
@@ -176,9 +183,11 @@ def _next_command(result: QuorumAnswer) -> list[str]:
 
 
 def _fixes(result: QuorumAnswer, initial: Sequence[Group]) -> Iterator[Fix]:
-    """Yield fixes for denied connections, for complete groups that depend on one domain, and for slow disks."""
+    """Yield fixes for denied connections, members that are down, groups that depend on one domain, and slow disks."""
     if _select(result, Effect.DENIED):
         yield Fix("Allow traffic between the members in the NetworkPolicies.")
+    else:  # a member that is cut off counts as down, but needs no repair
+        yield from _member_fixes(result, initial)
     smallest_kinds = dict[str, str]()
     for domain in result.tables[QUORUM_DOMAINS.name].rows():
         smallest_kinds.setdefault(domain["group"], domain["domain_kind"])
@@ -197,6 +206,16 @@ def _fixes(result: QuorumAnswer, initial: Sequence[Group]) -> Iterator[Fix]:
             names[f"Spread the members of {{}} over {domains}, with at most {spare} in each."].append(group["group"])
     yield from (Fix(template.format(listed(affected, 2))) for template, affected in names.items())
     yield from (Fix(describe_effect(slow).fix) for slow in _select(result, Effect.SLOW_WRITES))
+
+
+def _member_fixes(result: QuorumAnswer, initial: Sequence[Group]) -> Iterator[Fix]:
+    """Yield a fix for each of the *initial* groups that has members down, and name them."""
+    voters_by_group = {voters.group: voters for voters in result.initial_voters}
+    for group in initial:
+        voters = voters_by_group.get(group["group"])
+        if voters and not voters.up.all():
+            down = [name for name, is_up in zip(voters.names, voters.up, strict=True) if not is_up]
+            yield Fix(f"Bring back {plural(len(down), 'member', 'members')} {join_names(down, 44)} of {voters.group}.")
 
 
 def _caveats(result: QuorumAnswer, groups: Sequence[Group]) -> Iterator[str]:

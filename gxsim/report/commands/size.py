@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.analysis.core.assumed_load import Assumption
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.cost import is_spot_at_list_price
 from gxsim.analysis.size.feasibility import Shortage, enumerate_failures
@@ -15,6 +16,7 @@ from gxsim.analysis.size.pool_limits import CLUSTER_NODES
 from gxsim.analysis.size.resilience_table import RESILIENCE, format_mix, total_monthly_cost
 from gxsim.analysis.size.result import MIXES, PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Rows, Sizing
 from gxsim.analysis.size.right_sizing import NEW_REQUESTS
+from gxsim.analysis.size.verification import Violation
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.ownership import pods_by_top_owner
@@ -27,6 +29,7 @@ from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.report.capacity.devices import device_facts, device_grids
 from gxsim.report.capacity.load import describe_overload, overload_fixes, shortfall_facts
 from gxsim.report.capacity.names import first_that_fits, join_names, shared_namespace, title_with_namespace
+from gxsim.report.capacity.rejections import rejection_fixes
 from gxsim.report.capacity.size_changes import (
     NO_NODES,
     NO_USAGE,
@@ -38,8 +41,18 @@ from gxsim.report.capacity.size_changes import (
     right_sizing_fixes,
 )
 from gxsim.report.capacity.size_levels import limit_label, resilience_grid
-from gxsim.report.capacity.verification import describe_problems, verification_facts, verification_fixes
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.capacity.verification import (
+    OCCASIONS,
+    describe_other_harm,
+    describe_problems,
+    list_new_overloads,
+    new_overload_fixes,
+    shortage_of,
+    verification_facts,
+    verification_fixes,
+)
+from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.cost import SPOT_ON_DEMAND
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences, resource_label, short_refusal
@@ -61,20 +74,24 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
     """
     if not result.plans_nodes:
         return _requests_answer(result)
+    new_overloads = [] if result.overload or result.is_enough else list_new_overloads(result.verification)
     obstacles = [
         *_obstacles(result),
         *describe_overload(result.overload),
         *describe_caps(result.replica_caps),
-        *describe_problems(result.verification),
+        *(() if new_overloads else describe_problems(result.verification)),
     ]
     headline, facts = _headline(result), list(_facts(result))
-    if result.overload or (result.verification and result.verification.added and not result.is_enough):
+    if new_overloads:
+        headline = _overloaded_plan_headline(result, new_overloads)
+        facts = [*describe_other_harm(result.verification), *facts]
+    elif result.overload or (result.verification and result.verification.added and not result.is_enough):
         headline, facts = f"By requests: {headline}", [*shortfall_facts(result.overload), *facts]
     if len(result.currencies) > 1 and result.state is not None:
         headline = f"By node count: {headline}"
         obstacles.append(f"The cheapest plan is unknown: prices are in {listed([*filter(None, result.currencies)])}.")
     if obstacles and result.state is not None:
-        headline, *facts = [obstacles[0], headline, *obstacles[1:], *facts]
+        headline, *facts = [obstacles[0], Essential(headline), *obstacles[1:], *facts]
     elif result.lacks_usage and result.verdict is Verdict.UNKNOWN:
         headline, *facts = [NO_USAGE, f"With today's requests: {headline}", *facts]
     bound = result.bound if math.isfinite(result.bound) else None
@@ -86,13 +103,14 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
         facts=facts,
         fixes=[
             *overload_fixes(result.overload),
+            *new_overload_fixes(new_overloads),
             *cap_fixes(result.replica_caps),
             *right_sizing_fixes(result),
             *verification_fixes(result.verification),
             *_fixes(result),
         ],
         next_command=_next_command(result, options, is_changed),
-        caveats=list(_caveats(result)),
+        caveats=[*assumed_caveats(_find_assumption(result, new_overloads)), *_caveats(result)],
         details=lambda: [
             *(requests_grids(result) if result.resilience or not _has_plan(result) else ()),
             *decisions_grids(result),
@@ -183,6 +201,19 @@ def _headline(result: Sizing) -> str:
     return first_that_fits(f"{verb} {format_mix(added)} {goal}{cost}.", f"{verb} {count} {goal}{cost}.")
 
 
+def _overloaded_plan_headline(result: Sizing, overloads: Sequence[Violation]) -> str:
+    """Say that the new nodes hold the requests, but not the usage."""
+    nodes = counted(sum(entry["nodes"] for entry in result.rows_of(SCHEDULED)), "new node")
+    names = list(dict.fromkeys(violation.impact.name for violation in overloads))
+    workloads = counted(len(names), "workload") if names[1:] else names[0]
+    sentence = f"Requests fit {nodes}, but {OCCASIONS[overloads[0].situation]} overloads {workloads}."
+    return mark_assumed(sentence, _find_assumption(result, overloads))
+
+
+def _find_assumption(result: Sizing, overloads: Sequence[Violation]) -> Assumption | None:
+    return result.beginning.assumed.find_for_shortage(shortage_of(overloads[0])) if overloads else None
+
+
 def _right_sized_headline(result: Sizing, removed: Rows) -> str:
     saving = f" ({price})" if (price := _monthly_price(removed)) else ""
     kept = "capacity for a zone failure" if result.survive.zone else f"N-{result.survive.nodes}"
@@ -244,21 +275,23 @@ def _monthly_price(nodes: Rows) -> str:
 def _facts(result: Sizing) -> Iterator[str]:
     yield from overuse_sentences(result.overuse)
     if result.requests and (removed := result.rows_of(REMOVED)):
-        yield f"Nodes to remove: {listed([node['shape'] for node in removed], 6)}."
+        yield Essential(f"Nodes to remove: {listed([node['shape'] for node in removed], 6)}.")
     if result.last_zone:
         yield f"Only zone {result.last_zone} is left. Add --survive zone to keep several."
     yield from verification_facts(result.verification)
-    if result.load_factors:
-        before, after = result.load_factors
-        yield f"Load headroom with all nodes up: {before:g}x → {after:g}x."
     if architectures := result.new_architectures:
         types, names = join_names([*architectures], 40), listed(sorted({*architectures.values()}))
-        yield f"{types} {plural(len(architectures), 'is', 'are')} {names}. Check that every image supports {names}."
+        yield Essential(
+            f"{types} {plural(len(architectures), 'is', 'are')} {names}. Check that every image supports {names}."
+        )
     if result.with_old_requests:
         yield _old_requests_fact(result.with_old_requests)
     elif result.usage and result.usage.known and not (result.requests or result.request_decisions or result.withheld):
         yield "Right-sizing changes no request."
     yield from right_sizing_facts(result)
+    if result.load_factors:
+        before, after = result.load_factors
+        yield f"Load headroom with all nodes up: {before:g}x → {after:g}x."
     if result.state is not None:
         yield _limit_fact(result, result.state)
         yield from _removal_facts(result) if result.is_enough else _addition_facts(result)
@@ -331,17 +364,16 @@ def _fixes(result: Sizing) -> Iterator[Fix]:
     for limit in [limit for limit in limits if limit not in of_cluster][:MAX_LIMITS]:
         old, new = (format_limit(limit["resource"], limit[name]) for name in ("limit", "needed"))
         if result.is_enough:
-            yield Fix(f"First lower the minimum of node pool {limit['pool']} from {old} to {new}.")
+            yield Fix(Essential(f"First lower the minimum of node pool {limit['pool']} from {old} to {new}."))
         elif result.state is None:
             yield Fix(f"Raise the limit of node pool {limit['pool']} from {old} to {new}.")
     if len(result.currencies) > 1:
-        yield Fix("Give every --shape its price in one currency, such as price=0.38USD.")
+        yield Fix(Essential("Give every --shape its price in one currency, such as price=0.38USD."))
     if result.unattached:
         yield Fix("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
-    if len(result.beginning.refused):
-        yield Fix("Change the rejected pod templates, or the quota or policy that rejects them (-v).")
+    yield from rejection_fixes(result.beginning.refused.typed_rows())
     if jobs := result.interrupted_jobs:
-        yield Fix(f"Wait for running Jobs before you remove nodes: {join_names(jobs, 45)}.")
+        yield Fix(Essential(f"Wait for running Jobs before you remove nodes: {join_names(jobs, 45)}."))
     if workload := _workload_counting_failed_nodes(result):
         yield Fix(f"Set nodeTaintsPolicy: Honor in the topology spread of {workload}.")
     if (shortage := result.shortage) is None:
@@ -411,7 +443,7 @@ def _next_command(result: Sizing, options: Sequence[str], is_changed: bool) -> S
 
 def _caveats(result: Sizing) -> Iterator[str]:
     if result.is_interrupted:
-        yield "The search was interrupted; this is the best plan so far."
+        yield Essential("The search was interrupted; this is the best plan so far.")
     if (state := result.state) is None:
         return
     if _ineffective_zone_spreads(state):

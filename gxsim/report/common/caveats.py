@@ -62,6 +62,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
     for note in beginning.notes:
         if note.category != LEFT_OUT:
             ranked[note.code if note.code in RANKED_CODES else None].append(note)
+    on_raft = note_caveats(ranked[NoteCode.ASSUMED_RAFT_GROUP])  # ranked low, because any sign against it is a gap
     caveats = [
         *_describe_replaced_models(beginning.notes),
         *input_gaps(beginning, answer.about),
@@ -70,7 +71,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         *note_caveats(ranked[None]),
         *([] if answer.reports_baseline else _baseline_problems(beginning)),
         *_uncertainties(beginning, answer.about),
-        *note_caveats(ranked[NoteCode.ASSUMED_RAFT_GROUP]),  # any sign against it would be a gap
+        *(on_raft if ABOUT_START_UPS in answer.about else map(Detail, on_raft)),  # it matters to failures only
         # These repeat what the user's own files say.
         *map(Detail, note_caveats(ranked[NoteCode.GIVEN_PLACEMENT])),
         *map(Detail, describe_planned(beginning) if judges_services else ()),

@@ -22,7 +22,7 @@ SHORT_POINTER = "More: -v"
 class Closing:
     """What follows the table of an answer.
 
-    ``pointer`` says that ``-v`` shows more. Further tables alone (``has_details``) do not justify a line for that.
+    ``pointer`` says that ``-v`` shows more. Further tables and minor caveats (``has_details``) get no line for that.
     In a compact closing, short facts share a line, and the pointer goes wherever there is space.
     """
 
@@ -48,8 +48,9 @@ def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserv
     command and the first fact, then the second fact, fix and caveat, and so on. Each list ends at its first entry that
     does not fit, because a later one may rely on it. Without a table, the facts take its place and do not count.
     """
-    full = replace(full_closing(answer, command, namespace), has_details=answer.details is not tuple)
+    full = full_closing(answer, command, namespace)
     facts, caveats = _without_details(full.facts), _without_details(full.caveats)
+    full = replace(full, caveats=caveats, has_details=answer.details is not tuple or caveats != full.caveats)
     fixes = _without_details([fix.text for fix in full.fixes if not fix.is_contingency])
     chosen = {text for text in (*facts, *fixes, *caveats) if isinstance(text, Essential)}
     chosen.update(fixes[:1])
@@ -61,7 +62,7 @@ def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserv
     def fits(closing: Closing) -> bool:
         return len(closing_lines(closing if has_table else replace(closing, facts=()), DEFAULT_WIDTH)) <= max_lines
 
-    leading_caveats = caveats[: _count_leading_caveats(caveats, len(full.caveats))]
+    leading_caveats = caveats[: _count_leading_caveats(caveats)]
     everything = _select(full, chosen.union(facts, fixes[:MAX_FIXES], [command], leading_caveats))
     if fits(everything):
         return everything
@@ -76,10 +77,10 @@ def _without_details(sentences: Sequence[str]) -> list[str]:
     return [text for text in sentences if not isinstance(text, Detail)]
 
 
-def _count_leading_caveats(caveats: Sequence[str], total: int) -> int:
-    """Count the *caveats* that fit ``MAX_CAVEAT_LINES`` beside the pointer to the rest of *total*; at least one."""
+def _count_leading_caveats(caveats: Sequence[str]) -> int:
+    """Count the *caveats* that fit ``MAX_CAVEAT_LINES`` beside the pointer to the rest; at least one."""
     for count in range(len(caveats), 1, -1):
-        pointer = [_caveat_pointer(total - count)] if count < total else []
+        pointer = [_caveat_pointer(len(caveats) - count)] if caveats[count:] else []
         if len(_pack([*caveats[:count], *pointer], DEFAULT_WIDTH)) <= MAX_CAVEAT_LINES:
             return count
     return 1
@@ -155,12 +156,15 @@ def _command_lines(command: str, width: int) -> Iterator[Line]:
 
 
 def _fix_lines(fixes: Sequence[Fix], width: int, *, verbose: bool) -> Iterator[Line]:
-    for number, fix in enumerate(sorted(fixes, key=lambda fix: fix.is_decision)):
+    """Yield changes and decisions as two groups, starting with that of the best fix."""
+    label = "Fix: "
+    for fix in sorted(fixes, key=lambda fix: fix.is_decision != fixes[0].is_decision):
         if fix.is_decision:
             verb, _, rest = fix.text.partition(" ")
             yield from labelled_lines(f"{verb} ", rest, width)
         else:
-            yield from labelled_lines("     " if number else "Fix: ", fix.text, width)
+            yield from labelled_lines(label, fix.text, width)
+            label = " " * len(label)
         if verbose:
             yield from _fix_commands(fix, width)
 

@@ -70,8 +70,9 @@ def test_new_nodes_must_carry_the_usage_after_a_failure(usage, is_overloaded):
 
 
 @pytest.mark.slow
-def test_an_overload_is_named_beside_the_worst_effect_of_a_plan():
+def test_nodes_that_are_too_small_lead_the_other_effects_of_a_plan():
     answer = render(gxsim.size("gx", "cpu=8,memory=32Gi", new_nodes=True, survive="node"))
-    assert "goes down" in answer.headline
-    assert answer.facts[0].startswith("By requests")
-    assert "is overloaded until repair" in answer.facts[1]
+    assert answer.headline.startswith("Requests fit 4 new nodes, but a node failure overloads")
+    assert answer.headline.endswith("(assumed usage).")
+    assert "goes down until repair" in screen(answer)
+    assert "larger --shape" in screen(answer)

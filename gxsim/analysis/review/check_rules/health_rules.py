@@ -49,7 +49,7 @@ from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.simulation.reasons.pools import NO_POOL_FITS, refusal_reason, refusal_remedy
-from gxsim.util.units import counted
+from gxsim.util.units import counted, listed
 
 NODE_NOT_READY, NO_QUORUM = "node-not-ready", "no-quorum"
 STARTING = ("ContainerCreating", "PodInitializing")  # waiting reasons that are not failures
@@ -244,6 +244,9 @@ def _rejections(inspection: Inspection) -> Iterator[tuple[Key, _Problem]]:
                 problem = replace(
                     problem, severity=None, root_cause=("ResourceQuota", owner.namespace, denial.rule_name)
                 )
+                if denial.exceeded_quota and denial.resources:
+                    quota = f"{owner.namespace}/{denial.rule_name}"
+                    problem = replace(problem, fix=f"Raise {listed(denial.resources)} in ResourceQuota {quota}")
             elif denial and denial.rule == POD_SECURITY:
                 problem = replace(problem, severity=None)
             yield state.owners[top_owner(state, row)].full_key, problem

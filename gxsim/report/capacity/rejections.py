@@ -1,0 +1,34 @@
+"""Say briefly why admission rejects pods, and what to do about it."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from gxsim.analysis.core.input_summary import RejectionMessage
+from gxsim.model.k8s.names import namespace_in
+from gxsim.report.common.answer import Fix
+from gxsim.util.units import listed
+
+
+def describe_rejection(why: RejectionMessage) -> str:
+    """Return the API server's message without the pod's name and amounts, so that one cause has one text."""
+    if why.denial is None:
+        return why.message
+    if why.denial.exceeded_quota and why.denial.resources:
+        return f"exceeded quota: {why.denial.exceeded_quota} ({', '.join(why.denial.resources)})"
+    return why.denial.problem or why.message
+
+
+def rejection_fixes(rejected: Iterable[Mapping[str, Any]]) -> Iterator[Fix]:
+    """Yield a fix for each exceeded quota, and one for all other causes, from typed rows of the table ``refused``."""
+    resources, has_other_cause = defaultdict[str, set[str]](set), False
+    for workload in rejected:
+        denial = workload["why"].denial
+        if denial and denial.exceeded_quota and denial.resources:
+            resources[f"{namespace_in(workload['workload'])}/{denial.exceeded_quota}"].update(denial.resources)
+        else:
+            has_other_cause = True
+    for quota, names in resources.items():
+        yield Fix(f"Raise {listed(sorted(names), 3)} in the ResourceQuota {quota}.")
+    if has_other_cause:
+        yield Fix("Change the rejected pod templates, or the quota or policy that rejects them (-v).")
