@@ -130,8 +130,9 @@ def closing_lines(closing: Closing, width: int, *, verbose: bool = False) -> lis
 
 
 def _append(lines: list[Line], pointer: str, width: int) -> bool:
-    """Add *pointer* to the last of *lines*. Return False if there is no space."""
-    if not lines or display_width(f"{line_text(lines[-1], colour=False)} {pointer}") > width:
+    """Add *pointer* to the last of *lines*. Return False if it is full, or ends in a command or path to copy."""
+    text = line_text(lines[-1], colour=False) if lines else ""
+    if not text.endswith(".") or display_width(f"{text} {pointer}") > width:
         return False
     lines[-1] = [*lines[-1], Span(f" {pointer}", "quiet")]
     return True
