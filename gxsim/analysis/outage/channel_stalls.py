@@ -108,5 +108,6 @@ def _bound_stall(ledger: Ledger, down: Impact | None, health: Health, from_s: fl
         Reason(ReasonCode.ORDERERS_ELECT if is_election else ReasonCode.CONNECTIONS_HANG),
         downtime_s=longest_s,
         downtime_range_s=(shortest_s, longest_s),
+        stalls_s=tuple((start_s, min(end_s, horizon_s)) for start_s, end_s in possible.tolist()),
         severity=Verdict.WARNING if is_election else None,
     )

@@ -114,6 +114,8 @@ class Impact:
         The values of ``payload``, ``obstacle`` and ``extra_details`` by name.
     outage, root_cause
         The simulated downtime, and the last step of its causal chain.
+    stalls_s
+        The start and end of each period in which a channel that is not down may commit nothing.
     extensions
         The overload and the possible downtime that add to this outage. Each lasts only the time that it adds.
     impact_class, is_entry_point
@@ -138,6 +140,7 @@ class Impact:
     extra_details: Mapping[str, Any] | None = field(default=None, kw_only=True, repr=False, compare=False)
     outage: Outage | None = field(default=None, kw_only=True, repr=False, compare=False)
     root_cause: CausalStep | None = field(default=None, kw_only=True, repr=False, compare=False)
+    stalls_s: tuple[tuple[float, float], ...] = field(default=(), kw_only=True, repr=False, compare=False)
     extensions: tuple["Impact", ...] = field(default=(), kw_only=True, repr=False, compare=False)
     impact_class: ImpactClass = field(default=ImpactClass.ORDINARY, kw_only=True)
     is_entry_point: bool = field(default=False, kw_only=True)

@@ -49,6 +49,12 @@ class UserHarm:
         return self.share is not None and self.share >= MIN_WHOLE_SHARE
 
     @property
+    def causes(self) -> set[str]:
+        """The names of the Services, workloads and quorums whose outage causes it."""
+        refs = (ref for impact in self.impacts for ref in (impact.dependency, impact.origin) if ref)
+        return {str(ref) for ref in refs if ref.kind != ENTRY}
+
+    @property
     def rank(self) -> tuple[float, ...]:
         """A key that is larger for a worse harm: lost data, a longer class of downtime, then more failed requests."""
         return (

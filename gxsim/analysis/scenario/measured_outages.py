@@ -38,13 +38,17 @@ def _with_simulated_stalls(impacts: Sequence[Impact], result: Result) -> list[Im
         if not (longest := series.longest_pause(STALLED)):
             continue
         measured = MeasuredStall(int(series.most_outbox.max()))
+        stalls_s = tuple((pause.from_s, pause.to_s) for pause in series.pauses if pause.state == STALLED)
         if down := find_channel_outage(impacts, series.name):
-            stalls = np.array([(pause.from_s, pause.to_s) for pause in series.pauses if pause.state == STALLED])
             impacts.remove(down)
-            impacts.append(replace(extend_outage(down, stalls, result.timeline.horizon_s), payload=measured))
+            impacts.append(
+                replace(extend_outage(down, np.array(stalls_s), result.timeline.horizon_s), payload=measured)
+            )
         elif not any(item.effect is Effect.DOWN and item.vertex == (CHANNEL, "", series.name) for item in impacts):
             channel = ObjectRef(CHANNEL, "", series.name)
-            impacts.append(Impact(channel, Effect.STALLS, "", measured, downtime_s=longest.duration_s))
+            impacts.append(
+                Impact(channel, Effect.STALLS, "", measured, downtime_s=longest.duration_s, stalls_s=stalls_s)
+            )
     return impacts
 
 

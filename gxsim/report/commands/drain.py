@@ -15,7 +15,7 @@ from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
 from gxsim.analysis.outage.effects import Effect, UnselectedPods
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import HOST, Impact, worst_verdict
-from gxsim.analysis.outage.user_harms import list_entry_points
+from gxsim.analysis.outage.user_harms import UserHarm, find_user_harms, has_modelled_outage, list_entry_points
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
@@ -31,6 +31,7 @@ from gxsim.report.failures.drain_outages import (
     impacts_grid,
     lasts_while_blocked,
     outage_end,
+    outage_end_of,
     time_range,
 )
 from gxsim.report.failures.impacts import background_clause, describe_entry_points
@@ -38,6 +39,8 @@ from gxsim.report.failures.overloads import overload_clause, overload_facts, ove
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.unknown_starts import describe_unprobed
+from gxsim.report.failures.user_fixes import load_caveats
+from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.wrapping import find_commands
@@ -142,15 +145,21 @@ def _answer(
         for impact in impacts
         if not (impact.verdict is Verdict.DEGRADED and impact.obstacle and impact.obstacle.pod in endpoints)
     ]
+    harms = _find_harms(plan, impacts)
     answer = Answer(
         verdict=plan.verdict,
         table=impacts_grid(plan, shown),
         fixes=[
             *pool_fixes(refusals),
-            *_fixes(plan, impacts, advice_fixes(advice, command, outage_end(plan))),
+            *_fixes(plan, impacts, advice_fixes(advice, command, outage_end(plan), harms)),
             *race_fixes(_races(plan, namespace)),
         ],
-        caveats=[*race_caveats(_races(plan, namespace)), *_caveats(plan), *advice_caveats(advice)],
+        caveats=[
+            *load_caveats(impacts, harms, plan.beginning),
+            *race_caveats(_races(plan, namespace)),
+            *_caveats(plan),
+            *advice_caveats(advice),
+        ],
         details=lambda: [
             *race_grids(_races(plan, namespace)),
             *detail_grids(plan),
@@ -198,7 +207,8 @@ def _outcome(plan: Plan, impacts: Sequence[Impact], namespace: str) -> str:
     harm = _worst_harm(impacts, f" in {namespace}" if namespace else "", may_recover=may_recover)
     if all(impact.verdict < Verdict.OUTAGE for impact in impacts):
         worst = [impact for impact in impacts if impact.verdict is worst_verdict(impacts)]
-        harm = overload_clause(worst, outage_end(plan)) or race_clause(_races(plan, namespace)) or harm
+        harm = overload_clause(worst, outage_end(plan), plan.beginning) or race_clause(_races(plan, namespace)) or harm
+    harm = _describe_user_outage(plan, impacts) or harm
     if plan.done_runs < plan.runs:
         return f"{_blockage(plan)} and {harm}" if harm else _blockage(plan)
     if isinstance(plan, UpgradePlan) and plan.is_forced:
@@ -207,6 +217,23 @@ def _outcome(plan: Plan, impacts: Sequence[Impact], namespace: str) -> str:
         return harm
     services = f"no Service in {namespace}" if namespace else "no Service"
     return f"takes {_total_time(plan)}; {services} goes down"
+
+
+def _find_harms(plan: Plan, impacts: Sequence[Impact]) -> list[UserHarm]:
+    classifier = plan.observed.classifier
+    return find_user_harms(impacts, classifier.model) if classifier else []
+
+
+def _describe_user_outage(plan: Plan, impacts: Sequence[Impact]) -> str:
+    """Describe the outage of the Model's users or ledgers. Return "" if there is none, or another outlasts it."""
+    harms = _find_harms(plan, impacts)
+    if not has_modelled_outage(harms):
+        return ""
+    is_open_ended = any(impact.is_felt and (impact.is_permanent or lasts_while_blocked(impact)) for impact in impacts)
+    if is_open_ended and not any(impact.is_permanent for impact in harms[0].impacts):
+        return ""
+    until = outage_end_of(plan, harms[0].impacts[0])
+    return describe_user_harms(harms[:1], until, beginning=plan.beginning)
 
 
 def _blockage(plan: Plan) -> str:
@@ -261,9 +288,10 @@ def _worst_harm(impacts: Sequence[Impact], where: str, *, may_recover: bool) -> 
 
 def _describe_outages(down: Sequence[Impact], where: str, *, may_recover: bool) -> str:
     """Describe the API server, entry points and Services that go *down*, or return "" if there are none."""
-    parts = ["the API server"] if any(impact.vertex == CONTROL_PLANE for impact in down) else []
     entry_points = list_entry_points(down)
-    parts += describe_entry_points(entry_points)
+    parts = describe_entry_points(entry_points)
+    if any(impact.vertex == CONTROL_PLANE for impact in down):
+        parts.append("the API server")
     implied = {ref for impact in entry_points for ref in (impact.object, impact.dependency)}
     main = [impact for impact in down if impact.object.kind == SERVICE]
     if all(impact.object in implied for impact in main):

@@ -16,7 +16,7 @@ from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, ObjectTarget
 from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, no_fix_facts
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix
 from gxsim.report.common.caveats import export_hint
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import why_data_is_unknown
@@ -36,6 +36,7 @@ from gxsim.report.failures.lose import (
 from gxsim.report.failures.overloads import overload_clause, overload_facts, overload_fixes, with_load
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import list_standby_fixes, with_store_notes
+from gxsim.report.failures.user_fixes import load_caveats, lockout_caveats, with_entry_fixes
 from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
@@ -46,7 +47,6 @@ from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.simulation.results.ranges import DURATION
 from gxsim.util.units import duration_argument, human_bytes, human_duration
 
-MAX_FACTS = 3
 MAX_HEADLINE_LENGTH = 92  # one line after "OUTAGE"
 MAX_QUORUM_NAME = 16  # a longer one would wrap the headline; the table has it
 AREA_KINDS = ("Zone", "Region", DOMAIN)
@@ -72,15 +72,20 @@ def lose_answer(
     no_fix = [] if standby_fixes else no_fix_facts(advice)
     fixes = [] if result.assessment else standby_fixes  # with_store_notes adds those that a target calls for
     arguments = arguments or _default_arguments(result)
-    shown = MAX_FACTS - len(no_fix)
+    harms = find_user_harms(result.impacts, result.case.model)
     answer = Answer(
         verdict=result.verdict,
         headline=headline,
-        table=impact_grid(rows, result.judged),
-        facts=[*facts[:shown], *no_fix],
+        table=impact_grid(rows, result.judged, is_brief=has_modelled_outage(harms)),
+        facts=[*facts[:1], *no_fix, *facts[1:]],
         fixes=[*fixes, *loss_fixes(result, command)] if with_fixes else [],
         next_command=_next_command(result, arguments, is_written=is_written) if with_fixes else (),
-        caveats=[*_caveats(result), *advice_caveats(advice), *facts[shown:]],
+        caveats=[
+            *lockout_caveats(harms, result.case, result.beginning),
+            *load_caveats(result.impacts, harms, result.beginning),
+            *_caveats(result),
+            *advice_caveats(advice),
+        ],
         details=lambda: [
             impact_details(rows),
             *race_grids(result.races),
@@ -104,14 +109,15 @@ def loss_fixes(result: LossAnswer, command: Sequence[str] = ()) -> list[Fix]:
 
     *command* is the full ``gxsim lose`` command line, which each simulated fix repeats so that the user can try it.
     """
-    return [
+    fixes = [
         *pool_fixes(result.pool_refusals),
-        *advice_fixes(result.advice, command),
+        *advice_fixes(result.advice, command, harms=find_user_harms(result.impacts, result.case.model)),
         *overload_fixes(result.impacts),
         *error_fixes(result.assessment),
         *_pod_fixes(result),
         *race_fixes(result.races),
     ]
+    return with_entry_fixes(fixes, result.impacts, result.case)
 
 
 def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
@@ -201,7 +207,9 @@ def _user_clause(result: LossAnswer, max_length: int) -> str:
         remark = " and takes down the control plane"
     elif permanent and all(harm.downtime_s < math.inf for harm in harms):
         remark = f"; {counted(permanent, 'Service')} {plural(permanent, 'stays', 'stay')} down"
-    return describe_user_harms(harms, _until_recovery(result, down), max_length - len(remark)) + remark
+    return (
+        describe_user_harms(harms, _until_recovery(result, down), max_length - len(remark), result.beginning) + remark
+    )
 
 
 def _until_recovery(result: LossAnswer, down: Sequence[Impact]) -> str:
@@ -297,7 +305,7 @@ def _lesser_clause(result: LossAnswer, rows: Sequence[ImpactRow]) -> str:
     if result.control_plane_down:
         return "cannot be recovered from: the control plane is already down"
     overloads = [impact for impact in caused if impact.verdict is worst_verdict(caused)]
-    if clause := overload_clause(overloads, until_the_end(result)):
+    if clause := overload_clause(overloads, until_the_end(result), result.beginning):
         return clause
     if result.on_unknown_nodes:
         return f"has an unknown effect on {listed(result.on_unknown_nodes, 2)}"
@@ -372,7 +380,7 @@ def _facts(result: LossAnswer) -> Iterator[str]:
         yield from _connection_facts(result)
     services, workloads = _services_and_workloads(down_impacts)
     if len(services) > 1 and (count := len(workloads)):
-        yield f"{counted(count, 'workload')} without a Service {plural(count, 'goes', 'go')} down too."
+        yield Detail(f"{counted(count, 'workload')} without a Service {plural(count, 'goes', 'go')} down too.")
 
 
 def _describe_left_behind(result: LossAnswer, failovers: Sequence[Impact]) -> Iterator[str]:
@@ -404,7 +412,7 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
         storage = "emptyDir" if all(result.empty_dirs.columns["path"]) else "no persistent volume"
         lost.append(f"{listed(workloads, 3)} ({storage})")
     if lost:
-        yield f"Data loss: {', '.join(lost)}."
+        yield Essential(f"Data loss: {', '.join(lost)}.")
     local = ["the cluster state (etcd)"] if result.cluster_state_lost else []
     on_volumes = [impact for impact in result.disk_losses if impact.payload_as(StoreLoss).recovery.members[0].claims]
     yield from disk_loss_facts(on_volumes, "If the disk is lost too", result.state)
@@ -413,7 +421,8 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
     if workloads := list(dict.fromkeys(map(name_in, result.host_paths.columns["workload"]))):
         local.append(f"hostPath data of {listed(workloads, 2)}")
     if local:
-        yield f"Stored only {failed_place(result)}: {listed(local)}."
+        fact = f"Stored only {failed_place(result)}: {listed(local)}."
+        yield Essential(fact) if result.cluster_state_lost else fact
 
 
 def _connection_facts(result: LossAnswer) -> Iterator[str]:
@@ -439,7 +448,7 @@ def _caveats(result: LossAnswer) -> Iterator[str]:
     if not cluster.services and not cluster.lacks("Service"):
         yield "The input has no Services."
     if has_nodes and (reason := why_data_is_unknown(result.state, result.unknown_volumes)):
-        yield f"Data loss is unknown: {reason}."
+        yield Essential(f"Data loss is unknown: {reason}.")
     if result.unknown_copies:
         yield f"Assumed: {listed(result.unknown_copies, 2)} replicates its volumes to other nodes."
     yield from race_caveats(result.races)

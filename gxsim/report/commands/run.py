@@ -19,11 +19,12 @@ from gxsim.model.base.notes import (
 )
 from gxsim.model.base.table import SOONEST_S
 from gxsim.report.common.advice import advice_caveats, advice_fixes, as_sentence
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.faults import describe_fault
 from gxsim.report.failures.data_recovery import disk_loss_facts
 from gxsim.report.failures.overloads import overload_facts
 from gxsim.report.failures.races import race_caveats, race_facts, race_grids
+from gxsim.report.failures.user_fixes import load_caveats, lockout_caveats, with_entry_fixes
 from gxsim.report.run.expectations import describe_expectations, expectation_caveats
 from gxsim.report.run.result_json import result_document
 from gxsim.report.run.summary import RunSummary
@@ -34,7 +35,7 @@ from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Grid
 
 NAMES_WIDTH = 34
-MAX_CAUSE_LENGTH = 280  # three lines
+MAX_CAUSE_LENGTH = 190  # two lines
 
 
 def run_answer(
@@ -58,7 +59,8 @@ def summary_answer(summary: RunSummary, *, command: Sequence[str] | None = None,
     """Report a run from its precomputed *summary*. *command* and *with_fixes* are as in ``run_answer``."""
     result, table = summary.result, summary.grid(names_width=NAMES_WIDTH, width=DEFAULT_WIDTH)
     headline = summary.headline()
-    facts = list(filter(None, [_full_cause(summary, table), describe_faults(result), describe_expectations(result)]))
+    expectations = Essential(describe_expectations(result))  # they decide the exit code
+    facts = list(filter(None, [_full_cause(summary, table), describe_faults(result), expectations]))
     races = result.tables[RACES.name] if RACES.name in result.tables else RACES.table(())
     facts = [*race_facts(races), *overload_facts(summary.caused), *facts, *pool_facts(*find_pool_tables(result.tables))]
     copies = [impact for impact in summary.caused if impact.effect is Effect.COPY_LOST]
@@ -72,7 +74,13 @@ def summary_answer(summary: RunSummary, *, command: Sequence[str] | None = None,
         facts=facts,
         fixes=fixes,
         next_command=() if fixes else _explain_command(summary),
-        caveats=[*race_caveats(races), *_caveats(result), *(advice_caveats(result.tables) if with_fixes else ())],
+        caveats=[
+            *race_caveats(races),
+            *_caveats(result),
+            *lockout_caveats(summary.harms, result.case, result.beginning),
+            *load_caveats(summary.caused, summary.harms, result.beginning),
+            *(advice_caveats(result.tables) if with_fixes else ()),
+        ],
         details=lambda: [*race_grids(races), *_details(summary, table)],
         document=lambda: result_document(result, headline, facts),
         main_table="services",
@@ -133,9 +141,11 @@ def _fixes(summary: RunSummary, command: Sequence[str]) -> list[Fix]:
     """Return the simulated fixes, then the standard remedies. *command* is the command line that a fix repeats."""
     if summary.result.verdict is Verdict.OK:
         return []
-    simulated = advice_fixes(summary.result.tables, command)
+    simulated = advice_fixes(summary.result.tables, command, harms=summary.harms)
     by_rule = [*_pod_remedies(summary), *filter(None, (summary.wording(impact).fix for impact in summary.caused))]
-    return [*simulated, *map(Fix, dict.fromkeys(by_rule))]
+    for_data = {summary.wording(impact).fix for impact in summary.caused if impact.verdict is Verdict.DATA_LOSS}
+    fixes = sorted([*simulated, *map(Fix, dict.fromkeys(by_rule))], key=lambda fix: fix.text not in for_data)
+    return with_entry_fixes(fixes, summary.caused, summary.result.case)
 
 
 def _pod_remedies(summary: RunSummary) -> Iterator[str]:

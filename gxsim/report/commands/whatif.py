@@ -1,5 +1,6 @@
 """Report whether a change of replicas, fields or nodes is safe."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -11,6 +12,7 @@ from gxsim.analysis.remediation.fixes import FixKind
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.review.diff import DiffResult
 from gxsim.analysis.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY, Finding
+from gxsim.analysis.whatif.user_outages import find_change_harms
 from gxsim.analysis.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.names import name_in, namespace_in
@@ -52,6 +54,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.unknown_starts import describe_unprobed
+from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, duration, listed, plural
@@ -138,7 +141,7 @@ def _headline(result: WhatIf, review: DiffResult, difference: Difference, namesp
     *review* holds the findings and *difference* the effects of the change, both already limited to *namespace*.
     """
     subject = f"In {namespace}, the change" if namespace else "The change"
-    harms = list(_harms(difference, result.more_waiting(namespace)))
+    harms = [*_outages(result, difference), *_harms(difference, result.more_waiting(namespace))]
     clause = race_clause(races_in_namespace(result.races, namespace))
     if clause and not (len(difference.down_services) or len(difference.drain_gaps)):
         harms.append(clause)
@@ -152,18 +155,25 @@ def _headline(result: WhatIf, review: DiffResult, difference: Difference, namesp
     return f"{subject} can be applied{warnings}; {moves_phrase(difference)}."
 
 
-def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
-    """Yield verb phrases on what applying the change breaks, worst first, such as "leaves 2 pods Pending".
-
-    *more_waiting* is the increase in the number of Pending or rejected pods.
-    """
+def _outages(result: WhatIf, difference: Difference) -> Iterator[str]:
+    """Yield verb phrases on what the change takes down. What users notice stands for the Services behind it."""
     if difference.loses_control_plane:
         yield "takes down the control plane"
     permanent = [outage["service"] for outage in difference.down_services.rows() if outage["for_good"]]
-    if permanent:
+    harms = find_change_harms(difference, result.after)
+    if harms and (not permanent or harms[0].downtime_s == math.inf):
+        yield describe_user_harms(harms, "permanently", beginning=result.beginning)
+    elif permanent:
         yield f"takes down {_services_phrase(permanent)} permanently"
     elif interrupted := len({*difference.down_services.columns["service"], *difference.drain_gaps.columns["service"]}):
         yield f"interrupts {counted(interrupted, 'Service')}"
+
+
+def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
+    """Yield verb phrases on what else the change breaks, worst first, such as "leaves 2 pods Pending".
+
+    *more_waiting* is the increase in the number of Pending or rejected pods.
+    """
     if rejected := len(difference.refused_updates):
         yield f"is rejected for {counted(rejected, 'object')}"
     if any(difference.drain_obstacles.columns["blocks"]):
@@ -283,6 +293,8 @@ def _fixes(review: DiffResult, difference: Difference) -> Iterator[Fix]:
     scaled_down = [finding for finding in errors if finding.rule == "replicas"]
     workloads = {workload for finding in scaled_down for workload in finding.workloads}
     others = (finding for finding in errors if finding.rule != NO_ENDPOINT or workloads.isdisjoint(finding.workloads))
+    if scaled_down:  # the clients of these workloads need no fix of their own
+        others = (finding for finding in others if finding.rule != NO_ENDPOINT or isinstance(finding.fix, Proposal))
     yield from top_fixes([*scaled_down, *others])
 
 

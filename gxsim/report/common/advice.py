@@ -13,8 +13,9 @@ from typing import Any
 
 from gxsim.analysis.outage.impact import ImpactClass
 from gxsim.analysis.outage.outages import QUORUM
+from gxsim.analysis.outage.user_harms import UserHarm, has_modelled_outage
 from gxsim.analysis.remediation.advice_tables import ADVICE
-from gxsim.analysis.remediation.changes import format_changes
+from gxsim.analysis.remediation.changes import SPREAD_FIELD, UNSET, format_changes
 from gxsim.analysis.remediation.describe import TOLERATION_CAVEAT
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED, FixKind
 from gxsim.analysis.remediation.plan import FixCell, RemainingErrors
@@ -24,7 +25,7 @@ from gxsim.analysis.remediation.second_replica import CONFIRM_HINT, STANDBY_COND
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
-from gxsim.report.common.answer import Fix
+from gxsim.report.common.answer import Detail, Fix
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, approximate_range, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
@@ -69,7 +70,12 @@ class _Rank(IntEnum):
     NOT_ENOUGH_ALONE = auto()
 
 
-def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = (), endless: str = UNTIL_REPAIR) -> list[Fix]:
+def advice_fixes(
+    tables: Mapping[str, Table],
+    command: Sequence[str] = (),
+    endless: str = UNTIL_REPAIR,
+    harms: Sequence[UserHarm] = (),
+) -> list[Fix]:
     """Return the fixes for the outages of a result, most useful first.
 
     Parameters
@@ -80,14 +86,26 @@ def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = (), endle
         The words of the gxsim command that gave the result. With it, each change has a command that simulates it.
     endless
         The phrase for a downtime that outlasts the run, such as "until uncordon".
+    harms
+        What users notice, worst first. The fixes for its causes lead. If the Model's users have an outage, decisions on
+        workloads that they do not need are left to ``-v``.
     """
     if ADVICE.name not in tables:
         return []
     ranked, caveats = [], dict[str, set[str]]()
+    causes = [harm.causes for harm in harms]
     for group in _group(filter(_has_fix, tables[ADVICE.name].typed_rows()), _change_key):
         fix = _change_fix(group, command, endless) if group[0]["change"] else _manual_fix(group)
-        ranked.append((min((-advice["impact_class"], _change_rank(advice)) for advice in group), fix))
+        impact_rank = min((-advice["impact_class"], _change_rank(advice)) for advice in group)
+        names = {str(advice[column]) for advice in group for column in ("object", "workload")}
+        position = next((position for position, named in enumerate(causes) if named & names), len(causes))
+        is_needed = position < len(causes) or any(advice["impact_class"] is ImpactClass.CRITICAL for advice in group)
+        if fix.is_decision and has_modelled_outage(harms) and not is_needed:
+            fix = replace(fix, text=Detail(fix.text))
+        ranked.append(((position, *impact_rank), fix))
         caveats[fix.text] = {text for advice in group for text in advice["caveat"].items}
+        if _describe_scaling(group[0]["change"]):  # it states the condition itself
+            caveats[fix.text].discard(STATELESS_CONDITION)
     actions = (action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["is_best"])
     short_name = next((advice["change"].short_name for advice in tables[ADVICE.name].typed_rows()), name_in)
     unprevented = {advice["object"] for advice in tables[ADVICE.name].typed_rows() if _stays_long(advice)}
@@ -98,13 +116,22 @@ def advice_fixes(tables: Mapping[str, Table], command: Sequence[str] = (), endle
         fix = _recovery_fix(group, endless, short_name)
         if any(action["action"] == TAINT and action["object"] in unprevented for action in group):
             fix = replace(fix, is_contingency=False)
-        ranked.append(((-impact_class, rank), fix))
-    fixes, unstated = [], list(STATED_ONCE)
-    for _, fix in sorted(ranked, key=lambda item: item[0]):
+        position = 0 if rank is _Rank.ENDS_ONGOING else len(causes)
+        ranked.append(((position, -impact_class, rank), fix))
+    return _add_caveats((fix for _, fix in sorted(ranked, key=lambda item: item[0])), caveats)
+
+
+def _add_caveats(fixes: Iterable[Fix], caveats: Mapping[str, set[str]]) -> list[Fix]:
+    """Add each of ``STATED_ONCE`` to the first of *fixes* whose text has it in *caveats*."""
+    completed, unstated = [], list(STATED_ONCE)
+    for fix in fixes:
         stated = [text for text in unstated if text in caveats.get(fix.text, ())]
         unstated = [text for text in unstated if text not in stated]
-        fixes.append(replace(fix, text=" ".join([fix.text, *map(as_sentence, stated)])))
-    return fixes
+        conditions = [as_sentence(text) for text in stated if text != CONFIRM_HINT]
+        completed.append(replace(fix, text=" ".join([fix.text, *conditions])) if conditions else fix)
+        if CONFIRM_HINT in stated:  # an alternative, without which the fix is still safe
+            completed.append(Fix(as_sentence(CONFIRM_HINT), is_decision=fix.is_decision))
+    return completed
 
 
 def advice_caveats(tables: Mapping[str, Table]) -> list[str]:
@@ -302,12 +329,17 @@ def _change_fix(group: Sequence[Row], command: Sequence[str], endless: str) -> F
     names_workloads = bool(change.changes or change.grounds)
 
     def describe(names: str) -> str:
+        step = instruction(change, names)
+        if scaling := _describe_scaling(change):
+            step = f"give {names} {scaling}"
+            if any(STATELESS_CONDITION in advice["caveat"].items for advice in group):
+                step = f"if {names} {plural(len(workloads), 'is', 'are')} stateless, run {scaling}"
         if _is_proposed(group[0]):
-            return as_sentence(f"{instruction(change, names)} ({NOT_SIMULATED})")
+            return as_sentence(f"{step} ({NOT_SIMULATED})")
         subject = "downtime" if names_workloads or not group[0]["workload"] else f"{names}:"
         if change.grounds:
-            return as_sentence(f"{instruction(change, names)}. With a standby and failover: {effect}")
-        return as_sentence(f"{instruction(change, names)} ({subject} {effect})")
+            return as_sentence(f"{step}. With a standby and failover: {effect}")
+        return as_sentence(f"{step} ({subject} {effect})")
 
     summary = _fit(describe, workloads if names_workloads else _shortest_names(group))
     text = " ".join([summary, *map(as_sentence, _own_caveats(group[0]))])
@@ -317,6 +349,21 @@ def _change_fix(group: Sequence[Row], command: Sequence[str], endless: str) -> F
         command = _lose_command(failed_nodes.items, command)
     commands = dict.fromkeys(f"{shlex.join(command)} {advice['options']}" for advice in group)
     return Fix(text, list(commands), is_decision=bool(change.grounds))
+
+
+def _describe_scaling(change: FixCell) -> str:
+    """Return a phrase such as "2 replicas on separate nodes" if that is all that *change* does, or else ""."""
+    if (
+        change.grounds
+        or _cluster_steps(change)
+        or [item.field for item in change.changes] != ["replicas", SPREAD_FIELD]
+    ):
+        return ""
+    replicas, spread = change.changes
+    if spread.current != UNSET:
+        return ""
+    is_zonal = any(fix.kind == FixKind.ZONE_SPREAD for fix in change.fixes)
+    return f"{replicas.new} replicas {'in separate zones' if is_zonal else 'on separate nodes'}"
 
 
 def _lose_command(nodes: Sequence[str], command: Sequence[str]) -> list[str]:

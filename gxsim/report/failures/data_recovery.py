@@ -7,6 +7,7 @@ from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact
 from gxsim.kube.state import ClusterState, pod_top_owner, pod_workload_kind
 from gxsim.model.k8s.names import name_in
+from gxsim.report.common.answer import Essential
 from gxsim.report.text.formatting import duration, listed, plural
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.storage.rpo_rto import Copy
@@ -49,7 +50,10 @@ def disk_loss_facts(impacts: Sequence[Impact], condition: str, state: ClusterSta
     if len(causes) > 1 and impacts[0].payload_as(StoreLoss).recovery.copy is Copy.NONE:
         causes = {"no copy is on another node"}
     cause = f" ({causes.pop()})" if len(causes) == 1 else ""
-    yield f"{condition}, {listed(names, 3)} {plural(len(names), 'loses', 'lose')} {loss}{cause}."
+    fact = f"{condition}, {listed(names, 3)} {plural(len(names), 'loses', 'lose')} {loss}{cause}."
+    recovery = impacts[0].payload_as(StoreLoss).recovery
+    is_lost = recovery.copy in (Copy.NONE, Copy.UNDECLARED) or loses_recent_writes(recovery)
+    yield Essential(fact) if is_lost else fact
 
 
 def _name_holder(impact: Impact, state: ClusterState) -> str:

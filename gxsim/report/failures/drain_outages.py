@@ -41,11 +41,13 @@ from gxsim.report.failures.impacts import (
     entry_point_name,
     route_cause,
 )
+from gxsim.report.failures.overloads import overload_cause
 from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies.graph import (
     CONTROL_PLANE,
+    DNS,
     GROUP,
     PATH,
     SERVICE,
@@ -148,7 +150,7 @@ def describe_drain_effect(plan: Plan, impact: Impact) -> str:
     if impact.effect is Effect.AT_RISK:
         effect = "may go down"
     if impact.is_permanent:
-        effect = f"{effect} {_until(plan, impact)}"
+        effect = f"{effect} {outage_end_of(plan, impact)}"
         if min(impact.downtimes_s) < math.inf:
             effect += " in some runs"
     return f"{effect} while blocked +" if lasts_while_blocked(impact) else effect
@@ -164,7 +166,8 @@ def _is_outage(impact: Impact) -> bool:
     return impact.effect in (Effect.DOWN, Effect.MAY_GO_DOWN, Effect.AT_RISK)
 
 
-def _until(plan: Plan, impact: Impact) -> str:
+def outage_end_of(plan: Plan, impact: Impact) -> str:
+    """Say when the permanent outage in *impact* ends, such as ``until uncordon``."""
     if impact.object.kind == SERVICE or is_route(impact):
         return outage_end(plan, str(impact.dependency) if is_route(impact) else impact.name)
     is_denied = isinstance(plan, DrainPlan) and impact.vertex in plan.still_refused
@@ -179,6 +182,8 @@ def _describe_cause(plan: Plan, impact: Impact, obstacles: Mapping[str, Row], no
     payload = impact.payload
     if impact.obstacle:
         return obstacle_cause(impact.obstacle._asdict(), node_phrase)
+    if impact.is_overload:
+        return overload_cause(impact, plan.beginning)
     if not _is_outage(impact):
         return describe_effect(impact).cause
     if is_route(impact):
@@ -246,8 +251,10 @@ def impacts_grid(plan: Plan, impacts: Sequence[Impact]) -> Grid:
     groups = defaultdict[tuple[Verdict, object, str, str], list[Impact]](list)
     shown = list(filter(_has_row, impacts))
     folding = Folding(plan.judged, shown)
+    unfolded = {impact.object for impact in shown if not folding.is_folded(impact)}
     for whole in sorted(shown, key=folding.position):
-        if folding.is_folded(whole):
+        is_dns_twin = whole.vertex == DNS and whole.dependency in unfolded  # the row of its Service gives the cause
+        if folding.is_folded(whole) or is_dns_twin:
             continue
         impact = whole if is_route(whole) else whole.own_part or whole
         if impact.is_pause:

@@ -132,7 +132,7 @@ def _connections_fail(impact: Impact) -> Wording:
 def _loses_member(impact: Impact) -> Wording:
     group = impact.dependency.name if impact.dependency else "its group"
     clause = f"redundancy is lost without {NAMES}"
-    return Wording("member down", f"{group} can do without it", clause, detail=brief_text(impact.reason))
+    return Wording("member down", f"other members of {group} take over", clause, detail=brief_text(impact.reason))
 
 
 def _loses_dependency(impact: Impact) -> Wording:

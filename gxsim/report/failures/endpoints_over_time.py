@@ -14,6 +14,7 @@ from gxsim.model.spec.suite import DEFAULT_ERROR_SHARE
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows, end_axis_at
 from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.charts.time_axis import CLOSE_S, all_marks, first_failure_s
+from gxsim.report.failures.user_rows import USER_KINDS, rank_for_users
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since, service_series
 from gxsim.simulation.dependencies.error_series import ErrorSeries
 from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, GROUP, PATH
@@ -23,6 +24,7 @@ from gxsim.util.units import human_duration
 WHOLE, FEWER = Key("up", "whole"), Key("degraded (height: share of endpoints)", "warn")
 DOWN, NONE = Key("down", "bad", dotted=True), Key("no endpoint, not counted as an outage", "down")
 ERRORS = Key("new connections fail (height: share)", "waiting", dotted=True)
+STALLED = Key("writes may stall", "warn", dotted=True)
 ERROR_STEP = 0.05
 NOUNS = {ENTRY: "users", PATH: "request path", CHANNEL: "channel", GROUP: "quorum", HOST: "host"}
 MARK_DASHES = (":", "--", "-.", "-")
@@ -72,7 +74,7 @@ def course_of_run(result: Result) -> Course:
 
 
 def draw_course(course: Course, canvas: Canvas) -> None:
-    """Draw the outages, then the Services that lose endpoints. The first ten minutes stand beside the whole run."""
+    """Draw users and ledgers, other outages, then lost endpoints. The first ten minutes stand beside the whole run."""
     affected = sorted(
         (service for service in course.series if (service.answering < service.expected).any()),
         key=lambda service: (
@@ -84,8 +86,11 @@ def draw_course(course: Course, canvas: Canvas) -> None:
     felt = (impact for impact in course.impacts if impact.is_felt or impact.is_incident)
     outages = {_label(impact.object): impact.outage for impact in felt if impact.outage}
     outage_rows = [_build_outage_row(name, outage, course) for name, outage in outages.items()]
+    outage_rows += [_build_stall_row(impact, course) for impact in course.impacts if impact.stalls_s]
     other_rows = [_build_row(service, course) for service in affected if service.name not in outages]
-    all_rows = _add_errors(outage_rows, other_rows, course)
+    all_rows = _add_errors([*outage_rows, *other_rows], course)
+    ranks = {_label(ref): rank_for_users(ref) for ref in (*course.errors, *(item.object for item in course.impacts))}
+    all_rows.sort(key=lambda row: ranks.get(row.label, len(USER_KINDS)))
     if not all_rows:
         canvas.notes.append("No Service or workload loses an endpoint or pod.")
         return
@@ -127,14 +132,11 @@ def _label(ref: ObjectRef) -> str:
     return f"{ref.name} ({noun})" if noun else str(ref)
 
 
-def _add_errors(outage_rows: Sequence[BarRow], other_rows: Sequence[BarRow], course: Course) -> list[BarRow]:
-    """Draw the failed connections over the rows. Users and hosts follow the outages, and other callers come last."""
-    by_label = {row.label: row for row in (*outage_rows, *other_rows)}
-    leading = [row.label for row in outage_rows]
+def _add_errors(rows: Sequence[BarRow], course: Course) -> list[BarRow]:
+    """Draw the failed connections over the rows. Callers that have no row yet come last."""
+    by_label = {row.label: row for row in rows}
     for ref, errors in course.errors.items():
         label = _label(ref)
-        if label not in by_label and ref.kind in NOUNS:
-            leading.append(label)
         row = by_label.get(label) or BarRow(label, [Bar(0, course.to_s - course.from_s, WHOLE)], "")
         down = [bar for bar in row.bars if bar.key is DOWN]
         bars = [bar for bar in _build_error_bars(errors, course) if bar.height < 1 or not down]
@@ -143,7 +145,7 @@ def _add_errors(outage_rows: Sequence[BarRow], other_rows: Sequence[BarRow], cou
             remark = f"errors for {human_duration(errors.duration_s(DEFAULT_ERROR_SHARE))}" if bars else ""
         text = ", ".join(filter(None, [row.text, remark]))
         by_label[label] = BarRow(label, [*row.bars, *bars], text)
-    return [by_label[label] for label in dict.fromkeys([*leading, *by_label])]
+    return list(by_label.values())
 
 
 def _build_error_bars(errors: ErrorSeries, course: Course) -> Iterator[Bar]:
@@ -155,6 +157,12 @@ def _build_outage_row(name: str, outage: Outage, course: Course) -> BarRow:
     bars = [Bar(0, course.to_s - course.from_s, WHOLE)]
     bars += [Bar(interval.from_s - course.from_s, interval.to_s - course.from_s, DOWN) for interval in outage.intervals]
     return BarRow(name, bars, "stays down" if outage.is_permanent else f"down for {human_duration(outage.downtime_s)}")
+
+
+def _build_stall_row(impact: Impact, course: Course) -> BarRow:
+    bars = [Bar(0, course.to_s - course.from_s, WHOLE)]
+    bars += [Bar(from_s - course.from_s, to_s - course.from_s, STALLED) for from_s, to_s in impact.stalls_s]
+    return BarRow(_label(impact.object), bars, f"stalls for up to {human_duration(max(impact.downtimes_s))}")
 
 
 def _build_row(series: ServiceSeries, course: Course) -> BarRow:

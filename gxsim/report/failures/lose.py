@@ -14,6 +14,7 @@ from gxsim.analysis.outage.effects import Denial, Effect, Meaning, MissingPods
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import CLUSTER, Impact, ImpactClass, is_route, object_ref
 from gxsim.analysis.outage.outage_reasons import DEPENDENCY_GRACE_S
+from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S, find_population_share
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES, ABOUT_RUN_TIMES
 from gxsim.model.k8s.names import name_in
@@ -25,6 +26,8 @@ from gxsim.report.failures.impacts import (
     entry_point_name,
     route_cause,
 )
+from gxsim.report.failures.overloads import overload_cause
+from gxsim.report.failures.user_harms import describe_request_share
 from gxsim.report.text.formatting import approximate_duration, approximate_range, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.text.short_names import fit_names
@@ -42,7 +45,6 @@ MAX_WORKLOAD_NAME = 32  # operators generate longer names than those of their Se
 MAX_UNGROUPED_ROWS = 8
 MAX_UNGROUPED_HOSTS = 3
 MAX_OUTAGE_ROWS = 12  # about what the screen has left for the table
-DOWNTIME_CLASSES_S = (120.0, 900.0)
 PLACEMENT_CODES = (ReasonCode.ONLY_POD_AFFECTED, ReasonCode.BOTH_PODS_AFFECTED, ReasonCode.ALL_PODS_AFFECTED)
 REMARK_CODES = (ReasonCode.SLOW_RESTART, ReasonCode.VERBATIM)
 COMBINING_CODES = (ReasonCode.AND, ReasonCode.BECAUSE, ReasonCode.WITH_CLAUSE)
@@ -139,16 +141,19 @@ def outage_causes(result: LossAnswer) -> dict[Vertex, ImpactRow]:
     return {impact.vertex: row for row in _OutageRows(result).rows() for impact in row.impacts}
 
 
-def impact_grid(impact_rows: Sequence[ImpactRow], assessment: Assessment | None) -> Grid:
+def impact_grid(impact_rows: Sequence[ImpactRow], assessment: Assessment | None, *, is_brief: bool = False) -> Grid:
     """Tabulate the root causes in *assessment* with what each takes down, and then the other *impact_rows*.
 
-    If there are many rows, those with the same cause share one.
+    If there are many rows, those with the same cause share one. In a table that *is_brief* they always do, and lost
+    redundancy and possible outages are left to ``-v``.
     """
     folding = Folding(assessment, [impact for impact_row in impact_rows for impact in impact_row.impacts])
     impact_rows = [item for item in impact_rows if not all(map(folding.is_folded, item.impacts))]
     impact_rows = _without_dns_twin(impact_rows)
     impact_rows.sort(key=lambda item: min(map(folding.position, item.impacts)))
-    groups = _group_rows(impact_rows)
+    groups = _group_rows(impact_rows, is_brief=is_brief)
+    minor = [group for group in groups if is_brief and _is_minor(group, folding)]
+    groups.sort(key=minor.__contains__)
     namespaces = {impact_row.namespace for impact_row in impact_rows} - {""}
     shared = namespaces.pop() if len(namespaces) == 1 else ""
     causes = [BACKGROUND_CAUSE if group[0].first.is_pause else _fit_cause(group[0].cause) for group in groups]
@@ -162,7 +167,15 @@ def impact_grid(impact_rows: Sequence[ImpactRow], assessment: Assessment | None)
     for cells, group in zip(rows, groups, strict=True):
         if below := folding.notes(impact for impact_row in group for impact in impact_row.impacts):
             notes[cells] = below
-    return Grid(name="services", title="Impact", columns=columns, rows=rows, notes=notes)
+    return Grid(name="services", title="Impact", columns=columns, rows=rows, notes=notes, minor_rows=len(minor))
+
+
+def _is_minor(group: Sequence[ImpactRow], folding: Folding) -> bool:
+    """Return True for members that their group can spare, and for possible outages of what users do not need."""
+    impacts = [impact for impact_row in group for impact in impact_row.impacts]
+    if group[0].first.effect is Effect.AT_RISK:
+        return all(impact.impact_class < ImpactClass.CRITICAL for impact in impacts)
+    return group[0].first.effect is Effect.LOSES_MEMBER and not folding.notes(impacts)
 
 
 def _without_dns_twin(rows: Sequence[ImpactRow]) -> list[ImpactRow]:
@@ -171,10 +184,10 @@ def _without_dns_twin(rows: Sequence[ImpactRow]) -> list[ImpactRow]:
     return [item for item in rows if not (item.first.vertex == DNS and item.first.dependency in shown)]
 
 
-def _group_rows(rows: Sequence[ImpactRow]) -> list[list[ImpactRow]]:
+def _group_rows(rows: Sequence[ImpactRow], *, is_brief: bool) -> list[list[ImpactRow]]:
     """Group similar rows if there are many, and all background pauses. Permanent outages stay apart if they fit."""
     has_many_hosts = sum(is_route(impact_row.first) for impact_row in rows) > MAX_UNGROUPED_HOSTS
-    has_many_rows = sum(not impact_row.first.is_pause for impact_row in rows) > MAX_UNGROUPED_ROWS
+    has_many_rows = is_brief or sum(not impact_row.first.is_pause for impact_row in rows) > MAX_UNGROUPED_ROWS
     similar: dict[Any, list[ImpactRow]] = {}
     for impact_row in rows:
         first = impact_row.first
@@ -187,6 +200,8 @@ def _group_rows(rows: Sequence[ImpactRow]) -> list[list[ImpactRow]]:
         else:
             similarity = impact_row
         similar.setdefault(similarity, []).append(impact_row)
+    if is_brief:
+        return list(similar.values())
     groups: list[list[ImpactRow]] = []
     spare_rows = MAX_OUTAGE_ROWS - sum(group[0].first.is_down for group in similar.values())
     for group in similar.values():
@@ -265,7 +280,7 @@ def _fit_cause(cause: str) -> str:
 
 
 def _magnitude(impact_row: ImpactRow) -> int:
-    """Return 0, 1 or 2 for a temporary downtime under 2 minutes, under 15 minutes, or longer."""
+    """Return the position of the longest downtime among ``DOWNTIME_CLASSES_S``."""
     return bisect(DOWNTIME_CLASSES_S, max(impact_row.downtimes_s, default=0.0))
 
 
@@ -377,12 +392,12 @@ class _OutageRows:
                 return replace(dns, cause=f"{dns.cause}; name lookups fail")
         case = self.result.case
         populations = {users.name: users for users in active_populations(case.model)}
-        users, rates = populations[outage.name], [users.rate for users in populations.values()]
-        share = f" ({users.rate / sum(rates):.0%} of requests)" if all(rates) else ""
+        users, share = populations[outage.name], find_population_share([outage.name], case.model)
+        remark = f" ({describe_request_share(share)})" if share else ""
         cause = f"their entry point is {self.here}"
         if cached_s := max_cached_s(case.model, case.cluster, users):
             cause = f"DNS failover; caches add up to {human_duration(cached_s)}"
-        return self._row(impact, f"users in {outage.name}{share}", cause)
+        return self._row(impact, f"users in {outage.name}{remark}", cause)
 
     def _paths(self, impacts: Sequence[Impact]) -> Iterator[ImpactRow]:
         """Yield one row per group of request paths with a similar downtime, named by its share of requests."""
@@ -400,7 +415,7 @@ class _OutageRows:
                 names = fit_names(needed, MAX_CAUSE_WIDTH - len("depend on "))
                 cause = f"depend on {names}" if needed else "a dependency is down"
             paths = ", ".join(impact.name for impact in group)
-            name = f"{100 * share:.2g}% of requests" if share < 0.995 else "all requests"
+            name = describe_request_share(share)
             yield replace(self._row(group[0], name, cause, f"{paths}: {cause}"), impacts=tuple(group))
 
     def _quorum(self, impact: Impact) -> ImpactRow:
@@ -470,6 +485,8 @@ def _lesser_row(result: LossAnswer, impact: Impact) -> ImpactRow | None:
     label, cause, detail = words
     if impact.effect is Effect.LOSES_MEMBER:
         cause = _describe_group_outage(result, impact) or cause
+    elif impact.is_overload:
+        cause = overload_cause(impact, result.beginning)
     subject = object_ref(impact.payload.caller) if isinstance(impact.payload, Denial) else impact.object
     name, namespace = subject.name, subject.namespace
     if is_route(impact):

@@ -3,6 +3,8 @@
 from collections.abc import Iterable, Iterator, Sequence
 from math import isfinite
 
+from gxsim.analysis.core.assumed_load import Assumption
+from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Overloaded
 from gxsim.analysis.outage.impact import Impact, is_route
@@ -10,6 +12,7 @@ from gxsim.analysis.outage.user_harms import list_entry_points
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.model.k8s.metrics import LoadFactors
 from gxsim.report.common.answer import Fix
+from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.failures.impacts import describe_entry_points
 from gxsim.report.text.formatting import approximate_duration, counted, listed
@@ -30,15 +33,24 @@ SHORT_BLOCKERS: dict[ReasonCode | Cause, str] = {
 }
 
 
-def overload_cause(impact: Impact) -> str:
-    """Say in a few words how large an overload is, and what prolongs it."""
+def find_overload_assumption(impacts: Iterable[Impact], beginning: InputSummary | None) -> Assumption | None:
+    """Return the assumed usage or rate behind the first overload among *impacts*; None if it is measured."""
+    first = next((impact for impact in impacts if impact.is_overload), None)
+    if first is None or beginning is None:
+        return None
+    return beginning.assumed.find_for_shortage(first.payload_as(Overloaded).overload.cause)
+
+
+def overload_cause(impact: Impact, beginning: InputSummary | None = None) -> str:
+    """Say in a few words how large an overload is, and what prolongs it or that *beginning* only assumes the load."""
     if is_route(impact):
         return f"{impact.dependency.name if impact.dependency else 'its backend'} is overloaded"
     overload = impact.payload_as(Overloaded).overload
     noun = overload.cause.resource.noun
     size = f"needs {overload.saturation:.0%} of its {noun}" if isfinite(overload.saturation) else f"gets no {noun}"
-    if not overload.blockers:
-        return size
+    assumption = find_overload_assumption([impact], beginning)
+    if assumption or not overload.blockers:
+        return mark_assumed(size, assumption)
     first = overload.blockers[0]
     return f"{size}; {SHORT_BLOCKERS.get(first.code) or SHORT_BLOCKERS.get(first.cause, 'pods are missing')}"
 
@@ -64,7 +76,7 @@ def overloaded_names(overloads: Sequence[Impact]) -> str:
     return names[0] if len(names) == 1 else counted(len(names), "workload")
 
 
-def overload_clause(impacts: Iterable[Impact], permanent: str) -> str:
+def overload_clause(impacts: Iterable[Impact], permanent: str, beginning: InputSummary | None = None) -> str:
     """Return a headline clause such as "overloads shop/web for ~6m" for the worst overloads, or "" if there is none."""
     overloads = [impact for impact in impacts if impact.is_overload and not impact.is_background]
     verdict = max((impact.verdict for impact in overloads), default=Verdict.OK)
@@ -75,7 +87,8 @@ def overload_clause(impacts: Iterable[Impact], permanent: str) -> str:
         return f"hits {overloaded_names(worst)}, which is overloaded already"
     worst = [impact for impact in worst if not impact.payload_as(Overloaded).was_overloaded]
     verb = "may overload" if verdict is Verdict.UNKNOWN else "overloads"
-    return f"{verb} {overloaded_names(worst)} {overload_length(worst, permanent)}"
+    clause = f"{verb} {overloaded_names(worst)} {overload_length(worst, permanent)}"
+    return mark_assumed(clause, find_overload_assumption(worst, beginning))
 
 
 def _leading_overloads(impacts: Sequence[Impact]) -> list[Impact]:

@@ -3,10 +3,13 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from gxsim.analysis.core.assumed_load import Assumption
+from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.outage.effects import Effect, FailedConnections
 from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE, HarmKind, UserHarm, longest_downtime_s
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.names import first_that_fits
+from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.failures.data_recovery import loses_recent_writes
 from gxsim.report.failures.impacts import describe_entry_points
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, listed, percent, plural
@@ -22,18 +25,28 @@ class HarmWords(NamedTuple):
     lasts: str
 
 
-def describe_user_harms(harms: Sequence[UserHarm], permanent: str = UNTIL_REPAIR, max_length: int = 70) -> str:
+def describe_user_harms(
+    harms: Sequence[UserHarm],
+    permanent: str = UNTIL_REPAIR,
+    max_length: int = 70,
+    beginning: InputSummary | None = None,
+) -> str:
     """Return a verb phrase such as "stops all requests until repair", or "" if there are no *harms*.
 
     It has the second harm too if that fits *max_length*. *permanent* is the phrase for a harm that does not end.
+    A share of requests is marked if the input *beginning* only assumes their rate.
     """
     if not harms:
         return ""
     first, *others = (word_harm(harm, permanent) for harm in harms[:2])
-    phrases = [f"{first.action} {first.lasts}".strip()]
+    phrase = f"{first.action} {first.lasts}".strip()
+    assumptions = [find_share_assumption(harm, beginning) for harm in harms[:2]]
+    phrases = [mark_assumed(phrase, assumptions[0])]
     for second in others:
-        opening = first.action if first.lasts == second.lasts else phrases[0]
-        phrases.insert(0, f"{opening} and {second.action} {second.lasts}")
+        opening = first.action if first.lasts == second.lasts else phrase
+        phrases.insert(
+            0, mark_assumed(f"{opening} and {second.action} {second.lasts}", assumptions[0] or assumptions[1])
+        )
     return first_that_fits(*phrases, max_length=max_length)
 
 
@@ -64,6 +77,12 @@ def word_harm(harm: UserHarm, permanent: str) -> HarmWords:
             verb = "stalls" if all(impact.effect is Effect.STALLS for impact in harm.impacts) else "stops"
             channels = f"channel {names[0]} stalls" if len(names) == 1 else f"{len(names)} channels stall"
             return HarmWords(f"{verb} ledger writes", channels, lasts)
+
+
+def find_share_assumption(harm: UserHarm, beginning: InputSummary | None) -> Assumption | None:
+    """Return the assumed rate behind the share of requests that *harm* stops, unless it stops all of them."""
+    has_share = harm.kind is HarmKind.REQUESTS and not harm.is_total
+    return beginning.assumed.requests if has_share and beginning else None
 
 
 def describe_request_share(share: float) -> str:

@@ -18,6 +18,8 @@ from gxsim.report.capacity.node_blocks import CURVE_LINES, draw_fullness
 from gxsim.report.charts.bar_rows import Bar, BarRow, Key, choose_time_unit, count_lines, draw_rows
 from gxsim.report.charts.canvas import Canvas, get_colour
 from gxsim.report.charts.short_labels import shorten_labels
+from gxsim.report.failures.drain_outages import affected_name
+from gxsim.report.failures.user_rows import rank_for_users
 from gxsim.simulation.upgrade import REPLACED
 from gxsim.util.units import counted, human_duration
 
@@ -124,6 +126,7 @@ def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
     if plan.assumed or plan.is_drawn:
         canvas.notes.append("Showing one run. Pod start and stop times vary; the nodes table has the ranges.")
     outages = [] if canvas.is_single_panel else [impact for impact in plan.impacts if impact.is_felt]
+    outages.sort(key=lambda impact: rank_for_users(impact.object))
     shown = outages[: canvas.max_rows // 3]
     each = math.ceil(len(rows) / (canvas.max_rows - len(shown))) or 1
     groups = [_merge_rows(rows[first : first + each]) for first in range(0, len(rows), each)]
@@ -143,10 +146,10 @@ def draw_drains(plan: DrainPlan | UpgradePlan, canvas: Canvas) -> None:
 
 def _outage_row(impact: Impact, open_end_s: float) -> BarRow:
     if impact.is_permanent:
-        return BarRow(impact.name, [Bar(0, open_end_s, PERMANENT, is_open=True)], PERMANENT.label)
+        return BarRow(affected_name(impact), [Bar(0, open_end_s, PERMANENT, is_open=True)], PERMANENT.label)
     if impact.downtime_s is None:
-        return BarRow(impact.name, (), UNKNOWN)
-    return BarRow(impact.name, [Bar(0, impact.downtime_s, TEMPORARY)], human_duration(impact.downtime_s))
+        return BarRow(affected_name(impact), (), UNKNOWN)
+    return BarRow(affected_name(impact), [Bar(0, impact.downtime_s, TEMPORARY)], human_duration(impact.downtime_s))
 
 
 def _merge_rows(rows: list[BarRow]) -> BarRow:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
@@ -10,12 +11,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.scenario.result import Result
-from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.charts.shapes import Area, Line, Picture, Point, Reading, Text, Tick, rectangle
 from gxsim.report.charts.time_axis import Span, ticks, visible_marks
+from gxsim.report.failures.user_rows import UserRow
 from gxsim.report.page.pods_over_time import ANSWERING, ARRIVED, DEAD, DOWN, STARTING, WAITING, NodePods, Replica
 from gxsim.report.text.formatting import counted
-from gxsim.simulation.dependencies.graph import ENTRY
 from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.util.kernels.quorum import majority
 
@@ -105,22 +105,33 @@ def _endpoints(intervals: Sequence[dict[str, Any]]) -> Steps:
     return steps
 
 
-def error_picture(result: Result, span: Span, shown: Sequence[ObjectRef]) -> Picture:
-    """Draw a row per user population, host or Service with the share of its new connections that fail."""
-    bars, labels, tooltips = _Bars(span), [], []
-    for base, ref in zip(bases(shown), shown, strict=True):
-        series = result.errors[ref]
+def error_picture(result: Result, span: Span, shown: Sequence[UserRow]) -> Picture:
+    """Draw a row per population, channel, host or Service with the share of its connections or writes that fail."""
+    bars, labels = _Bars(span), []
+    for base, row in zip(bases(shown), shown, strict=True):
         bars.add(base, span.from_s, span.to_s, "whole")
-        for from_s, to_s, share in series.steps(ERROR_STEP):
+        for from_s, to_s, share in row.errors.steps(ERROR_STEP) if row.errors else ():
             bars.add(base, from_s, to_s, "bad", part=(0.0, BAND * share))
-        name = f"users in {ref}" if ref.kind == ENTRY else str(ref)
-        labels.append(f"{name}: peak {series.peak:.0%}")
-        steps = {0.0: NO_ERRORS}
-        for from_s, to_s, first, last in series.segments:
-            steps[from_s] = f"{first:.0%} fail" if first == last else f"{first:.0%} to {last:.0%} fail"
-            steps[to_s] = NO_ERRORS
-        tooltips.append(list(steps.items()))
-    return over_time(result, span, labels, bars.areas(), tooltips=tooltips)
+        for from_s, to_s in row.down:
+            bars.add(base, from_s, to_s, "bad")
+        for from_s, to_s in row.stalled:
+            bars.add(base, from_s, to_s, "warn", hatched=True)
+        labels.append(f"{row.label}: peak {row.errors.peak:.0%}" if row.errors and not row.down else row.label)
+    return over_time(result, span, labels, bars.areas(), tooltips=[_error_steps(row) for row in shown])
+
+
+def _error_steps(row: UserRow) -> Steps:
+    """Return (time, tooltip) for each change in *row*. An outage covers the errors at that time."""
+    periods = [(from_s, to_s, "down") for from_s, to_s in row.down]
+    periods += [(from_s, to_s, "writes may stall") for from_s, to_s in row.stalled]
+    for from_s, to_s, first, last in row.errors.segments if row.errors else ():
+        periods.append((from_s, to_s, f"{first:.0%} fail" if first == last else f"{first:.0%} to {last:.0%} fail"))
+    times_s = sorted({0.0, *(time_s for period in periods for time_s in period[:2])})
+    texts = [NO_ERRORS] * len(times_s)
+    for from_s, to_s, text in reversed(periods):
+        for position in range(bisect_left(times_s, from_s), bisect_left(times_s, to_s)):
+            texts[position] = text
+    return list(zip(times_s, texts, strict=True))
 
 
 def replica_picture(result: Result, span: Span, shown: Sequence[Replica]) -> Picture:

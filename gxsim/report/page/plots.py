@@ -11,6 +11,7 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.svg_picture import Frame, svg_element
 from gxsim.report.charts.time_axis import Span, first_failure_s, spans
+from gxsim.report.failures.user_rows import USER_KINDS, UserRow, list_user_rows
 from gxsim.report.page.charts import (
     CONDITION_WORDS,
     CONDITIONS,
@@ -26,7 +27,7 @@ from gxsim.report.page.charts import (
 from gxsim.report.page.pods_over_time import DEAD, failed_replicas, node_pods
 from gxsim.report.run.node_grids import MAX_NODES, rank_nodes
 from gxsim.report.text.formatting import time_of_day
-from gxsim.simulation.dependencies.graph import service_vertex
+from gxsim.simulation.dependencies.graph import CHANNEL, service_vertex
 from gxsim.simulation.results.health import dependent_counts
 from gxsim.simulation.results.nodes import initial_usage_coverage
 
@@ -182,8 +183,10 @@ def _nodes(result: Result, extent: Extent) -> Chart:
 
 
 def _timeline(result: Result, extent: Extent) -> Chart:
-    """Build the chart at the top of the page: the worst Services, or else the pods that fail."""
-    chart = _services(result, extent, MAX_TIMELINE_ROWS)
+    """Build the chart at the top of the page: users and ledgers, or else the worst Services, or else failed pods."""
+    chart = _users(result, extent)
+    if not any(panel.height for panel in chart.panels):
+        chart = _services(result, extent, MAX_TIMELINE_ROWS)
     if not any(panel.height for panel in chart.panels):
         chart = _failed_pods(result, extent, MAX_TIMELINE_ROWS)
     return replace(chart, name=TIMELINE)
@@ -216,13 +219,29 @@ def _services(result: Result, extent: Extent, max_rows: int = MAX_SERVICES) -> C
     return Chart("services", title, caption, legend, panels, left_out=left_out, table="service_intervals")
 
 
+def _users(result: Result, extent: Extent) -> Chart:
+    """Build the chart of the populations, ledgers, hosts and request paths that the run disturbs."""
+    rows = list_user_rows(result.impacts, result.errors)
+    shown = rows[: extent.limit(MAX_TIMELINE_ROWS)]
+    legend = [("succeed", "whole", False), ("fail", "bad", False)]
+    if any(row.stalled for row in shown):
+        legend.append(("writes may stall", "warn", True))
+    has_ledger = any(impact.object.kind == CHANNEL for impact in result.impacts)
+    title = "User requests and ledger writes" if has_ledger else "User requests"
+    caption = "The height is the share that fails, for new connections and without retries."
+    panels = _over_time(result, error_picture, shown, 42, extent)
+    left_out = _left_out(len(shown), len(rows), "rows")
+    return Chart(TIMELINE, title, caption, tuple(legend), panels, overview=False, left_out=left_out, table="impacts")
+
+
 def _errors(result: Result, extent: Extent) -> Chart:
-    """Build the chart of the share of new connections that fail, with users and hosts first."""
+    """Build the chart of the share of new connections to each Service that fail."""
     legend = (("succeed", "whole", False), ("fail", "bad", False))
-    shown = list(result.errors)[: extent.limit(MAX_ERROR_ROWS)]
+    rows = [UserRow(str(ref), errors=series) for ref, series in result.errors.items() if ref.kind not in USER_KINDS]
+    shown = rows[: extent.limit(MAX_ERROR_ROWS)]
     caption = "The height is the share that fails, without retries. It includes the errors of required dependencies."
-    if len(shown) < len(result.errors):
-        caption += f" {_left_out(len(shown), len(result.errors), 'objects')}"
+    if len(shown) < len(rows):
+        caption += f" {_left_out(len(shown), len(rows), 'objects')}"
     panels = _over_time(result, error_picture, shown, 56, extent)
     return Chart(ERRORS, "New connections that fail", caption, legend, panels, overview=False)
 

@@ -13,6 +13,7 @@ from gxsim.analysis.outage.user_harms import HarmKind, find_user_harms, list_ent
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.side_effects import FAULT, REQUESTS
 from gxsim.report.common.answer import verdict_tone
+from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.failures.connection_errors import error_clause
 from gxsim.report.failures.effects import NAMES, UNTIL_THE_END, Wording, describe_effect, effect_with_duration
 from gxsim.report.failures.impacts import (
@@ -22,7 +23,8 @@ from gxsim.report.failures.impacts import (
     background_clause,
     describe_entry_points,
 )
-from gxsim.report.failures.user_harms import describe_request_share, word_harm
+from gxsim.report.failures.overloads import find_overload_assumption, overload_cause
+from gxsim.report.failures.user_harms import describe_request_share, find_share_assumption, word_harm
 from gxsim.report.run.outages import OutageWording
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -49,6 +51,7 @@ class RunSummary:
         self.caused = [impact for impact in self.impacts if not impact.is_preexisting]
         self.outages = [impact for impact in self.caused if impact.is_felt]
         self.ongoing = [impact for impact in self.impacts if impact.is_incident and not impact.is_background]
+        self.harms = find_user_harms(self.caused, result.case.model)
         self._outage_wording = OutageWording(result, self.short_name)
         self._shares = {path.name: path.share for path in result.case.model.paths}
 
@@ -56,7 +59,11 @@ class RunSummary:
         """Return the cells, the headline clause and the fix of *impact*."""
         if impact.outage and impact.effect.kind.counts_as is not Meaning.LOST_REDUNDANCY:
             return self._outage_wording.describe(impact, impact.outage)
-        return replace(describe_effect(impact), effect=effect_with_duration(impact))
+        wording = replace(describe_effect(impact), effect=effect_with_duration(impact))
+        if impact.is_overload:
+            clause = mark_assumed(wording.clause, find_overload_assumption([impact], self.result.beginning))
+            return replace(wording, cause=overload_cause(impact, self.result.beginning), clause=clause)
+        return wording
 
     @property
     def services_down(self) -> list[Impact]:
@@ -205,12 +212,10 @@ class RunSummary:
 
     def _user_clauses(self) -> Iterator[str]:
         """Yield the harms to users, worst first. Lost data has the clause of its own row."""
-        harms = [
-            harm for harm in find_user_harms(self.caused, self.result.case.model) if harm.kind is not HarmKind.DATA
-        ]
+        harms = [harm for harm in self.harms if harm.kind is not HarmKind.DATA]
         for harm in harms:
             words = word_harm(harm, UNTIL_THE_END)
-            yield f"{words.statement} {words.lasts}"
+            yield mark_assumed(f"{words.statement} {words.lasts}", find_share_assumption(harm, self.result.beginning))
         failing_effects = (Effect.SOME_REQUESTS_FAIL, Effect.REQUESTS_FAIL)
         failing = [impact for impact in self.caused if impact.effect in failing_effects]
         if failing and self.outages and all(harm.kind in (HarmKind.HOSTS, HarmKind.LEDGER) for harm in harms):
