@@ -13,6 +13,7 @@ from gxsim.analysis.core.input_summary import PENDING_PODS, InputSummary
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.verdict import Verdict, fails_as_unknown, qualify_verdict
 from gxsim.analysis.core.work_budget import skipped_failure_notes
+from gxsim.analysis.outage.user_harms import UserHarm, find_user_harms, has_modelled_outage
 from gxsim.analysis.placement.place import place_case
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table, build_restart_unknown_table
 from gxsim.analysis.rbac.add_ons import classify_add_on
@@ -84,6 +85,7 @@ from gxsim.model.base.table import Table
 from gxsim.model.catalogue.software import Category
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.names import namespace_in
+from gxsim.model.spec.model import Model
 from gxsim.model.spec.suite import DATA_LOSS, Disruption
 from gxsim.simulation.dependencies.denied_dependencies import find_denied_declared
 from gxsim.simulation.results.scope import unknown_namespace
@@ -209,6 +211,7 @@ class CheckResult(CommandResult):
     has_assumed_nodes: bool = False
     suite: Suite = field(default_factory=Suite, repr=False)
     all_findings: tuple[Finding, ...] = field(default=(), repr=False)  # in the order of the table
+    user_harms: Mapping[str, Sequence[UserHarm]] = field(default_factory=dict, repr=False)  # by node, worst first
 
     @property
     def fails(self) -> bool:
@@ -337,6 +340,7 @@ def check(
         ),
         findings=findings_table(findings, by_rule=False),
         all_findings=tuple(findings),
+        user_harms=_find_user_harms(findings, case.model),
         escalation_paths=access_rules.paths_table(inspection).where(lambda row: is_in_scope(row["workload"])),
         powers=access_rules.privileges_table(inspection).where(lambda row: is_in_scope(row["subject"])),
         pod_security=pod_security_rules.violations_table(inspection).where(lambda row: is_in_scope(row["workload"])),
@@ -457,6 +461,17 @@ def _obstacles(findings: Sequence[Finding]) -> tuple[tuple[str, str], ...]:
         if finding.obstacle and finding.severity == severity
     )
     return tuple(dict.fromkeys((finding.object, finding.obstacle) for finding in blocked))
+
+
+def _find_user_harms(findings: Iterable[Finding], model: Model) -> dict[str, list[UserHarm]]:
+    """Return the harms of each node in *findings* whose failure is an outage for the Model's users, worst first."""
+    by_node: dict[str, list[UserHarm]] = {}
+    for finding in findings:
+        if finding.failed_node and finding.severity in (ERROR, WARNING):
+            harms = find_user_harms(dict.fromkeys(finding.impacts), model)
+            if has_modelled_outage(harms):
+                by_node.setdefault(finding.failed_node, harms)
+    return dict(sorted(by_node.items(), key=lambda item: item[1][0].rank, reverse=True))
 
 
 def _best_cut(inspection: Inspection, findings: Sequence[Finding]) -> BestCut | None:

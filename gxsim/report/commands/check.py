@@ -30,6 +30,7 @@ from gxsim.report.ci.unrendered import name_releases, unrendered_caveat, unrende
 from gxsim.report.common.advice import MAX_FIX_LENGTH, as_sentence
 from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.document import tables_document
+from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
@@ -52,8 +53,12 @@ def check_answer(checked: CheckResult) -> Answer:
     counts = count_severities(leading)
     groups = _group_by_problem([group for group in causes if group[0].severity in (ERROR, WARNING)])
     shown, hidden = _limit_rows(groups)
-    failure = next((finding for finding in problems if finding.failed_node), None)
+    failures = [finding for finding in problems if finding.failed_node]
+    for_users = [finding for node in checked.user_harms for finding in failures if finding.failed_node == node]
+    failure = next(iter(for_users or failures), None)
     headline = _headline(problems[0], failure) if problems else f"No errors or warnings in {scope}."
+    if for_users and problems[0].verdict <= Verdict.AT_RISK and not problems[0].misses_target:
+        headline = _user_headline(checked, problems[0], for_users[0])
     if checked.is_unseen and checked.verdict is Verdict.UNKNOWN:
         seen = f"Only {scope} checked" if checked.workloads else "No workload was checked"
         headline = f"{seen}: {name_releases(checked.unrendered)} could not be rendered."
@@ -105,6 +110,15 @@ def _headline(worst: Finding, failure: Finding | None) -> str:
             both.append(f"{risk} {as_sentence(worst.problem)}")
         candidates = [*both, *candidates]
     return first_that_fits(*candidates)
+
+
+def _user_headline(checked: CheckResult, worst: Finding, failure: Finding) -> str:
+    """Say what the node of *failure* does to users, and then the *worst* finding if that is another error."""
+    harms = checked.user_harms[failure.failed_node]
+    risk = f"Losing {failure.failed_node} {describe_user_harms(harms[:1], beginning=checked.beginning)}."
+    if worst is failure or worst.severity != ERROR:
+        return risk
+    return first_that_fits(f"{risk} {format_headline(worst)}", f"{risk} {as_sentence(_problem(worst))}")
 
 
 def _fixes(checked: CheckResult, groups: Sequence[Group], failure: Finding | None) -> list[Fix]:

@@ -76,7 +76,7 @@ def lose_answer(
     answer = Answer(
         verdict=result.verdict,
         headline=headline,
-        table=impact_grid(rows, result.judged, is_brief=has_modelled_outage(harms)),
+        table=impact_grid(rows, result.judged, harms),
         facts=[*facts[:1], *no_fix, *facts[1:]],
         fixes=[*fixes, *loss_fixes(result, command)] if with_fixes else [],
         next_command=_next_command(result, arguments, is_written=is_written) if with_fixes else (),

@@ -327,6 +327,7 @@ def _change_fix(group: Sequence[Row], command: Sequence[str], endless: str) -> F
     errors = max(advice["change"].remaining_errors for advice in group)
     effect = _effect(downtimes_s, endless, "the failover time" if change.grounds else WITHOUT_OUTAGE[errors])
     names_workloads = bool(change.changes or change.grounds)
+    moves_volume = any(fix.kind == FixKind.MOVE_VOLUME for fix in change.fixes)  # the step names the pod
 
     def describe(names: str) -> str:
         step = instruction(change, names)
@@ -336,7 +337,7 @@ def _change_fix(group: Sequence[Row], command: Sequence[str], endless: str) -> F
                 step = f"if {names} {plural(len(workloads), 'is', 'are')} stateless, run {scaling}"
         if _is_proposed(group[0]):
             return as_sentence(f"{step} ({NOT_SIMULATED})")
-        subject = "downtime" if names_workloads or not group[0]["workload"] else f"{names}:"
+        subject = "downtime" if names_workloads or moves_volume or not group[0]["workload"] else f"{names}:"
         if change.grounds:
             return as_sentence(f"{step}. With a standby and failover: {effect}")
         return as_sentence(f"{step} ({subject} {effect})")

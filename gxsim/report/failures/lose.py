@@ -14,7 +14,7 @@ from gxsim.analysis.outage.effects import Denial, Effect, Meaning, MissingPods
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import CLUSTER, Impact, ImpactClass, is_route, object_ref
 from gxsim.analysis.outage.outage_reasons import DEPENDENCY_GRACE_S
-from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S, find_population_share
+from gxsim.analysis.outage.user_harms import DOWNTIME_CLASSES_S, UserHarm, find_population_share, has_modelled_outage
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES, ABOUT_RUN_TIMES
 from gxsim.model.k8s.names import name_in
@@ -141,16 +141,21 @@ def outage_causes(result: LossAnswer) -> dict[Vertex, ImpactRow]:
     return {impact.vertex: row for row in _OutageRows(result).rows() for impact in row.impacts}
 
 
-def impact_grid(impact_rows: Sequence[ImpactRow], assessment: Assessment | None, *, is_brief: bool = False) -> Grid:
+def impact_grid(
+    impact_rows: Sequence[ImpactRow], assessment: Assessment | None, harms: Sequence[UserHarm] = ()
+) -> Grid:
     """Tabulate the root causes in *assessment* with what each takes down, and then the other *impact_rows*.
 
-    If there are many rows, those with the same cause share one. In a table that *is_brief* they always do, and lost
-    redundancy and possible outages are left to ``-v``.
+    If there are many rows, those with the same cause share one. If the *harms* include an outage of the Model's users,
+    they always do, the worst harm comes first, and lost redundancy and possible outages are left to ``-v``.
     """
     folding = Folding(assessment, [impact for impact_row in impact_rows for impact in impact_row.impacts])
     impact_rows = [item for item in impact_rows if not all(map(folding.is_folded, item.impacts))]
     impact_rows = _without_dns_twin(impact_rows)
     impact_rows.sort(key=lambda item: min(map(folding.position, item.impacts)))
+    is_brief = has_modelled_outage(harms)
+    if is_brief:
+        impact_rows.sort(key=lambda item: item.first not in harms[0].impacts)
     groups = _group_rows(impact_rows, is_brief=is_brief)
     minor = [group for group in groups if is_brief and _is_minor(group, folding)]
     groups.sort(key=minor.__contains__)
