@@ -87,11 +87,9 @@ def test_the_documented_cluster_serves_the_regions_whose_node_lives() -> None:
     tables = {t.name: t for t in simulate_traffic(case, Health(result.timeline, case.model), Streams(1))[1]}
     rows = {(r["path"], r["population"], r["phase"]): r for r in tables["paths"].rows()}
     for population in ("asia", "emea"):
-        # One address in two hundred exceeds the rate limit by chance: no burst is allowed (10/s is a gap of 100 ms).
-        assert rows["identity", population, "before"]["answered_percent"] == pytest.approx(99.5, abs=0.3)
-        assert rows["identity", population, "outage"]["answered_percent"] == pytest.approx(99.5, abs=0.5)
+        assert rows["identity", population, "before"]["answered_percent"] == 100
+        assert rows["identity", population, "outage"]["answered_percent"] == pytest.approx(100, abs=0.5)
         assert 50 < rows["identity", population, "undetected"]["answered_percent"] < 80
     assert rows["identity", "americas", "undetected"]["answered_percent"] == 0
-    assert rows["identity", "americas", "after"]["answered_percent"] == pytest.approx(99.5, abs=0.5)
-    lost = [rows["tax", "all", phase] for phase in ("before", "after")]
-    assert all(row["answered"] == 0 and row["no_endpoint"] > 0.98 * row["sent"] for row in lost)
+    assert rows["identity", "americas", "after"]["answered_percent"] == pytest.approx(100, abs=0.5)
+    assert ("tax", "all", "before") not in rows

@@ -9,7 +9,9 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from gxsim.model.k8s.metrics import MEASURED, Usage
+from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.model import Model, find_usage
+from gxsim.model.spec.rates import write_rate
 from gxsim.simulation.results.overloads import Basis, Resource, Shortage
 
 
@@ -45,6 +47,11 @@ class AssumedLoad:
     writes: Mapping[str, Assumption | None] = field(default_factory=dict)
     usage: Sequence[Usage] = ()
 
+    @property
+    def has_usage(self) -> bool:
+        """True if any usage is assumed."""
+        return not all(usage.source.startswith(MEASURED) for usage in self.usage)
+
     def find_for_workload(self, workload: str, *, is_memory: bool = False) -> Assumption | None:
         """Return the assumed CPU or memory usage of *workload* (``namespace/name``)."""
         namespace, _, name = workload.partition("/")
@@ -68,13 +75,17 @@ class AssumedLoad:
 def find_assumed_load(model: Model) -> AssumedLoad:
     """Collect the unmeasured usage and rates of *model*."""
     requests = _find_assumed_requests(model)
-    writes = {}
-    for ledger in model.ledgers:
-        writes[ledger.name] = requests if ledger.rate is None else None
-        if ledger.rate is not None and not ledger.source.startswith(MEASURED):
-            entry = f"ledgers[{ledger.name}]"
-            writes[ledger.name] = Assumption(Quantity.WRITES_PER_S, ledger.rate, entry, ledger.source)
+    writes = {ledger.name: _find_assumed_writes(model, ledger, requests) for ledger in model.ledgers}
     return AssumedLoad(requests, writes, model.usage)
+
+
+def _find_assumed_writes(model: Model, ledger: Ledger, requests: Assumption | None) -> Assumption | None:
+    rate = write_rate(model, ledger)
+    if ledger.rate is None:
+        return Assumption(Quantity.WRITES_PER_S, rate, requests.entry, requests.source) if requests else None
+    if ledger.source.startswith(MEASURED):
+        return None
+    return Assumption(Quantity.WRITES_PER_S, rate, f"ledgers[{ledger.name}]", ledger.source)
 
 
 def _find_assumed_requests(model: Model) -> Assumption | None:

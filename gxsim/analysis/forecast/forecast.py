@@ -16,7 +16,7 @@ from gxsim.analysis.forecast import storage_tables
 from gxsim.analysis.forecast.growth import PodGrowthForecast, forecast_pod_growth, parse_growth_rate
 from gxsim.analysis.forecast.load_growth import LoadForecast, forecast_load
 from gxsim.analysis.forecast.trends import TrendForecast, forecast_trends
-from gxsim.analysis.forecast.urgency import find_filling, has_any_date, judge_storage
+from gxsim.analysis.forecast.urgency import find_filling, find_most_urgent, has_any_date, judge_storage
 from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.size_limits import check_forecast
@@ -25,7 +25,13 @@ from gxsim.model.base.table import Table
 from gxsim.model.k8s.metrics import MeasuredUsage, UsageFlaw
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
 from gxsim.simulation.storage import forecast as storage
-from gxsim.simulation.storage.assumptions import deciding_inputs, uncounted_data_caveats, workloads_without_store
+from gxsim.simulation.storage.assumptions import (
+    AssumedGrowth,
+    deciding_inputs,
+    find_assumed_growth,
+    uncounted_data_caveats,
+    workloads_without_store,
+)
 from gxsim.simulation.storage.failing_services import FullDiskOutage, find_full_disk_outages
 from gxsim.simulation.storage.forecast import (
     FULL,
@@ -66,6 +72,8 @@ class StorageForecast(CommandResult):
         Configured daily growth compared with that derived from traffic. ``from_traffic`` says which was used.
     assumes : mapping of int to sequence of str
         The inputs that decide the earliest dates, by row of ``levels``.
+    assumed_growth : AssumedGrowth or None
+        The unmeasured growth that contributes most to the first full disk, or to the fullest if none fills.
     left_out : sequence of str
         What the forecast does not count.
     without_store : sequence of str
@@ -96,6 +104,7 @@ class StorageForecast(CommandResult):
     outages: Sequence[FullDiskOutage] = ()
     lost_standbys: Sequence[LostStandby] = ()
     assumes: Mapping[int, Sequence[str]] = field(default_factory=dict)
+    assumed_growth: AssumedGrowth | None = None
     left_out: Sequence[str] = ()
     without_store: Sequence[str] = ()
     pairs_left_out: int = 0
@@ -295,6 +304,10 @@ def forecast(
     )
     answer = _restrict_to_scope(answer, scope) if namespace else answer
     rows, headline_rows = answer.levels.rows, answer.levels.headline_rows()
+    first = find_most_urgent(answer.levels)
+    if first is not None:
+        assumed = find_assumed_growth(rows[first], state, model, from_traffic=from_traffic)
+        answer = replace(answer, assumed_growth=assumed)
     return replace(
         answer, assumes={i: deciding_inputs(rows[i], state, model, from_traffic=from_traffic) for i in headline_rows}
     )

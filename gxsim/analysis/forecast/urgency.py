@@ -18,6 +18,14 @@ def has_date(levels: Forecast, index: int) -> bool:
     return levels.rows[index].kind in REPORTED_KINDS and not np.isnan(levels.dates[FULL, index, P50])
 
 
+def find_most_urgent(levels: Forecast) -> int | None:
+    """Return the row of the hard limit that fills first, or else of the one that gets fullest."""
+    if filling := find_filling(levels):
+        return filling[0]
+    limits = [i for i, row in enumerate(levels.rows) if has_hard_limit(row) and has_date(levels, i) and row.size_bytes]
+    return max(limits, key=lambda i: levels.levels_bytes[i].max() / levels.rows[i].size_bytes, default=None)
+
+
 def has_any_date(levels: Forecast) -> bool:
     """Return True if any disk or volume with a hard limit has a forecast."""
     return any(has_date(levels, index) for index, disk in enumerate(levels.rows) if has_hard_limit(disk))

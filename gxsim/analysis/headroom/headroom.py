@@ -35,6 +35,7 @@ from gxsim.analysis.headroom.load_basis import MIN_COVERAGE, measure_coverage
 from gxsim.analysis.headroom.load_result import LoadLimits
 from gxsim.analysis.headroom.peak import scale_to_peak
 from gxsim.analysis.headroom.pool_limits import count_at_pool_limits
+from gxsim.analysis.headroom.quotas import find_tight_quotas
 from gxsim.analysis.headroom.request_advice import request_advice
 from gxsim.analysis.headroom.requested_increment import (
     build_pod_increment,
@@ -233,6 +234,7 @@ def headroom(
     )
     if answer.load and answer.is_about_load:
         notes = (*notes, *answer.load.notes)
+        answer = replace(answer, tight_quotas=find_tight_quotas(placed.state, namespace) if quotas else None)
     notes = (*notes, *skipped_failure_notes(answer.skipped_nodes))
     with_copy = _with_copy(placed.state, increment)
     new_volumes = missing_storage_class_notes(placed.case.cluster, with_copy)

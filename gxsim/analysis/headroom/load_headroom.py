@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
+from gxsim.analysis.core.assumed_load import find_assumed_load
 from gxsim.analysis.core.failures import FailureKind, node_failures
 from gxsim.analysis.core.gaps import node_refs
 from gxsim.analysis.core.runner import SimulationStart
@@ -59,6 +60,7 @@ def find_load_limits(
         is_multiplied=bool(demand.load),
         notes=(*(_narrow_gap(note, limiting) for note in notes), *skipped),
         basis=describe_basis(placer),
+        assumed=find_assumed_load(model),
     )
     load = confirm_load_limits(placed, load, budget)
     return replace(load, rows=list_limits(placer, situations, load.limits)) if with_table else load

@@ -1,9 +1,10 @@
 """Define ``LoadLimits``, the answer to how much load a cluster carries, and build its tables."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from gxsim.analysis.core.assumed_load import AssumedLoad, Assumption
 from gxsim.analysis.core.failures import Failure, FailureKind
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.load import LoadScope
@@ -196,6 +197,14 @@ class LoadLimits:
     is_multiplied: bool = False  # whether the factors refer to a load that was changed already
     notes: tuple[Note, ...] = ()
     basis: LoadBasis = LoadBasis()
+    assumed: AssumedLoad = field(default_factory=AssumedLoad)
+
+    @property
+    def assumption(self) -> Assumption | None:
+        """The unmeasured usage or rate that sets a factor, preferably the one with all nodes up."""
+        causes = [limit.overloaded[0].cause for limit in self.limits.values() if limit.overloaded]
+        causes = causes or [row.causes[0] for row in self.rows[:1]]
+        return next(filter(None, map(self.assumed.find_for_shortage, causes)), None)
 
     @property
     def is_representative(self) -> bool:

@@ -153,6 +153,8 @@ class Headroom(CommandResult):
     load : LoadLimits or None
         The largest load factors, which the tables ``load`` and ``load_limits`` list. None if a kind of copy was given,
         or if no rate is known and ``load_coverage``, the share of the requested CPU with known usage, is too small.
+    tight_quotas : Table or None
+        The ResourceQuotas that admit few more replicas. None if there are none, or ``load`` is not the main answer.
     """
 
     name: str
@@ -172,6 +174,7 @@ class Headroom(CommandResult):
     at_pool_limits: PoolHeadroom | None = None
     load: LoadLimits | None = None
     load_coverage: float = 0.0
+    tight_quotas: Table | None = None
     is_default_pod: bool = False
     pods_without_requests: int = 0
     requested: RequestedShare = RequestedShare()

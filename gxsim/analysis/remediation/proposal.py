@@ -70,7 +70,7 @@ class Remedy(Enum):
     LEDGER = DECIDE + "its {place} stage is saturated; gxsim ledger says what would help"
     # Decisions on CPU
     MORE_REPLICAS = DECIDE + "its replicas are at their CPU limit, and no HPA adds more"
-    MORE_SURVIVORS = DECIDE + "the surviving replicas cannot carry the load"
+    MORE_SURVIVORS = DECIDE + "add CPU or replicas to carry the load after a failure"
     HPA_TARGET = DECIDE + "it reaches its CPU limit before its HPA adds enough replicas"
     BROKEN_HPA = "Repair the HPA of {name}, which reports that it cannot scale"
     MAX_REPLICAS = DECIDE + "its HPA is at maxReplicas"

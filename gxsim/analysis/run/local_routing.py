@@ -5,10 +5,11 @@ Both runs are short and get the same requests, so they differ only by the policy
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
+from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.scenario.paths import PathsAnswer, simulate_paths
+from gxsim.analysis.scenario.paths import LocalOverload, PathsAnswer, simulate_paths
 from gxsim.analysis.scenario.traffic_problems import Row, all_users
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -53,29 +54,45 @@ LOCAL_SERVICES = TableSchema(
 )
 
 
-def try_local_routing(result: PathsAnswer) -> dict[str, Table]:
-    """Return the tables ``local_routing`` and ``local_services`` by name, or nothing if the policy is no gain."""
+class LocalRoutingTrial(NamedTuple):
+    """The *tables* ``local_routing`` and ``local_services`` if the policy is a gain, or else any *overload* by it."""
+
+    tables: Mapping[str, Table] = {}
+    overload: LocalOverload | None = None
+
+
+def try_local_routing(result: PathsAnswer) -> LocalRoutingTrial:
+    """Simulate the policy on those Services of *result* that it does not harm."""
     plan = result.traffic.plan
     services = set(_find_candidates(plan)) if result.compares_regions and result.is_baseline_up else set()
     sent = int(result.traffic.tally.sent.sum())
     if not services or not sent:
-        return {}
+        return LocalRoutingTrial()
     scenario, namespace = result.case.scenario, result.scope.namespace
     horizon_s = scenario.horizon_s * min(1.0, TRIAL_REQUESTS / sent)
     case = replace(result.case, model=plan.model, scenario=replace(scenario, horizon_s=horizon_s))
     before = result if sent <= TRIAL_REQUESTS else simulate_paths(case, namespace=namespace)
     after = simulate_paths(_with_local_policy(case, services), namespace=namespace)
+    rejected = LocalRoutingTrial(overload=None if _find_overload(before) else _find_overload(after))
     if harmed := _find_harmed_services(before, after) & services:
         services -= harmed
         if not services:
-            return {}
+            return rejected
         after = simulate_paths(_with_local_policy(case, services), namespace=namespace)
     if _find_harmed_services(before, after) or after.verdict > before.verdict or not _is_faster(before, after):
-        return {}
-    return {
+        return rejected
+    tables = {
         LOCAL_ROUTING.name: _latency_table(before, after),
         LOCAL_SERVICES.name: _service_table(before, after, services),
     }
+    return LocalRoutingTrial(tables)
+
+
+def _find_overload(result: PathsAnswer) -> LocalOverload | None:
+    step = next(result.tables["saturation"].rows(), None)
+    if step and step["saturation_rate"] and step["saturation_rate"] < step["offered_rate"]:
+        return LocalOverload(step["step"], step["saturation_rate"])
+    return None
 
 
 def _find_candidates(plan: TrafficPlan) -> Iterator[str]:

@@ -1,20 +1,21 @@
 """``gxsim paths``: simulate user requests during a Scenario, and advise on the outages that make them fail."""
 
 from collections import ChainMap
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.core.case import Input, load
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
-from gxsim.analysis.run.local_routing import try_local_routing
+from gxsim.analysis.run.local_routing import LocalRoutingTrial, try_local_routing
 from gxsim.analysis.run.request_load import prepare_requests
 from gxsim.analysis.run.run import scenario_advice
 from gxsim.analysis.scenario.paths import PathsAnswer, simulate_paths
 from gxsim.analysis.scenario.request_model import BASELINE_HORIZON_S
-from gxsim.analysis.scenario.request_rates import Rate
+from gxsim.analysis.scenario.request_rates import Rate, parse_rates
 from gxsim.analysis.scenario.trace_comparison import compare_with_traces, find_unproven_steps
 from gxsim.loader.case import Case
+from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import DNS, GROUP, PATH
 
 
@@ -104,8 +105,13 @@ def paths(
         advise=is_failing and advise,
     )
     advice = replace(advice, left_out=_find_harmless(result))
-    routing = {} if advise is False else try_local_routing(result)
-    return replace(result, tables=ChainMap(advice, result.tables, routing))  # type: ignore[arg-type]  # never written to
+    routing = LocalRoutingTrial() if advise is False else try_local_routing(result)
+    tables: Mapping[str, Table] = ChainMap(advice, result.tables, routing.tables)  # type: ignore[arg-type]  # never written to
+    is_asked = parse_rates(rate).total is not None or bool(rate and not loaded.model.populations)
+    if is_asked and result.beginning:  # the rate is part of the question
+        assumed = replace(result.beginning.assumed, requests=None)
+        result = replace(result, beginning=replace(result.beginning, assumed=assumed))
+    return replace(result, tables=tables, local_overload=routing.overload)
 
 
 def _has_bursts(case: Case) -> bool:

@@ -9,10 +9,11 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from gxsim.analysis.core.assumed_load import Assumption
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.seeds import simulate_with_ranges
 from gxsim.analysis.core.service_status import find_planned_paths
@@ -22,6 +23,7 @@ from gxsim.analysis.scenario.simulate import simulate
 from gxsim.analysis.scenario.trace_comparison import TraceComparison
 from gxsim.analysis.scenario.traffic_problems import Problem, Row, all_users, find_problems, table_rows
 from gxsim.errors import Argument, ScenarioError
+from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.notes import Note, NoteCode
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.request_paths import DAY_S
@@ -30,6 +32,7 @@ from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import MAY_FAIL, STATES
 from gxsim.simulation.results.ranges import FAILED_REQUESTS, RunMetrics
 from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
+from gxsim.traffic.capacity import CPU
 from gxsim.traffic.results.placeholders import find_untimed_paths, hide_assumed_latency
 from gxsim.traffic.results.request_failures import RequestFailures
 from gxsim.traffic.results.request_ranges import path_metrics
@@ -70,6 +73,13 @@ PLANNED_PATHS = TableSchema(
 )
 
 
+class LocalOverload(NamedTuple):
+    """With local routing, *step* would saturate at this *rate* of all requests, which the load exceeds."""
+
+    step: str
+    rate: float
+
+
 class PathConcern(Enum):
     """A subject on which ``paths`` passes a verdict, besides its ``problems``."""
 
@@ -107,6 +117,7 @@ class PathsAnswer(CommandResult):
     scope: NamespaceScope = field(default_factory=NamespaceScope, repr=False)
     traced: TraceComparison | None = field(default=None, repr=False)
     unproven_steps: Mapping[str, int] = field(default_factory=dict, repr=False)
+    local_overload: LocalOverload | None = field(default=None, repr=False)
 
     @property
     def is_contradicted(self) -> bool:
@@ -237,6 +248,31 @@ class PathsAnswer(CommandResult):
         is_down = (failed > 0) & (failed >= OUTAGE_SHARE * sent)
         is_mostly_down = failed.sum(axis=1) > OUTAGE_SHARE * sent.sum(axis=1)
         return int((is_mostly_down | ((failed * is_down).sum(axis=1) >= MIN_OUTAGE_FAILURES)).sum())
+
+    @property
+    def assumed_bottleneck_usage(self) -> Assumption | None:
+        """The assumed CPU usage from which the capacity of the bottleneck follows, if any."""
+        step = next(self.tables["saturation"].rows(), None)
+        if not (step and step["limit"] == CPU and self.beginning):
+            return None
+        for stop in self.traffic.plan.visited_stops:
+            if stop.name == step["step"] and stop.cpu and stop.cpu.derived_s.any():
+                workload = pod_workload_key(self.health.timeline.state, int(stop.endpoints.replicas.pod[0]))
+                return self.beginning.assumed.find_for_workload(workload)
+        return None
+
+    @property
+    def assumption(self) -> Assumption | None:
+        """The unmeasured input that decides the result: the usage of an overloaded step, or else the request rate."""
+        usage = self.assumed_bottleneck_usage if self.tables.get("overloads") and not self.locked_out else None
+        return usage or (self.beginning.assumed.requests if self.beginning else None)
+
+    @property
+    def locked_out(self) -> list[str]:
+        """The populations that lose their entry node for most requests of a phase, unless all of them do."""
+        phases = [row for row in self.tables["paths"].rows() if row["path"] == ALL and row["population"] != ALL]
+        names = {row["population"]: None for row in phases if row["edge_down"] > OUTAGE_SHARE * row["sent"]}
+        return list(names) if len(names) < len(self.case.model.populations) else []
 
     def _judge_failures(self) -> Verdict:
         failures = self.tables["request_failures"]

@@ -70,11 +70,12 @@ def load_growth_answer(growth: LoadForecast, base: Answer, start: date | None) -
         return replace(
             base, headline="Load cannot be forecast without CPU usage.", fixes=[Fix(ADD_USAGE)], explains_gaps=True
         )
-    headline, facts = _load_headline(growth, start), [*_cap_facts(growth.caps, start), coverage_fact(load)]
+    headline = _load_headline(growth, "assumed load" if load.assumption else "load", start)
+    facts = [*_cap_facts(growth.caps, start), coverage_fact(load)]
     fixes = [*load_fixes(load)] if growth.first_months else []
     if growth.verdict is Verdict.UNKNOWN:
         headline, facts, fixes = coverage_fact(load), [f"Ignoring the rest: {headline}", *facts[:-1]], [Fix(ADD_USAGE)]
-    facts += [*map(describe_outage, load.outages[:1]), *unseen_facts(load)]
+    facts = [*map(describe_outage, load.outages[:1]), *facts, *unseen_facts(load)]
     rows = []
     for situation, limit in load.limits.items():
         month = growth.month_of(limit)
@@ -97,14 +98,14 @@ def load_growth_answer(growth: LoadForecast, base: Answer, start: date | None) -
     )
 
 
-def _load_headline(growth: LoadForecast, start: date | None) -> str:
+def _load_headline(growth: LoadForecast, noun: str, start: date | None) -> str:
     """Say when the load is first too high. If that takes a failure, add the time with all nodes up."""
     months, subject = growth.first_months, _subject(growth.rate)
     beyond = f"beyond {_horizon_text(growth.months, start)}"
     if not months:
-        return f"{subject}, load is carried {beyond}."
+        return f"{subject}, {noun} is carried {beyond}."
     first = min((situation for situation in (NOW, *FAILURES) if situation in months), key=months.__getitem__)
-    headline = f"{subject}, load is too high {_month_text(months[first], start)}"
+    headline = f"{subject}, {noun} is too high {_month_text(months[first], start)}"
     if first == NOW:
         return f"{headline}."
     all_up = _month_text(months[NOW], start) if NOW in months else beyond

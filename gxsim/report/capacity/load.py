@@ -21,10 +21,11 @@ from gxsim.analysis.headroom.load_result import (
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
 from gxsim.report.common.answer import Fix
+from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.results.overloads import Basis, Bottleneck, Resource
+from gxsim.simulation.results.overloads import Bottleneck, Resource
 from gxsim.util.units import human_cpu
 
 FAILURES = {N_MINUS_1: "a node", ZONE_DOWN: "a zone"}
@@ -86,10 +87,10 @@ def describe_carried(load: LoadLimits) -> str:
     """Phrase the factor with all nodes up, such as "The cluster carries at most 2x today's load"."""
     now = load.limits[NOW]
     subject = f"Namespace {load.scope.namespace}" if load.scope.namespace else "The cluster"
-    is_assumed = any(row.basis in (Basis.ASSUMED_USAGE, Basis.ASSUMED_RATE) for row in load.rows[:1])
+    is_assumed = load.assumption is not None
     reference = "its assumed load" if is_assumed else "today's load"
     if load.is_multiplied:
-        reference = "this load"
+        reference = "this assumed load" if is_assumed else "this load"
     if not now.factor:
         return f"{subject} cannot carry {reference}"
     if now.is_lower_bound:
@@ -126,8 +127,33 @@ def describe_outage(outage: PathOutage) -> str:
     if outage.locked_out:
         return f"{losing} locks out {join_names(outage.locked_out, 40)} until repair."
     paths = f"path {outage.paths[0]}" if len(outage.paths) == 1 else counted(len(outage.paths), "path")
-    causes = join_names([str(cause) for cause in outage.causes], 32, shared_namespace(map(str, outage.causes)))
-    return f"{losing} takes down {causes} until repair, which {'stops' if outage.is_certain else 'may stop'} {paths}."
+    effect = f"{'stops' if outage.is_certain else 'may stop'} {'all requests' if outage.is_total else paths}"
+    return f"{losing} {effect} until repair, through {_name_causes(outage)}."
+
+
+def _name_causes(outage: PathOutage) -> str:
+    names = [str(cause) for cause in outage.causes]
+    return " and ".join(join_names(names, 31, shared_namespace(names)).rsplit(", ", 1))
+
+
+def outage_fixes(load: LoadLimits) -> Iterator[Fix]:
+    """Yield the remedy for the worst node failure that stops requests at any load."""
+    for outage in load.list_stops(N_MINUS_1)[:1]:
+        if outage.causes:
+            yield Fix(f"Let {_name_causes(outage)} fail over to another node.")
+
+
+def other_failure_facts(load: LoadLimits) -> Iterator[str]:
+    """Yield the load that is carried after the node failures that stop no path, if others do."""
+    limit = load.limits.get(N_MINUS_1)
+    if limit and limit.factor and load.list_stops(N_MINUS_1):
+        text = f"With another node down, it carries {format_factor(limit)}"
+        if any(outage.locked_out and outage.situation == N_MINUS_1 for outage in load.outages):
+            yield f"{text}, but the users who enter there are locked out."
+        elif limit.recovered:
+            yield f"{text}, and {format_factor(limit.recovered)} once pods are replaced."
+        else:
+            yield f"{text}."
 
 
 def _name_limit(limit: LoadLimit) -> str:
@@ -220,7 +246,8 @@ def load_fixes(load: LoadLimits) -> Iterator[Fix]:
 
 
 def load_caveats(load: LoadLimits) -> Iterator[str]:
-    """Yield the workloads that a failure takes down at any load, and the factors that depend on scheduling order."""
+    """Yield the assumed usage or rate, what a failure takes down at any load, and any effect of scheduling order."""
+    yield from assumed_caveats(load.assumption)
     if stops := load.list_stops(N_MINUS_1) or load.list_stops(ZONE_DOWN):
         yield f"The factors leave out the failure of {listed([_name_failure(stop) for stop in stops], 2)}."
     for name, what in FAILURES.items():

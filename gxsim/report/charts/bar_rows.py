@@ -15,6 +15,7 @@ from gxsim.report.text.printable import printable_line
 
 BAR_HEIGHT = 0.7  # rows are one unit apart
 TIP_SHARE = 0.05  # of the length of an open bar
+LABEL_SHARE = 0.3  # of the width
 FEW_ROWS = 12  # up to this many rows are two lines of text high
 UNITS_S = {"days": DAY_S, "hours": 3600, "minutes": 60}
 
@@ -88,12 +89,22 @@ def draw_rows(canvas: Canvas, ax: Axes, rows: Sequence[BarRow], xlabel: str, *, 
     # A log scale starts at the smallest positive value. Let the shortest bar span two decades.
     ax.update_datalim([(0, 0), (ax.dataLim.minposx / 100 if polygons else 1, 0)])
     ax.autoscale_view()
-    ax.set_yticks(range(len(rows)), canvas.shorten([row.label for row in rows], 0.3))
+    ax.set_yticks(range(len(rows)), _fit_labels(canvas, [row.label for row in rows], max_lines))
     ax.set(xlabel=xlabel, ylim=(max(len(rows), 1) - 0.5, -0.5))
     ax.tick_params(axis="y", length=0)
     ax.grid(axis="x", alpha=0.4)
     if ax.get_xscale() == "linear":
         ax.locator_params(axis="x", integer=True, steps=[1, 2, 5, 10])
+
+
+def _fit_labels(canvas: Canvas, labels: Sequence[str], max_lines: int) -> list[str]:
+    """Wrap each of *labels* between its words if it then fits *max_lines*, and shorten the others."""
+    letters, fitted = canvas.count_letters(LABEL_SHARE), []
+    for label, short in zip(labels, canvas.shorten(labels, LABEL_SHARE), strict=True):
+        lines = textwrap.wrap(printable_line(label), letters, break_long_words=False, break_on_hyphens=False)
+        can_wrap = 1 < len(lines) <= max_lines and max(map(len, lines)) <= letters
+        fitted.append("\n".join(lines) if can_wrap else short)
+    return fitted
 
 
 def end_axis_at(ax: Axes, end: float) -> None:

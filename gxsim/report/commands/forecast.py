@@ -23,17 +23,19 @@ from gxsim.report.capacity.forecast_document import forecast_document
 from gxsim.report.capacity.growth import load_growth_answer, pod_growth_answer
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.capacity.trends import trend_answer, trend_facts
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.common.assumed import describe_assumed
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.storage.byte_format import format_bytes_like, format_decimal_bytes, format_size
+from gxsim.simulation.storage.byte_format import format_byte_range, format_bytes_like, format_decimal_bytes, format_size
 from gxsim.simulation.storage.forecast import ALERT_SHARE, FULL, P10, P50, Forecast, has_hard_limit
 from gxsim.simulation.storage.growth_drivers import DAY_S
 from gxsim.simulation.storage.plan import StorageRow as Disk
 from gxsim.simulation.storage.retention import ShorterRetention
-from gxsim.util.units import human_duration, listed
+from gxsim.util.units import human_duration
 
+ASSUMED_GROWTH = "assumed growth"
 NOUNS = {"node": "disk of", "volume": "PVC", "copies": "PVC", "etcd": "quota of"}
 
 
@@ -76,7 +78,8 @@ def _configured_answer(result: StorageForecast, first_day: date | None) -> Answe
     if not result.levels.rows:
         return replace(answer, about=())
     if not result.is_storage_first:
-        return replace(answer, facts=[*growth.facts, storage.headline], fixes=[*growth.fixes, *storage.fixes])
+        facts = [*growth.facts[:1], storage.headline, *growth.facts[1:]]
+        return replace(answer, facts=facts, fixes=[*growth.fixes, *storage.fixes])
     growth_tables = [growth.table] if growth.table else []
     return replace(
         answer,
@@ -95,7 +98,7 @@ def _storage_answer(result: StorageForecast, start: date | None) -> Answer:
     filling, is_known = find_filling(levels), has_any_date(levels)
     return Answer(
         verdict=result.verdict,
-        headline=_full_headline(levels, filling[0], start) if filling else _not_full_headline(levels, is_known),
+        headline=_full_headline(result, filling[0], start) if filling else _not_full_headline(result, is_known),
         table=_fill_grid(result, start),
         facts=list(_storage_facts(result, start)),
         fixes=[*_resize_fixes(result, start), *([] if is_known else _input_fixes(levels))],
@@ -124,15 +127,24 @@ def _when(days: float, start: date | None, *, is_deadline: bool = False) -> str:
     return f"{'within' if is_deadline else 'in'} {format_day(days, None)}" if round(days) else "today"
 
 
-def _full_headline(levels: Forecast, index: int, start: date | None) -> str:
-    """Say when the disk or volume at *index* is full: the median, plus the earlier p10 if it differs and fits."""
+def _full_headline(result: StorageForecast, index: int, start: date | None) -> str:
+    """Say when the disk or volume at *index* is full at the median, and then what stops or else the earlier p10."""
+    levels = result.levels
     early, median = (_when(levels.dates[FULL, index, quantile], start) for quantile in (P10, P50))
     full = f"The {_name(levels.rows[index])} is full {median}"
-    return f"{full}." if early == median else first_that_fits(f"{full} (10% chance: {early}).", f"{full}.")
+    marks = [ASSUMED_GROWTH] if result.assumed_growth else []
+    plain = f"{full} ({ASSUMED_GROWTH})" if marks else full
+    sentences = [f"{plain}."]
+    if early != median:
+        sentences.insert(0, f"{full} ({'; '.join([*marks, f'10% chance: {early}'])}).")
+    if any(index in outage.rows and outage.paths for outage in result.outages):
+        sentences.insert(0, f"{plain}; then requests fail.")
+    return first_that_fits(*sentences)
 
 
-def _not_full_headline(levels: Forecast, is_known: bool) -> str:
+def _not_full_headline(result: StorageForecast, is_known: bool) -> str:
     """Say that no disk fills up within the horizon, or which input is missing if no forecast *is_known*."""
+    levels = result.levels
     if not is_known:
         has_data = any(disk.holds for disk in levels.rows)
         return f"Cannot forecast disk usage: the input has no {'disk sizes' if has_data else 'data growth'}."
@@ -140,7 +152,8 @@ def _not_full_headline(levels: Forecast, is_known: bool) -> str:
     is_partial = any(disk.is_growth_unknown for disk in levels.rows) or not all(has_date(levels, i) for i in limits)
     disks = "No disk with known growth" if is_partial else "No disk"
     verb = "is likely to fill" if np.nansum(levels.reached[FULL, limits]) else "fills"
-    return f"{disks} {verb} up within {describe_horizon(levels)}."
+    mark = f" ({ASSUMED_GROWTH})" if result.assumed_growth else ""
+    return f"{disks} {verb} up within {describe_horizon(levels)}{mark}."
 
 
 def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
@@ -181,7 +194,7 @@ def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]
     """Yield sentences on data without a copy, image garbage collection, WAL growth, and wrong documented values."""
     current = (item for item in result.exposures if item.store.in_force and item.loss == "disk lost")
     if names := list(dict.fromkeys(exposure.workload for exposure in current if exposure.is_total_loss)):
-        yield f"One lost disk destroys all data of {listed(names, 3)} (--table exposures)."
+        yield Essential(f"One lost disk destroys all data of {join_names(names, 42)} (--table exposures).")
     if limit := result.image_limit:
         when = f"starts {_when(limit.days, start)}" if limit.days else "is due now"
         reclaimable = format_decimal_bytes(limit.unused.bytes)
@@ -262,6 +275,9 @@ def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[st
     disks = result.levels.rows
     if not any(disk.holds for disk in disks):
         return
+    if growth := result.assumed_growth:
+        value = f"{format_byte_range(*growth.per_day_bytes)} a day"
+        yield describe_assumed(value, growth.source, f"{growth.field}[{growth.name}]")
     if assumed := [disk.name for disk in disks if disk.is_size_assumed]:
         yield f"The quota of {join_names(assumed, 40)} cannot be read, so etcd's default is assumed."
     if sizeless := [disk.name for disk in disks if disk.kind == "node" and np.isnan(disk.size_bytes)]:

@@ -8,7 +8,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.fits import FitCount, Fits
 from gxsim.analysis.headroom.load_basis import UsageSource
-from gxsim.analysis.headroom.load_result import LIMITS, LoadLimits
+from gxsim.analysis.headroom.load_result import LIMITS, NOW, LoadLimits
 from gxsim.analysis.headroom.pool_limits import Bound
 from gxsim.analysis.headroom.request_advice import LOWER, RAISE
 from gxsim.analysis.headroom.result import POOL_LIMITS, PREEMPTION, QUOTA, Headroom
@@ -42,12 +42,15 @@ from gxsim.report.capacity.load import (
     load_fixes,
     load_grid,
     load_headline,
+    other_failure_facts,
+    outage_fixes,
     overload_command,
     recovery_facts,
     unseen_facts,
 )
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import ADD_USAGE
 from gxsim.report.common.proposals import proposal_fix
@@ -116,12 +119,13 @@ def headroom_answer(result: Headroom, *, by_domain: bool = False, buys: bool = F
 
 def _with_load(counts: Answer, result: Headroom, load: LoadLimits, *, keeps_table: bool) -> Answer:
     """Add the largest *load* factors to the report on pod *counts*: before them, or as a fact."""
-    limits, outages = limits_grid(load), [describe_outage(outage) for outage in load.outages]
+    limits, outages = limits_grid(load, result.tight_quotas), [describe_outage(outage) for outage in load.outages]
     counts = replace(counts, unfiltered_tables=(LIMITS.name,))  # Load in one namespace can fill limits in another.
     if not result.is_about_load:
         return replace(
             counts,
-            facts=[*counts.facts, load_headline(load), *outages[:1], coverage_fact(load), *unseen_facts(load)],
+            facts=[*outages[:1], *counts.facts, load_headline(load), coverage_fact(load), *unseen_facts(load)],
+            caveats=[*assumed_caveats(load.assumption), *counts.caveats],
             details=lambda: [limits, load_grid(load), *counts.details()],
         )
     table, other_table = (counts.table, limits) if keeps_table or not load.rows else (limits, counts.table)
@@ -130,7 +134,7 @@ def _with_load(counts: Answer, result: Headroom, load: LoadLimits, *, keeps_tabl
     headline = load_headline(load)
     if not result.leads_with_load:
         headline = f"{describe_carried(load)}, but {_describe_risk(result.main_fits)}."
-    facts = [*stoppages[:1], counts.headline]
+    facts = [*stoppages[:1], *other_failure_facts(load), counts.headline]
     if result.verdict > load.verdict:
         facts += counts.facts
     if load.basis.is_upper_bound:
@@ -142,6 +146,7 @@ def _with_load(counts: Answer, result: Headroom, load: LoadLimits, *, keeps_tabl
     others = [*stoppages, *recovery_facts(load), coverage_fact(load), *unseen_facts(load), *counts.facts]
     by_situation = replace(load_grid(load), note=" ".join(fact for fact in others if fact not in facts))
     fixes = list(load_fixes(load)) if load.is_tight or load.verdict is Verdict.UNKNOWN else []
+    fixes = [*fixes, *outage_fixes(load)] if load.limits[NOW].factor < 1 else [*outage_fixes(load), *fixes]
     return replace(
         counts,
         status="",
@@ -242,8 +247,16 @@ def _count_phrase(result: Headroom, capacity: FitCount) -> str:
     """Phrase *capacity* as the start of a sentence, such as "12 more pods fit" or "No more copies fit by usage"."""
     singular, several = result.nouns
     count = str(capacity).capitalize() if capacity.count else "No"
-    measure = " by usage" if result.p95 is not None else ""
+    measure = f" by {_name_usage(result, 'usage')}" if result.p95 is not None else ""
     return f"{count} more {plural(capacity.count, f'{singular} fits', f'{several} fit')}{measure}"
+
+
+def _name_usage(result: Headroom, measured: str) -> str:
+    """Return "assumed usage" or "partly assumed usage", or else the words for *measured* usage."""
+    source = result.load.basis.source if result.load else UsageSource.NONE
+    if source is UsageSource.NONE and result.beginning and result.beginning.assumed.has_usage:
+        source = UsageSource.ASSUMED
+    return f"{source} usage" if source in (UsageSource.ASSUMED, UsageSource.MIXED) else measured
 
 
 def _limit_phrase(capacity: FitCount) -> str:
@@ -288,8 +301,7 @@ def _qualifying_facts(result: Headroom, fits: Fits) -> Iterator[str]:
 
 def _other_measures(result: Headroom, fits: Fits) -> Iterator[str]:
     """Yield a sentence wherever usage, disk space, preemption or p95 requests qualify the count in the headline."""
-    is_assumed = result.load is not None and result.load.basis.source is UsageSource.ASSUMED
-    for measure, label in ((USAGE, "assumed usage" if is_assumed else "actual usage"), (VOLUMES, "disk space")):
+    for measure, label in ((USAGE, _name_usage(result, "actual usage")), (VOLUMES, "disk space")):
         if (other := result.fits_by(measure)) and other.now.count < fits.now.count:
             yield f"By {label}, {_summary(other)}."
     preempting = result.fits_by(PREEMPTION)

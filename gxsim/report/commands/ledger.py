@@ -3,8 +3,10 @@
 from collections.abc import Iterator, Sequence
 from functools import partial
 
+from gxsim.analysis.core.assumed_load import Assumption
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.impact import worst_verdict
+from gxsim.analysis.outage.effects import Effect
+from gxsim.analysis.outage.impact import Impact, worst_verdict
 from gxsim.analysis.scenario.channel_impacts import channel_row
 from gxsim.analysis.scenario.ledger import LedgerAnswer
 from gxsim.analysis.scenario.traffic_problems import format_rate
@@ -13,7 +15,8 @@ from gxsim.fabric.interruptions import Interruption, Stage, find_interruptions
 from gxsim.fabric.series import LedgerSeries
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_SERVICES
 from gxsim.model.spec.ledger import GATEWAY
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix
+from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
 from gxsim.report.text.formatting import approximate_duration, duration, listed
@@ -28,7 +31,7 @@ from gxsim.report.traffic.channel_grids import (
     saturation_grid,
 )
 
-MAX_LINES = 3  # for facts, fixes and the next command
+TIMED_EFFECTS = (Effect.DOWN, Effect.AT_RISK, Effect.STALLS, Effect.PROJECTION_LAGS)  # reported by their duration
 
 
 def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
@@ -39,33 +42,35 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
     run, fit = result.result, result.fit
     problems = result.problems
     ledgers = sorted(run.ledgers, key=lambda series: -worst_verdict(problems[series.name]))
-    texts = [describe_channel_impact(impact, run) for impact in result.impacts]
+    texts = [_describe_impact(result, impact) for impact in result.impacts]
     sentences = list(dict.fromkeys(sentence for text in texts for sentence in (text.statement, text.cause) if sentence))
     fixes = [Fix(text.fix) for text in texts if text.fix][:1] if texts else list(_chaincode_fixes(result))[:1]
     latency_caveat = latency_caveats(run.ledgers)
-    caveats = [*_gateway_caveats(run.ledgers), *latency_caveat, *_caveats(result)]
+    assumed = assumed_caveats(_find_assumption(result, ledgers[0].name))
+    caveats = [*_gateway_caveats(run.ledgers), *assumed, *latency_caveat, *_caveats(result)]
     if fit:
         sentences.insert(min(len(sentences), 1), ledger_fit.describe_fit(fit))
         sentences += ledger_fit.fit_conflicts(fit, channel_row(result.result, "ledger_limit", fit.channel))
         fixes = [*ledger_fit.fit_fixes(fit), *fixes]
-        caveats[len(latency_caveat) : len(latency_caveat)] = ledger_fit.fit_caveats(fit, run.case.model)
+        caveats = [*ledger_fit.fit_caveats(fit, run.case.model), *caveats]
     elif not sentences:
-        sentences.append(_describe_healthy(result))
+        sentences.append(mark_assumed(_describe_healthy(result), _find_assumption(result, ledgers[0].name)))
     summary = _summary_grid(result, ledgers)
     build_sweep = partial(saturation_grid, result.saturation, " ".join(latency_caveat))
-    facts = [*sentences[1:], _describe_bottleneck(result, ledgers[0].name)]
+    capacity = [_describe_bottleneck(result, ledgers[0].name)]
     latency_range = format_latency_range(channel_row(run, "ledger_limit", ledgers[0].name))
     if latency_range and not has_rates:
-        facts.append(
+        capacity.append(
             f"Mean commit latency of {ledgers[0].name} without faults: {latency_range}, depending on peer speed."
         )
+    is_about_capacity = not texts or any(impact.effect is Effect.SATURATED for impact in result.impacts)
+    facts = [*sentences[1:], *(capacity if is_about_capacity else map(Detail, capacity))]
     next_command = ["run"] if result.verdict >= Verdict.OUTAGE and len(texts) == 1 else []
-    fact_count = MAX_LINES if fit else MAX_LINES - len(fixes) - len(next_command)
     return Answer(
         verdict=result.verdict,
         headline=sentences[0],
         table=build_sweep() if has_rates else summary,
-        facts=facts[:fact_count],
+        facts=facts,
         fixes=fixes,
         next_command=next_command,
         caveats=caveats,
@@ -87,12 +92,30 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
     )
 
 
+def _find_assumption(result: LedgerAnswer, channel: str) -> Assumption | None:
+    """Return the assumption behind the write rate of *channel*, unless the question is about other rates."""
+    beginning = result.result.beginning
+    return beginning.assumed.writes.get(channel) if beginning and not result.rates else None
+
+
+def _describe_impact(result: LedgerAnswer, impact: Impact) -> ChannelText:
+    """Word *impact*, marking any count or rate of writes that is assumed."""
+    text = describe_channel_impact(impact, result.result)
+    statement = text.statement
+    if impact.effect not in TIMED_EFFECTS:
+        statement = mark_assumed(statement, _find_assumption(result, impact.name))
+    return text._replace(statement=Essential(statement) if impact.verdict is Verdict.DATA_LOSS else statement)
+
+
 def _problem_grid(texts: Sequence[ChannelText]) -> Grid:
     rows = tuple(row(f"{text.statement} {text.cause}".strip(), text.fix) for text in texts[1:])
     return Grid(name="ledger_problems", title="Other problems", columns=(Heading("Problem"), Heading("Fix")), rows=rows)
 
 
 def _chaincode_fixes(result: LedgerAnswer) -> Iterator[Fix]:
+    """Yield the fix for the latency of a healthy channel. It does not answer a question about a fault."""
+    if result.result.case.scenario.faults:
+        return
     for limit in result.tables["ledger_limit"].rows():
         local = {end: limit[f"local_{end}"] for end in ("low_latency_s", "high_latency_s")}
         if after := format_latency_range(local):

@@ -12,9 +12,11 @@ from gxsim.analysis.remediation.request_remedies import REMEDIES, SEE_ADVICE
 from gxsim.analysis.scenario.paths import MAX_P99_HORIZON_S, MAX_P99_REQUESTS, PLANNED_PATHS, PathConcern, PathsAnswer
 from gxsim.analysis.scenario.trace_comparison import MIN_SLOWDOWN, TraceComparison
 from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name, table_rows
-from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES
+from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES, ASSUMED
+from gxsim.report.capacity.names import join_names, shared_namespace
 from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, as_sentence
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.caveats import describe_planned
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
@@ -28,6 +30,7 @@ from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.report.traffic import request_grids
 from gxsim.report.traffic.regions import (
     REGIONS,
+    describe_local_overload,
     describe_regions,
     local_routing_fixes,
     local_routing_grids,
@@ -54,10 +57,10 @@ from gxsim.report.traffic.traced_latency import (
     traced_latency_grid,
     with_traced_load,
 )
+from gxsim.simulation.results.overloads import Basis
 from gxsim.traffic.results.tables import QUANTILES, is_endless
 from gxsim.traffic.run import ASSUMPTIONS
 
-MAX_FACTS = 3
 MIN_REMEDY_SHARE = 0.02  # of the failed requests, for a remedy to be listed as a fix
 MIN_LOST_SHARE = 0.2  # of the failed requests, for the assumed shutdown time to matter
 QUEUEING_PROBLEMS = (ProblemKind.OVERLOAD, ProblemKind.RETRY_STORM, ProblemKind.GROWING_QUEUE)
@@ -73,6 +76,8 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
     failures = group_failures(result)
     problems = result.problems
     headline, facts = _summarise(result, failures, problems)
+    if result.verdict is not Verdict.UNKNOWN and not result.empty_services:
+        headline = mark_assumed(headline, result.assumption)
     main, *others = _main_grids(result, failures)
     if failures and main.name != "request_failures":
         place = f" at {step_name(failures[0].step)}" if failures[0].step else ""
@@ -82,13 +87,14 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
         facts += _describe_missing_pods(result)
     if not failures and any(phase["excess"] for phase in result.totals):
         facts.append("The queue grows without bound, so requests beyond capacity do not count as successful.")
-    facts += describe_unmatched_names(result)
+    facts += map(Essential if result.rests_on_unmatched_names else str, describe_unmatched_names(result))
     if not assumed:
         facts += _describe_bottleneck(result)
     if not (assumed or result.traced) and main.name != REGIONS:
         facts += _describe_latency(result)
     if result.compares_regions and main.name != REGIONS:
         facts += describe_regions(tables)
+    facts += describe_local_overload(result.local_overload)
     if not result.traced:
         facts += _describe_single_pods(result)
     planned = [*describe_planned(result.beginning)] if result.beginning and PLANNED_PATHS.name in tables else []
@@ -96,7 +102,7 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
         verdict=result.verdict,
         headline=headline,
         table=main,
-        facts=[*facts[: MAX_FACTS - len(planned)], *planned],
+        facts=[*facts[:1], *planned, *facts[1:]],
         fixes=list({fix.text: fix for fix in _fixes(result, failures, problems, command)}.values()),
         caveats=list(_caveats(result, failures)),
         details=lambda: [*others, problems_grid(problems), *_details(result)],
@@ -158,8 +164,7 @@ def _summarise(
     may_queue = steps or result.unproven_steps or any(problem.kind in QUEUEING_PROBLEMS for problem in problems)
     if sent and not (failures or may_queue):
         simulated = result.traffic.simulated_requests
-        sample = f", a sample of {sent:,}," if simulated < sent else ""
-        sentences.insert(min(len(sentences), 1), f"All {simulated:,} simulated requests in {horizon}{sample} succeed.")
+        sentences.insert(min(len(sentences), 1), f"All {simulated:,} simulated requests in {horizon} succeed.")
     return sentences[0], sentences[1:]
 
 
@@ -180,7 +185,8 @@ def _describe_bottleneck(result: PathsAnswer) -> Iterator[str]:
     elif step and step["saturation_rate"] is not None and math.isfinite(step["saturation_rate"]):
         scaling = " before scaling" if step["later_rate"] is not None else ""
         capacity, load = format_rate(step["saturation_rate"]), format_rate(step["offered_rate"])
-        yield f"Bottleneck: {step_name(step['step'])} saturates at {capacity}{scaling} (peak load {load})."
+        basis = f"; {usage.basis}" if (usage := result.assumed_bottleneck_usage) else ""
+        yield f"Bottleneck: {step_name(step['step'])} saturates at {capacity}{scaling} (peak load {load}{basis})."
 
 
 def _describe_latency(result: PathsAnswer) -> Iterator[str]:
@@ -214,7 +220,8 @@ def _describe_single_pods(result: PathsAnswer) -> Iterator[str]:
     """Yield a sentence on the Services on the request paths that start with one pod, if no fault is simulated."""
     single = _find_services_with_pods(result, 1)
     if single and not result.case.scenario.faults:
-        yield f"Requests depend on a single pod at {listed(single, 2)}."
+        names = join_names(single, 60, shared_namespace(single) if len(single) > 1 else "")
+        yield f"Requests depend on a single pod at {names}."
 
 
 def _main_grids(result: PathsAnswer, failures: Sequence[FailureGroup]) -> list[Grid]:
@@ -292,7 +299,9 @@ def _fixes(
         target = "DNS" if call["lookup"] else call["called"]
         yield Fix(f"Allow {call['caller']} to reach {target} on {call['port']} in the NetworkPolicies.")
     if failures and failures[0].cause == "edge_down":
-        yield Fix("Put a health-checking load balancer in front of the nodes, or shorten the DNS TTL.")
+        dns = result.case.model.dns
+        by_dns = "shorten the DNS TTL" if dns and dns.check_interval_s else "add health checks to DNS"
+        yield Fix(f"Put a health-checking load balancer in front of the nodes, or {by_dns}.")
     yield from advice_fixes(result.tables, command)
     yield from map(Fix, serving_fixes(result.traffic.plan))
     yield from (Fix(problem.fix) for problem in problems if problem.fix and problem.verdict >= Verdict.DEGRADED)
@@ -302,7 +311,8 @@ def _fixes(
             steps[remedy["finding"], remedy["remedy"]].append(remedy["step"])
     for (finding, action), names in steps.items():
         yield Fix(f"For {listed(names, 2)} ({finding}), {action}.")
-    yield from trace_fixes(result)
+    for fix in trace_fixes(result):
+        yield Fix(Essential(fix.text)) if result.verdict is Verdict.UNKNOWN else fix
     yield from local_routing_fixes(result.tables)
     yield from (Fix(problem.fix) for problem in problems if problem.fix)
 
@@ -329,7 +339,7 @@ def _format_margin(margin: float, value: float) -> str:
 
 
 def _caveats(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
-    case = result.case
+    case, assumption = result.case, result.assumption
     yield from requests_outside(case)
     yield from trace_caveats(result)
     calls = table_rows(result.tables, "denied_calls")
@@ -349,6 +359,8 @@ def _caveats(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[
             yield f"Service times of {listed(assumed, 2)} are assumed; set them in the Model (-o model)."
         else:
             yield "Latency and capacity are unknown; set service times in the Model (-o model)."
+    if assumption and (assumption.source != ASSUMED or assumption.basis is Basis.ASSUMED_USAGE):
+        yield from assumed_caveats(assumption)  # the default rate has its own note
     if case.document is None and result.lacks_requests_for_p99:
         budget = f"{duration(MAX_P99_HORIZON_S)} or {MAX_P99_REQUESTS:,} requests"
         yield f"Too few requests succeed for a p99 (limit: {budget}); set a longer horizon in a Scenario."

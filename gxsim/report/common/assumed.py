@@ -1,11 +1,12 @@
 """Mark the values that rest on assumed usage or rates, and say where the assumption comes from."""
 
-import textwrap
+import re
 
 from gxsim.analysis.core.assumed_load import Assumption, Quantity
 from gxsim.util.units import counted, human_bytes
 
-MAX_SOURCE_LENGTH = 30  # keeps the caveat on one line
+MAX_LENGTH = 91  # leaves the end of the line for the pointer to -v
+MIN_SOURCE_LENGTH = 20
 
 
 def mark_assumed(text: str, assumption: Assumption | None) -> str:
@@ -25,8 +26,15 @@ def assumed_caveats(assumption: Assumption | None) -> list[str]:
 
 def describe_assumed(value: str, source: str, entry: str) -> str:
     """Say that *value* is assumed after *source*, and which *entry* of the Model holds it."""
-    origin = f" ({textwrap.shorten(source, MAX_SOURCE_LENGTH, placeholder=' …')})" if source else ""
-    return f"Assumed: {value}{origin}. Edit {entry} in the Model."
+    opening, ending = f"Assumed: {value}", f". Edit {entry} in the Model."
+    if not source:
+        return f"{opening}{ending}"
+    width = max(MIN_SOURCE_LENGTH, MAX_LENGTH - len(f"{opening} (){ending}"))
+    if len(source) > width:
+        source = re.split("[,;] ", source)[0]
+    if len(source) > width:
+        source = f"{source[: width - 1].rstrip()}…"
+    return f"{opening} ({source}){ending}"
 
 
 def _format_value(assumption: Assumption) -> str:

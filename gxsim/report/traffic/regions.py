@@ -4,8 +4,10 @@ import math
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.run.local_routing import LOCAL_ROUTING, LOCAL_SERVICES
-from gxsim.analysis.scenario.traffic_problems import Row, Tables, format_rate, table_rows
+from gxsim.analysis.scenario.paths import LocalOverload
+from gxsim.analysis.scenario.traffic_problems import Row, Tables, format_rate, step_name, table_rows
 from gxsim.model.k8s.names import split_key
+from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Fix
 from gxsim.report.text.formatting import latency, listed
 from gxsim.report.text.grid import Cell, Grid, Tone, headings, row
@@ -84,6 +86,13 @@ def local_routing_fixes(tables: Tables) -> Iterator[Fix]:
     sentences.append(_describe_risk(services))
     commands = [f"kubectl -n {namespace} patch service {name} -p {PATCH}" for namespace, name in map(split_key, keys)]
     yield Fix(" ".join(sentences), commands)
+
+
+def describe_local_overload(overload: LocalOverload | None) -> Iterator[str]:
+    """Yield why local routing is not proposed, if it would overload a step."""
+    if overload:
+        step, rate = join_names([step_name(overload.step)], 24), format_rate(overload.rate)
+        yield f"Local routing would overload {step} above {rate}. A lower --load shows its effect."
 
 
 def _describe_extremes(trials: Sequence[Row]) -> Iterator[str]:

@@ -56,6 +56,8 @@ def describe_failures(result: PathsAnswer, groups: Sequence[FailureGroup]) -> st
     text = f"{certain:,} of {sent:,} requests ({format_share(certain, sent)}) {plural(certain, 'fails', 'fail')}"
     if possible:
         text += f" and {possible:,} more may"
+    if groups[0].cause == "edge_down" and (users := result.locked_out):
+        return f"Users in {listed(users, 2)} are locked out; {text}."
     if not (down := result.down_paths):
         return f"{text}."
     paths = len(result.traffic.plan.routes)

@@ -1,21 +1,55 @@
 """Describe the inputs that decide a storage forecast, and what it leaves out."""
 
+from typing import NamedTuple
+
 from gxsim.kube.datastores.resolution import index_variants
 from gxsim.kube.state import ClusterState
+from gxsim.model.k8s.metrics import MEASURED
 from gxsim.model.spec.model import Model
 from gxsim.simulation.storage.byte_format import format_byte_range
 from gxsim.simulation.storage.databases import DEAD_ROW_SHARE
 from gxsim.simulation.storage.growth_drivers import DAY_S, with_traffic_growth, writes_per_day
 from gxsim.simulation.storage.plan import StorageRow
-from gxsim.simulation.storage.volume_locations import find_volume_locations
+from gxsim.simulation.storage.volume_locations import VolumeLocation, find_volume_locations
 
 MAX_LISTED_ENTRIES = 2  # growth entries listed next to a date
 
 
+class AssumedGrowth(NamedTuple):
+    """An entry of the list *field* in the Model whose daily growth was not measured."""
+
+    field: str
+    name: str
+    per_day_bytes: tuple[int, int]
+    source: str
+
+
+def find_assumed_growth(
+    row: StorageRow, state: ClusterState, model: Model, *, from_traffic: bool
+) -> AssumedGrowth | None:
+    """Return the fastest growth in the Model that fills *row*, unless it is measured."""
+    locations, hosts = _find_locations(row, state), _host_rates(row, state, model)
+    entries = [
+        AssumedGrowth("growth", growth.name, growth.per_day_bytes, growth.source)
+        for growth in with_traffic_growth(model, every=from_traffic).growth
+        if any(location.matches_growth(growth) for location in locations)
+    ]
+    for host in model.host_growth:
+        if host.name in hosts:
+            entries.append(AssumedGrowth("hostGrowth", host.name, hosts[host.name], host.source))
+    growing = (entry for entry in entries if entry.per_day_bytes[1])
+    fastest = max(growing, key=lambda entry: sum(entry.per_day_bytes), default=None)
+    return None if fastest is None or fastest.source.startswith(MEASURED) else fastest
+
+
+def _find_locations(row: StorageRow, state: ClusterState) -> list[VolumeLocation]:
+    locations = [p for p in find_volume_locations(state, network=True) if p.node_name(state) == row.node]
+    return [p for p in locations if row.kind == "node" or row.name.partition(" ")[0] == p.claim]
+
+
 def deciding_inputs(row: StorageRow, state: ClusterState, model: Model, *, from_traffic: bool) -> list[str]:
     """Describe the inputs that decide when *row* is full: the write rate, fastest growth and retained backups."""
-    locations = [p for p in find_volume_locations(state, network=True) if p.node_name(state) == row.node]
-    locations = [p for p in locations if row.kind == "node" or row.name.partition(" ")[0] == p.claim]
+    locations = _find_locations(row, state)
     pairs = zip(model.growth, with_traffic_growth(model, every=from_traffic).growth, strict=True)
     growth = [
         (configured, effective)

@@ -11,7 +11,7 @@ from gxsim.kube.state import ClusterState, pod_top_owners
 from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.build import get_graph
-from gxsim.simulation.dependencies.graph import NODE, SERVICE, Vertex, group_vertex, service_vertex
+from gxsim.simulation.dependencies.graph import NODE, PATH, SERVICE, Vertex, group_vertex, service_vertex
 from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
 from gxsim.simulation.dependencies.quorum_stores import count_required, find_quorum_stores, voting_groups
 from gxsim.simulation.dependencies.workloads import pod_workload_vertices
@@ -27,13 +27,14 @@ EVICTED = "the kubelet evicts its pods, and those with local volumes cannot be r
 class FullDiskOutage:
     """The impact when the forecast *rows* are full: one disk, or PVCs that grow identically.
 
-    *fails* and *may_fail* hold Service keys. *what* describes how the applications react.
+    *fails* and *may_fail* hold Service keys. *what* describes how the applications react. Requests fail on *paths*.
     """
 
     rows: tuple[int, ...]
     what: str
     fails: tuple[str, ...]
     may_fail: tuple[str, ...]
+    paths: tuple[str, ...] = ()
 
 
 def find_full_disk_outages(state: ClusterState, model: Model, forecast: Forecast) -> list[FullDiskOutage]:
@@ -78,6 +79,9 @@ def _outage(model: Model, forecast: Forecast, rows: list[int], consumers: "_Cons
         what=EVICTED if evicts else "; ".join(programs),
         fails=fails,
         may_fail=tuple(sorted(set(_services(possible, MAY_FAIL)).difference(fails))),
+        paths=tuple(
+            path.name for path in model.paths if path.share and certain.get(Vertex(PATH, "", path.name)) == FAILS
+        ),
     )
 
 

@@ -91,7 +91,11 @@ def gx():
 
 def test_nothing_is_proposed_if_a_pod_runs_out_of_cpu(gx):
     """Three pods use 70% of their limits, so the one in Asia would need 105% for half of the requests."""
-    assert "local_routing" not in gxsim.paths(gx).tables
+    result = gxsim.paths(gx)
+    assert "local_routing" not in result.tables
+    assert result.local_overload.rate == pytest.approx(200 / 1.05, rel=0.01)
+    assert (result.assumption.entry, result.assumed_bottleneck_usage.entry) == ("populations", "usage[8]")
+    assert "Local routing would overload" in screen(result)
 
 
 def test_with_ample_cpu_asia_wins_and_the_americas_lose(gx):
@@ -99,6 +103,6 @@ def test_with_ample_cpu_asia_wins_and_the_americas_lose(gx):
     reads = {row["population"]: row for row in result.tables["local_routing"].rows() if row["path"] == "identity"}
     assert (reads["asia"]["p50_s"], reads["asia"]["local_p50_s"]) == pytest.approx((0.455, 0.009), rel=0.05)
     assert (reads["americas"]["p50_s"], reads["americas"]["local_p50_s"]) == pytest.approx((0.412, 0.471), rel=0.05)
-    assert result.tables["planned_paths"].columns["path"] == ["organization", "loanpool", "governance", "tax"]
-    assert result.verdict is Verdict.DEGRADED
+    assert "planned_paths" not in result.tables
+    assert result.verdict is Verdict.OK
     assert_fits_screen(screen(render(result)))
