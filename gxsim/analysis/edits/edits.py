@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from fnmatch import fnmatchcase
 from fractions import Fraction
 from functools import partial
 from typing import Any, TypedDict
@@ -30,7 +31,7 @@ from gxsim.loader.render.options import MODEL_PREFIX
 from gxsim.loader.scenario.field_paths import FieldPath, parse_field_path, with_field
 from gxsim.loader.scenario.inputs import is_manifest, read_additions
 from gxsim.loader.scenario.strategic_patch import apply_patch
-from gxsim.loader.scenario.targets import ObjectTarget, match_one
+from gxsim.loader.scenario.targets import ObjectTarget, match_one, matches_target
 from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.k8s.node import Node
 
@@ -89,18 +90,21 @@ def parse_edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None 
 def next_edit(pending: Sequence[Edit], documents: Documents) -> tuple[Edit, list[Edit]]:
     """Return the next of the *pending* edits to apply to *documents*, and the remaining ones.
 
-    Assignments to the same object are merged, as in one ``kubectl patch``: a request and its limit may only be valid
+    Assignments to the same objects are merged, as in one ``kubectl patch``: a request and its limit may only be valid
     together. Setting a field a second time starts a new edit. Raises ScenarioError for an invalid assignment.
     """
     first, *others = pending
     if not first.assignment:
         return first, others
-    index, steps, _ = _parse_assignment(first.assignment, documents)
+    indexes, steps, _ = _parse_assignment(first.assignment, documents)
     texts, paths, rest, repeated = [first.assignment], [steps], [], False
     for edit in others:
-        target, steps, _ = _parse_assignment(edit.assignment, documents) if edit.assignment else (None, [], None)
-        repeated |= target == index and steps in paths
-        if target == index and not repeated:
+        targets, steps, _ = _parse_assignment(edit.assignment, documents) if edit.assignment else ([], [], "")
+        if targets == indexes:
+            repeated |= steps in paths
+        else:  # a pattern may cover some of the same objects, and later assignments must not overtake it
+            repeated |= not set(targets).isdisjoint(indexes)
+        if targets == indexes and not repeated:
             texts.append(edit.assignment)
             paths.append(steps)
         else:
@@ -199,12 +203,12 @@ def _scale(text: str, documents: Documents) -> Documents:
     name, equals, count = (part.strip() for part in text.rpartition("="))
     if not equals or not count.isdecimal():
         raise ScenarioError(Argument("scale", text), "expected a workload and a number, for example deploy/web=5")
-    index = find_document(documents, name, Argument("scale", text))
-    if documents[index].kind == "DaemonSet":
-        raise ScenarioError(Argument("scale", text), "a DaemonSet has no replicas: it runs one pod on each node")
-    return _with_change(
-        documents, index, with_field(documents[index], [("spec", None), ("replicas", None)], int(count))
-    )
+    for index in _find_documents(documents, name, Argument("scale", text)):
+        if documents[index].kind == "DaemonSet":
+            raise ScenarioError(Argument("scale", text), "a DaemonSet has no replicas: it runs one pod on each node")
+        scaled = with_field(documents[index], [("spec", None), ("replicas", None)], int(count))
+        documents = _with_change(documents, index, scaled)
+    return documents
 
 
 def _grow(text: str, documents: Documents, basis: GrowthBasis) -> Documents:
@@ -268,15 +272,17 @@ def _set(text: str, documents: Documents) -> Documents:
 
 
 def _set_together(texts: Sequence[str], documents: Documents) -> Documents:
-    """Apply the assignments *texts*, which all target one object. Only the final object has to be valid."""
+    """Apply the assignments *texts*, which all target the same objects. Only the final objects have to be valid."""
     assignments = [_parse_assignment(text, documents) for text in texts]
-    index = assignments[0][0]
-    changed = documents[index]
-    for text, (_, steps, value) in zip(texts, assignments, strict=True):
-        with _attribute_errors_to(text):
-            changed = with_field(changed, steps, parse_value(value, changed, steps))
-    with _attribute_errors_to(" and ".join(texts)):
-        return _with_change(documents, index, changed)
+    indexes, _, _ = assignments[0]
+    for index in indexes:
+        changed = documents[index]
+        for text, (_, steps, value) in zip(texts, assignments, strict=True):
+            with _attribute_errors_to(text):
+                changed = with_field(changed, steps, parse_value(value, changed, steps))
+        with _attribute_errors_to(" and ".join(texts)):
+            documents = _with_change(documents, index, changed)
+    return documents
 
 
 @contextmanager
@@ -288,8 +294,8 @@ def _attribute_errors_to(text: str) -> Iterator[None]:
         raise ScenarioError(Argument("sets", text), str(error)) from None
 
 
-def _parse_assignment(text: str, documents: Documents) -> tuple[int, FieldPath, str]:
-    """Parse ``WORKLOAD:PATH=VALUE`` into the index of the document, the field path and the text of the value."""
+def _parse_assignment(text: str, documents: Documents) -> tuple[list[int], FieldPath, str]:
+    """Parse ``WORKLOAD:PATH=VALUE`` into the indexes of the documents, the field path and the text of the value."""
     if text.startswith(MODEL_PREFIX):
         raise ScenarioError(Argument("sets", text), "the Model is set while loading; use gxsim.cluster(...).set(...)")
     target, equals, value = text.partition("=")
@@ -298,8 +304,7 @@ def _parse_assignment(text: str, documents: Documents) -> tuple[int, FieldPath, 
     if not (equals and colon and steps):
         example = "deploy/web:spec.template.spec.containers[0].resources.requests.cpu=2"
         raise ScenarioError(Argument("sets", text), f"expected WORKLOAD:PATH=VALUE, for example {example}")
-    index = find_document(documents, name, Argument("sets", text))
-    return index, steps, value
+    return _find_documents(documents, name, Argument("sets", text)), steps, value
 
 
 def _with_change(documents: Documents, index: int, changed: Document) -> Documents:
@@ -338,6 +343,24 @@ def find_document(documents: Documents, name: str, where: Argument, *, kind: str
             names = [near] if name.partition("/")[0] == near.partition("/")[0] else names
         raise ScenarioError(where, f"there is no {written!r}; {suggest_name(written, names)}")
     return known[target][-1]
+
+
+def _find_documents(documents: Documents, name: str, where: Argument) -> list[int]:
+    """Like ``find_document``, but *name* may end in a pattern, as in ``shop/web-*``, and so match several objects."""
+    prefix, slash, pattern = name.rpartition("/")
+    if "*" not in pattern:
+        return [find_document(documents, name, where)]
+    workloads, of_named_kind = [], []
+    for target, indexes in _index_documents(documents).items():
+        if not (fnmatchcase(target.name, pattern) and matches_target(f"{prefix}{slash}{target.name}", target)):
+            continue
+        if prefix not in ("", target.namespace):
+            of_named_kind.append(indexes[-1])
+        elif target.kind in WORKLOADS and target.kind != "ReplicaSet":  # which follows its Deployment
+            workloads.append(indexes[-1])
+    if not (workloads or of_named_kind):
+        raise ScenarioError(where, f"nothing matches {name!r}; expected a pattern such as shop/web-* or shop/svc/*")
+    return workloads or of_named_kind
 
 
 def _index_documents(documents: Documents, kind: str = "") -> dict[ObjectTarget, list[int]]:

@@ -1,4 +1,4 @@
-"""``gxsim headroom``: count how many more pods fit."""
+"""``gxsim headroom``: find how much more load and how many more pods fit."""
 
 from dataclasses import replace
 from pathlib import Path
