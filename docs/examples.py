@@ -24,6 +24,7 @@ from gxsim import cli
 
 DOCS = Path(__file__).resolve().parent
 ROOT = DOCS.parent
+RECORDING = Path("docs", "example-traces")  # examples name it as from the root of a clone
 BLOCK = re.compile(r"^```(?P<language>\w+)\n(?P<text>.*?)^```$", re.MULTILINE | re.DOTALL)
 CELL = re.compile(
     r"^```python\n(?P<source>(?:(?!```).*\n)*)```\n"
@@ -61,9 +62,10 @@ def with_current_output(page: Path, *, saves_figures: bool = False) -> str:
     Figures are always drawn, but replace the page's images only if it *saves_figures*.
     """
     with tempfile.TemporaryDirectory() as scratch:
-        for name in ("example", "example-study", "example-traces"):
+        for name in ("example", "example-study"):
             shutil.copytree(DOCS / name, Path(scratch, name))
         folder = Path(scratch, "example")
+        shutil.copytree(ROOT / RECORDING, folder / RECORDING)
 
         def run_block(block: re.Match[str]) -> str:
             if block["language"] == "console":

@@ -6,10 +6,10 @@ from functools import cache
 import pytest
 
 import gxsim
-from tests.support.paths import TESTS
+from tests.support.paths import ROOT, TESTS
 
 FOLDER = TESTS / "truth" / "latency"
-FILES = [FOLDER / name for name in ("manifests.yaml", "traces.jsonl.gz", "usage.csv", "limits.yaml")]
+RECORDING = ROOT / "docs" / "example-traces"
 MEASURED = {row["row"]: row for row in csv.DictReader((FOLDER / "measured.csv").read_text().splitlines())}
 ONE_HOUR = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"horizon": "1h"}}
 CPU_LIMIT = "spec.template.spec.containers[0].resources.limits.cpu"
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 @cache
 def predict(name):
     row = MEASURED[name]
-    cluster = gxsim.cluster([*FILES, ONE_HOUR])
+    cluster = gxsim.cluster([RECORDING, ONE_HOUR])
     if row["limit_m"] != MEASURED["low"]["limit_m"]:
         cluster = cluster.set("deployment/render", CPU_LIMIT, f"{row['limit_m']}m")
     return gxsim.paths(cluster, rate=float(row["rate"]), advise=False).tables
