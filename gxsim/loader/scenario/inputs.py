@@ -102,6 +102,7 @@ class InputDocuments:
                 else:
                     non_objects.append(document)
             self.digests |= digests
+        self._drop_notes_on_read_files()
         self._note_non_objects(non_objects)
         self.objects = self._finish_rendering(rendered, self.objects)
         if not self.whole:
@@ -198,7 +199,21 @@ class InputDocuments:
                 self.objects += new
                 path_documents += new
             result += path_documents
+        self._drop_notes_on_read_files()
         return result
+
+    def _drop_notes_on_read_files(self) -> None:
+        """Drop the note that a file was skipped in its folder, if it has also been named and read."""
+        skipped = [
+            note for note in self.notes if note.category == NO_EFFECT and note.first and note.files == (note.subject,)
+        ]
+        if not skipped:
+            return
+        named = {document.file for document in self.objects if document.named}
+        read = set(map(_normalize_path, named))
+        for note in skipped:
+            if _normalize_path(note.subject) in read:
+                self.notes.remove(note)
 
     def _select_manifests(self, documents: Iterable[Document], explained: Container[str]) -> list[Document]:
         """Return the manifests among *documents*. The others get a note, unless their file is in *explained*."""
