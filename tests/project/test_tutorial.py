@@ -11,6 +11,7 @@ from tests.support.paths import ROOT
 
 TUTORIAL = ROOT / "docs" / "tutorial"
 BLOCK = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
+TRIMS_OUTPUT = re.compile(r"[|>]| (-q|--quiet|--no-advise|--no-score)\b")
 
 
 def read_examples(page):
@@ -47,6 +48,17 @@ def test_the_index_of_questions_uses_existing_options():
         usage = CliRunner().invoke(app, [name, "--help"]).stdout
         options = [argument for argument in arguments if argument.startswith("-")]
         assert [option for option in options if not re.search(rf" {option}[ ,\n]", usage)] == [], name
+
+
+@pytest.mark.parametrize(
+    "page",
+    [ROOT / "README.md", ROOT / "docs" / "quickstart.md", *sorted(TUTORIAL.glob("*.md"))],
+    ids=lambda page: page.stem,
+)
+def test_first_examples_show_whole_default_answers(page):
+    commands = re.findall(r"^\$ gxsim .*", page.read_text("utf-8"), re.MULTILINE)
+    assert commands
+    assert [command for command in commands if TRIMS_OUTPUT.search(command)] == []
 
 
 def test_the_readme_stays_short():

@@ -11,7 +11,7 @@ from tests.support.cases.web_app import node, requesting, service
 
 @pytest.fixture(scope="module")
 def first():
-    deployments = [requesting("100m", name) for name in ("web", "web-admin", "api")]
+    deployments = [requesting("100m", name, replicas=1) for name in ("web", "web-admin", "api")]
     replica_set = requesting("100m", "web-5d8f") | {"kind": "ReplicaSet"}
     return Revision.first(gxsim.load([node("a"), *deployments, replica_set, service()]))
 

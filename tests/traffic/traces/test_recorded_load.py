@@ -11,7 +11,6 @@ from tests.support.paths import ROOT, TESTS
 FOLDER = TESTS / "truth" / "latency"
 RECORDING = ROOT / "docs" / "example-traces"
 MEASURED = {row["row"]: row for row in csv.DictReader((FOLDER / "measured.csv").read_text().splitlines())}
-ONE_HOUR = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "spec": {"horizon": "1h"}}
 CPU_LIMIT = "spec.template.spec.containers[0].resources.limits.cpu"
 
 pytestmark = pytest.mark.slow
@@ -20,7 +19,7 @@ pytestmark = pytest.mark.slow
 @cache
 def predict(name):
     row = MEASURED[name]
-    cluster = gxsim.cluster([RECORDING, ONE_HOUR])
+    cluster = gxsim.cluster(RECORDING)
     if row["limit_m"] != MEASURED["low"]["limit_m"]:
         cluster = cluster.set("deployment/render", CPU_LIMIT, f"{row['limit_m']}m")
     return gxsim.paths(cluster, rate=float(row["rate"]), advise=False).tables
