@@ -48,7 +48,7 @@ def test_the_folder_has_a_diff_only_while_the_source_is_given():
     assert "+  replicas: 2\n" in Path("plan/source.diff").read_text()
     assert "| shop/web |" in Path("plan/pull-request.md").read_text()
 
-    assert "preview for Helm release shop/shop" in cli("survive -f cluster.yaml --out plan").stderr
+    assert "preview for Helm release shop/shop" in cli("survive -f cluster.yaml --out plan").stdout
     assert not {"source.diff", "pull-request.md"} & {path.name for path in Path("plan").iterdir()}
     assert all("# Preview only" in patch.read_text() for patch in Path("plan/patches").iterdir())
 

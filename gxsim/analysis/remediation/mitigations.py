@@ -15,6 +15,7 @@ from gxsim.analysis.remediation.fixes import FixKind, ObjectionCode
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.analysis.remediation.propose import propose_for_overload, propose_for_target
 from gxsim.analysis.remediation.safety import NEEDS_REPLICATION
+from gxsim.analysis.targets.applications import CONTROL_PLANE_APPLICATION
 from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.kube.state import PENDING
@@ -22,7 +23,7 @@ from gxsim.loader.case import Case
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.entry_nodes import entry_nodes
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, ENTRY
+from gxsim.simulation.dependencies.graph import ENTRY
 from gxsim.simulation.dependencies.single_points import SinglePoints
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.storage.rpo_rto import Copy
@@ -165,7 +166,7 @@ class Mitigations:
             return Mitigation.UNKNOWN
         if cause.object.kind == ENTRY:
             return mitigate_entry(cause.object.name, self._case)
-        if cause.object.kind == CONTROL_PLANE.kind:
+        if cause.application == CONTROL_PLANE_APPLICATION and cause.harm is Harm.OUTAGE:
             return Mitigation.CONTROL_PLANE if impact.is_permanent else Mitigation.UNKNOWN
         if cause.status is Status.UNDECIDED and cause.worst.unknown_start:
             return Mitigation.DECLARE_START

@@ -342,6 +342,7 @@ def _rank_cause(cause: RootCause) -> tuple[float, ...]:
         ),
         cause.lead.downtime_s == math.inf,
         any(impact.object.kind == PATH for impact in certain),
+        cause.object.kind == ENTRY,
         max((impact.impact_class for impact in certain), default=ImpactClass.BACKGROUND),
         len({impact.object for impact in certain if impact.is_entry_point}),
         len(cause.applications),

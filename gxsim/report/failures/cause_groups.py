@@ -23,8 +23,7 @@ from gxsim.report.failures.connection_errors import describe_share
 from gxsim.report.failures.dependants import describe_dependants, name_object
 from gxsim.report.failures.root_causes import list_notes, name_place
 from gxsim.report.failures.unseen import describe_unseen, list_undecided
-from gxsim.report.failures.user_harms import word_harm
-from gxsim.report.failures.user_outages import find_share_assumption
+from gxsim.report.failures.user_harms import find_share_assumption, word_harm
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_range, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, Tone, row
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, Vertex
@@ -33,7 +32,7 @@ CAUSE_COLUMN, EFFECT_COLUMN = 0, 1
 NUMBER_WORDS = dict(enumerate(("One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"), 1))
 MAX_CAUSE_WIDTH = 36  # more names go below the row
 MAX_EFFECT_WIDTH = 26
-MAX_NAMES = 12
+MAX_NAMES = 16
 MAX_PINNED_ROWS = 8  # shown even if the screen is full
 
 
@@ -62,7 +61,7 @@ WORDINGS = {
     Mitigation.WORKLOAD_EDIT: Wording("single replica", "edit each workload"),
     Mitigation.SPREAD: Wording("pods run together", "spread the pods"),
     Mitigation.SPARE_MEMBER: Wording("no spare member", "let one member be spare"),
-    Mitigation.CONTROL_PLANE: Wording("not redundant", "spread it over 3 nodes"),
+    Mitigation.CONTROL_PLANE: Wording("control plane is not redundant", "run it on 3 nodes"),
     Mitigation.THROUGH_OWNER: Wording("set by an operator", "change it in its owner"),
     Mitigation.CONTROLLER: Wording("bare pod", "use a Deployment"),
     Mitigation.SINGLE_INSTANCE: Wording("may not run twice", "redesign or accept"),
@@ -166,11 +165,13 @@ def _build_row(result: Survival, group: CauseGroup, plan: Plan | None) -> tuple[
 def _describe_causes(assessment: Assessment, group: CauseGroup) -> tuple[str, list[RowNote]]:
     """Name the objects of *group* and what is wrong with them. Names that do not fit the cell go below the row."""
     first, reason = group.first, WORDINGS[group.mitigation].cause
-    if first.object.kind == ENTRY and reason:
+    if (first.object.kind == ENTRY and reason) or group.mitigation is Mitigation.CONTROL_PLANE:
         return reason, []
     names = list(dict.fromkeys(_name_cause(assessment, cause) for cause in group.causes))
     if not reason or (len(names) == 1 and group.mitigation not in SELF_EXPLAINING):
         reason = describe_cause(first.lead, name_place(assessment, first) if len(names) == 1 else "")
+    if len(names) == 1 and first.application.namespace and first.application.name not in names[0]:
+        return f"{names[0]} ({first.application.name}): {reason}", []
     if group.is_mixed:
         return f"{counted(len(names), 'workload')}: {reason}", _list_variants(assessment, group)
     text = f"{', '.join(names)}: {reason}"
@@ -211,7 +212,7 @@ def _describe_effect(result: Survival, group: CauseGroup) -> tuple[str, Sequence
     accepted = [cause for cause in group.causes if cause.lead.status is Status.ACCEPTED]
     notes = [note for cause in accepted for note in list_notes(assessment, cause)]
     harm = _find_worst_harm(assessment, group)
-    if harm and find_share_assumption(harm, result):  # the cell has no space to mark an assumed share
+    if harm and find_share_assumption(harm, result.beginning):  # the cell has no space to mark an assumed share
         return "stops some requests", notes
     if harm:
         return word_harm(harm, UNTIL_REPAIR).action, notes

@@ -5,8 +5,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
-from gxsim.analysis.core.assumed_load import Assumption
-from gxsim.analysis.outage.user_harms import HarmKind, UserHarm
+from gxsim.analysis.outage.user_harms import HarmKind
 from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.survive.user_outages import UserOutage, find_user_outages
 from gxsim.model.spec.suite import Disruption
@@ -36,7 +35,7 @@ def describe_worst_failure(result: Survival) -> str:
     sentences = []
     if for_users:
         harm = next(harm for harm in for_users.harms if harm.kind is not HarmKind.DATA)
-        action = mark_assumed(describe_user_harms([harm]), find_share_assumption(harm, result))
+        action = describe_user_harms([harm], beginning=result.beginning)
         sentences.append(f"{_name_event(for_users, result)} {action}.")
     if for_data:
         event = _name_event(for_data, result)
@@ -44,12 +43,6 @@ def describe_worst_failure(result: Survival) -> str:
             event = "A disk failure there" if for_data.is_disk_loss else "It also"
         sentences.append(f"{event} {describe_user_harms(for_data.harms[:1])}.")
     return " ".join(sentences)
-
-
-def find_share_assumption(harm: UserHarm, result: Survival) -> Assumption | None:
-    """Return the assumed rate behind the share of requests that *harm* stops, unless it stops all of them."""
-    has_share = harm.kind is HarmKind.REQUESTS and not harm.is_total
-    return result.beginning.assumed.requests if has_share and result.beginning else None
 
 
 def list_harm_bars(result: Survival) -> list[HarmBar]:

@@ -8,6 +8,7 @@ from typing import Any
 from gxsim.analysis.remediation.plan import Standing
 from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.survive.written_plan import WrittenPlan
+from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.write_back.yaml_text import dump_yaml
 from gxsim.model.spec.suite import SUITE
 from gxsim.report.common.answer import STATUS_WORDS, Answer, Detail, Essential, Fix
@@ -47,9 +48,12 @@ def with_written_plan(
 def with_instructions(answer: Answer, written: WrittenPlan, folder: Path) -> Answer:
     """Return *answer* with the steps that put the files in *folder* to use, and with what those files lack."""
     steps = [Fix(Essential(text)) for text in apply_instructions(written.change, folder)]
+    if written.full.patches and not steps:
+        steps.append(Fix(f"Review the patches in {folder / PATCHES}/. Each starts with the command that applies it."))
     facts = list(answer.facts)
     if written.exceptions:
-        facts.insert(1, f"To accept what remains, review {folder / EXCEPTIONS}.")
+        acceptance = f"To accept what remains, review {folder / EXCEPTIONS}."
+        facts.insert(1, acceptance if steps else Essential(acceptance))
         facts += map(Detail, exception_instructions(written, folder))
     omissions = [*source_caveats(written.change), *describe_previews(written.change)]
     caveats = [*map(Essential, omissions[:1]), *answer.caveats[:1], *omissions[1:], *answer.caveats[1:]]

@@ -250,7 +250,7 @@ def test_background_pauses_share_one_row(tmp_path):
 def test_a_name_that_several_namespaces_use_keeps_its_namespace(tmp_path):
     files = write_snapshot(tmp_path, *app("red/db", "a"), *app("blue/db", "a"))
     survival = gxsim.survive(files, sizes=1, jobs=1)
-    assert [row["Application"] for row in grid_rows(render(survival).table)] == ["blue/db", "red/db"]
+    assert [row["Cause"].partition(":")[0] for row in grid_rows(render(survival).table)] == ["blue/db, red/db"]
     assert "Decide on blue/db and red/db" in screen(survival)
 
 

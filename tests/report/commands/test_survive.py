@@ -90,7 +90,7 @@ def test_screened_failures_have_unknown_counts_and_a_caveat(tmp_path):
     objects = [*pinned_app("db", on="a"), *pinned_app("cache", on="b")]
     answer = render(gxsim.survive(written(tmp_path, objects), sizes=1, most=1, score=False))
     assert [row["Stay down"] for row in node_rows(answer)] == ["1", "unknown"]
-    assert [row["Node fails"] for row in grid_rows(answer.table)] == ["until repair", "down"]
+    assert [row["Lasts"] for row in grid_rows(answer.table)] == ["until repair", "unknown"]
     assert "1 of 3" in answer.caveats[0]
 
 
@@ -127,7 +127,7 @@ def test_pairs_are_counted_as_additional_and_a_leftover_service_is_no_applicatio
     path = written(tmp_path, [*pinned_app("db", on="a"), *pinned_app("web", replicas=2), *pinned_app("leftover")[1:]])
     facts = " ".join(render(gxsim.survive(path, score=False)).facts)
     assert "additional outages" in facts
-    assert "1 other has no outage" in facts
+    assert "1 other application has no outage" in facts
 
 
 @pytest.mark.slow
