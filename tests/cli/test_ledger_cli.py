@@ -42,7 +42,7 @@ def test_it_tells_of_a_channel_although_the_scenario_does_not_ask(quiet: Path) -
 @pytest.mark.slow
 def test_every_format_with_latencies_has_the_caveat_on_them(quiet):
     document = json.loads(CliRunner().invoke(app, ["ledger", str(quiet), "-o", "json"]).stdout)
-    assert document["caveats"][0] == LATENCY_CAVEAT
+    assert LATENCY_CAVEAT in document["caveats"]
     assert LATENCY_CAVEAT in CliRunner().invoke(app, ["ledger", str(quiet), "-o", "csv"]).stderr
 
 

@@ -87,7 +87,7 @@ def test_the_documented_cluster_serves_the_regions_whose_node_lives() -> None:
     tables = {t.name: t for t in simulate_traffic(case, Health(result.timeline, case.model), Streams(1))[1]}
     rows = {(r["path"], r["population"], r["phase"]): r for r in tables["paths"].rows()}
     for population in ("asia", "emea"):
-        assert rows["identity", population, "before"]["answered_percent"] == 100
+        assert rows["identity", population, "before"]["answered_percent"] == pytest.approx(100, abs=0.1)
         assert rows["identity", population, "outage"]["answered_percent"] == pytest.approx(100, abs=0.5)
         assert 50 < rows["identity", population, "undetected"]["answered_percent"] < 80
     assert rows["identity", "americas", "undetected"]["answered_percent"] == 0

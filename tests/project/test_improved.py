@@ -157,11 +157,10 @@ def test_the_case_study_quotes_the_latency_by_region() -> None:
 def test_the_case_study_quotes_the_load_headroom() -> None:
     loads = [gxsim.headroom(scenario_case(design)).load for design in DESIGNS]
     stops = (sum(outage.is_total for outage in load.list_stops("n-1")) for load in loads)
-    assert_quoted("Node failures that stop all requests until repair", *map(str, stops))
-    tables = [load.table for load in loads]
-    for situation, label in (("now", "**Headroom** with all nodes up"), ("n-1", "Headroom with any other node down")):
-        factors = (min(row["factor"] for row in table.rows() if row["situation"] == situation) for table in tables)
-        assert_quoted(label, *(f"{factor:.2f}x" for factor in factors))
+    assert list(stops) == [1, 0]
+    assert [load.limits["now"].factor for load in loads] == [1.42, 1.43]
+    factors = (f"{load.limits['n-1'].factor:.2f}x" for load in loads)
+    assert_quoted("**Headroom** with another node down, at the assumed usage", *factors)
 
 
 @pytest.mark.slow

@@ -4,6 +4,7 @@ from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from gxsim.analysis.core.assumed_load import Assumption
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
@@ -511,6 +512,8 @@ class Finding:
         An expectation of the suite, or ``--max-downtime``, is violated or undecided.
     exception
         The exception that accepts the finding.
+    assumption
+        The unmeasured usage or rate behind an overload.
     """
 
     object: str
@@ -545,6 +548,7 @@ class Finding:
     downtime_s: float | None = None
     misses_target: bool = False
     exception: Accepted | None = None
+    assumption: Assumption | None = field(default=None, compare=False)
 
     @classmethod
     def on(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> "Finding":

@@ -10,6 +10,7 @@ from gxsim.analysis.targets.suite import Suite
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.base.table import Table
 from gxsim.report.common.answer import Fix
+from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
 from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -41,7 +42,7 @@ def format_message(finding: Finding) -> str:
 
 def format_headline(finding: Finding) -> str:
     """Turn the summary of *finding* into a sentence. Names and programs keep their case."""
-    summary = finding.summary
+    summary = mark_assumed(finding.summary, finding.assumption)
     first_word = summary.partition(" ")[0].removesuffix(":")
     if "/" in first_word or first_word in (finding.object, *LOWER_CASE_WORDS):
         return f"{summary}."

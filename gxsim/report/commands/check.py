@@ -29,6 +29,7 @@ from gxsim.report.ci.findings import (
 from gxsim.report.ci.unrendered import name_releases, unrendered_caveat, unrendered_document
 from gxsim.report.common.advice import MAX_FIX_LENGTH, as_sentence
 from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.terminal import DEFAULT_WIDTH
@@ -74,6 +75,7 @@ def check_answer(checked: CheckResult) -> Answer:
         fixes=_fixes(checked, groups, failure),
         next_command=["lose", failure.failed_node] if failure else (),
         caveats=[
+            *assumed_caveats(problems[0].assumption if problems else None),
             *unrendered_caveat(() if is_gap_reported else checked.unrendered),
             *(f"{text}." for text in checked.unknown if text not in (CAPACITY_NOT_JUDGED, *checked.access_gaps)),
         ],
@@ -102,7 +104,7 @@ def _headline(worst: Finding, failure: Finding | None) -> str:
     nothing is down already.
     """
     headline = format_headline(worst)
-    candidates = [headline, f"{_describe([worst], MAX_HEADLINE_LENGTH - 1)}."]
+    candidates = [headline, mark_assumed(f"{_describe([worst], MAX_HEADLINE_LENGTH - 1)}.", worst.assumption)]
     if failure and failure is not worst and not worst.misses_target and worst.verdict <= Verdict.AT_RISK:
         risk = format_headline(failure)
         both = [f"{headline} {risk}", f"{headline.replace(worst.object, name_in(worst.object))} {risk}"]

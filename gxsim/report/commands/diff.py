@@ -44,6 +44,7 @@ from gxsim.report.ci.findings import (
 from gxsim.report.ci.unchanged import NO_EFFECT
 from gxsim.report.ci.unrendered import name_releases, unrendered_caveat, unrendered_document
 from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.caveats import notes_grid
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
@@ -283,6 +284,8 @@ def _caveats(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]
         yield Essential(f"The change also causes errors in {listed(namespaces, MAX_NAMED)}.")
     if all(finding.rule != UNRENDERED for finding in scoped.all_findings):
         yield from unrendered_caveat(scoped.changed_unrendered)
+    if scoped.worst_finding:
+        yield from assumed_caveats(scoped.worst_finding.assumption)
     if review.unjudged:
         yield f"Not checked (not simulated): {listed(review.unjudged, MAX_NAMED)}."
     if review.lacking:

@@ -46,11 +46,13 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
     sentences = list(dict.fromkeys(sentence for text in texts for sentence in (text.statement, text.cause) if sentence))
     fixes = [Fix(text.fix) for text in texts if text.fix][:1] if texts else list(_chaincode_fixes(result))[:1]
     latency_caveat = latency_caveats(run.ledgers)
+    if not (texts or fit):  # then the answer is about latency
+        latency_caveat = [*map(Essential, latency_caveat)]
     assumed = assumed_caveats(_find_assumption(result, ledgers[0].name))
     caveats = [*_gateway_caveats(run.ledgers), *assumed, *latency_caveat, *_caveats(result)]
     if fit:
         sentences.insert(min(len(sentences), 1), ledger_fit.describe_fit(fit))
-        sentences += ledger_fit.fit_conflicts(fit, channel_row(result.result, "ledger_limit", fit.channel))
+        sentences += map(Essential, ledger_fit.fit_conflicts(fit, channel_row(run, "ledger_limit", fit.channel)))
         fixes = [*ledger_fit.fit_fixes(fit), *fixes]
         caveats = [*ledger_fit.fit_caveats(fit, run.case.model), *caveats]
     elif not sentences:

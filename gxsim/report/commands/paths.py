@@ -15,7 +15,7 @@ from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, forma
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES, ASSUMED
 from gxsim.report.capacity.names import join_names, shared_namespace
 from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, as_sentence
-from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.caveats import describe_planned
 from gxsim.report.common.document import tables_document
@@ -61,6 +61,7 @@ from gxsim.simulation.results.overloads import Basis
 from gxsim.traffic.results.tables import QUANTILES, is_endless
 from gxsim.traffic.run import ASSUMPTIONS
 
+MIN_EXPLAINED_SHARE = 0.001  # of all requests, for their failure to be explained beside a slowdown
 MIN_REMEDY_SHARE = 0.02  # of the failed requests, for a remedy to be listed as a fix
 MIN_LOST_SHARE = 0.2  # of the failed requests, for the assumed shutdown time to matter
 QUEUEING_PROBLEMS = (ProblemKind.OVERLOAD, ProblemKind.RETRY_STORM, ProblemKind.GROWING_QUEUE)
@@ -81,8 +82,9 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
     main, *others = _main_grids(result, failures)
     if failures and main.name != "request_failures":
         place = f" at {step_name(failures[0].step)}" if failures[0].step else ""
+        cause = f"Main cause: {describe_cause(result, failures[0])}{place}."
         position = 1 if result.traced and result.traced.slowdown else 0  # after the number of failures
-        facts.insert(position, f"Main cause: {describe_cause(result, failures[0])}{place}.")
+        facts.insert(position, Detail(cause) if _are_incidental(result, failures) else cause)
     if any(group.cause == "needs_unmet" for group in failures):
         facts += _describe_missing_pods(result)
     if not failures and any(phase["excess"] for phase in result.totals):
@@ -136,7 +138,8 @@ def _summarise(
     findings = [(concerns[PathConcern.EMPTY_SERVICES], text) for text in empty]
     findings += [(concerns[concern], text) for concern, text in describe_trace_concerns(result)]
     if failures:
-        texts = (describe_failures(result, failures), *describe_incident(result))
+        incident = map(Detail if _are_incidental(result, failures) else str, describe_incident(result))
+        texts = (describe_failures(result, failures), *incident)
         findings += [(concerns[PathConcern.FAILED_REQUESTS], text) for text in texts]
     if result.traced and result.traced.slowdown:  # its sentence gives the utilisation
         problems = [problem for problem in problems if problem.kind is not ProblemKind.NEAR_SATURATION]
@@ -166,6 +169,12 @@ def _summarise(
         simulated = result.traffic.simulated_requests
         sentences.insert(min(len(sentences), 1), f"All {simulated:,} simulated requests in {horizon} succeed.")
     return sentences[0], sentences[1:]
+
+
+def _are_incidental(result: PathsAnswer, failures: Sequence[FailureGroup]) -> bool:
+    """Return True if the answer is about a slowdown, and very few requests fail."""
+    is_rare = sum(group.failed for group in failures) < MIN_EXPLAINED_SHARE * result.traffic.tally.sent.sum()
+    return bool(is_rare and result.traced and result.traced.slowdown)
 
 
 def _has_any_service_time(result: PathsAnswer) -> bool:

@@ -27,7 +27,10 @@ def healthy():
 
 def test_a_healthy_channel_is_ok_and_has_the_latency_caveat(request, healthy):
     answer = render(healthy)
-    assert (answer.verdict, answer.caveats[0]) == (Verdict.OK, LATENCY_CAVEAT)
+    assert answer.verdict is Verdict.OK
+    assert LATENCY_CAVEAT in screen(answer)
+    assert "assumed rate" in answer.headline
+    assert "36 writes/s (§3.1; chosen)" in answer.caveats[0]
     assert grid_rows(answer.table)[0]["Stall"] == "none"
     assert_transcript(request, "ledger_ok", screen(answer))
 
@@ -73,6 +76,11 @@ def test_reads_go_stale_while_ordering_continues(workload, stage, verdict):
     assert 0 < longest["catch_up_s"] < 300
     assert set(result.impacts) <= set(result.result.impacts)
     assert workload.partition("/")[2] in render(result).fixes[0].text
+
+
+def test_a_harmless_fault_gets_no_advice_on_the_chaincode():
+    result = fail_for_five_minutes("NodeChaos", "node-stop", nodes=["srv1117946"])
+    assert (result.verdict, render(result).fixes) == (Verdict.OK, [])
 
 
 def test_resubmitted_writes_are_not_lost_and_users_who_are_cut_off_add_no_backlog():

@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from gxsim.analysis.core.assumed_cluster import has_assumed_nodes
+from gxsim.analysis.core.assumed_load import find_assumed_load
 from gxsim.analysis.core.failures import FailureKind
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.damage import Damage
@@ -32,11 +33,13 @@ def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Fi
     label = f"one {failure.kind}" if is_assumed else failure.label
     rule, after = f"{failure.kind}-loss", impact.effect.value.replace("_", " ")
     fix: Proposal | str = ""
+    assumption = None
     if impact.loses_files:
         rule = DATA_LOSS
     elif isinstance(impact.payload, Overloaded):
         overload = impact.payload.overload
         rule, after, fix = "overload", f"{overload.saturation:.0%}", side.propose_fix(overload.cause)
+        assumption = find_assumed_load(side.placed.case.model).find_for_shortage(overload.cause)
     elif impact.effect is Effect.OUT_OF_MEMORY:
         fix = side.propose_fix(NodeOutOfMemory())
     elif impact.effect is Effect.JOB_FAILS:
@@ -53,6 +56,7 @@ def side_effect_finding(side: ClusterView, damage: Damage, impact: Impact) -> Fi
         problem=f"{phrase} after a {failure.kind} failure",
         why=impact.reason,
         fix=fix,
+        assumption=assumption,
         failed_node=failure.name if failure.kind == FailureKind.NODE and not is_assumed else "",
         workloads=(impact.vertex,),
         impacts=(impact,),

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
+from gxsim.analysis.core.assumed_load import find_assumed_load
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.overloads import judge_overload
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
@@ -45,7 +46,7 @@ def overload_findings(change: Change) -> Iterator[Finding]:
             if not shortage.resource.is_cpu:
                 text += f"; limited by {shortage.resource.noun}"
             fix = change.new.propose_fix(shortage.with_blockers(blockers))
-            yield _finding(shortage, severity, (before, float(saturation[row])), text, why, fix)
+            yield _finding(change, shortage, severity, (before, float(saturation[row])), text=text, why=why, fix=fix)
 
 
 def _find_place(limit: Limit) -> str:
@@ -62,7 +63,9 @@ def _rollout_findings(change: Change) -> Iterator[Finding]:
         if judge_overload(overload) is not Verdict.OK:
             text = f"overloaded for {human_duration(round(overload.duration_s))} during the change"
             fix = Proposal(Remedy.SLOWER_ROLLOUT, str(workload))
-            yield _finding(overload.cause, WARNING, (0.0, overload.saturation), text, overload.reason, fix)
+            yield _finding(
+                change, overload.cause, WARNING, (0.0, overload.saturation), text=text, why=overload.reason, fix=fix
+            )
 
 
 def _is_worse(before: float, after: float) -> bool:
@@ -70,7 +73,14 @@ def _is_worse(before: float, after: float) -> bool:
 
 
 def _finding(
-    shortage: Shortage, severity: str, saturations: tuple[float, float], text: str, why: Reason, fix: Proposal
+    change: Change,
+    shortage: Shortage,
+    severity: str,
+    saturations: tuple[float, float],
+    *,
+    text: str,
+    why: Reason,
+    fix: Proposal,
 ) -> Finding:
     key, subject = (shortage.object.kind, shortage.object.namespace, shortage.object.name), shortage.subject
     before, after = (f"{saturation:.0%}" if 0 < saturation < math.inf else "" for saturation in saturations)
@@ -90,6 +100,7 @@ def _finding(
         weight=saturations[1] if after else 1.0,
         effect=Verdict.DEGRADED,
         fix=fix,
+        assumption=find_assumed_load(change.new.placed.case.model).find_for_shortage(shortage),
     )
 
 
