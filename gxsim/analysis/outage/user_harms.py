@@ -135,12 +135,13 @@ def _find_request_harms(impacts: Sequence[Impact], model: Model) -> Iterator[Use
 
 def _find_worst_paths(paths: Sequence[Impact], model: Model) -> UserHarm:
     """Return the share and the downtime that together account for the most failed requests."""
-    shares = {path.name: path.share for path in model.paths}
     candidates = []
     for downtime_s in sorted(set(map(longest_downtime_s, paths))):
         failing = [path for path in paths if longest_downtime_s(path) >= MIN_SIMILAR_RATIO * downtime_s]
         recovering = tuple(path for path in failing if longest_downtime_s(path) <= downtime_s)
-        candidates.append(UserHarm(HarmKind.REQUESTS, recovering, sum(shares[path.name] for path in failing)))
+        names = {path.name for path in failing}
+        share = sum(path.share for path in model.paths if path.name in names)
+        candidates.append(UserHarm(HarmKind.REQUESTS, recovering, share))
     return max(candidates, key=_weigh)
 
 
