@@ -219,7 +219,7 @@ def _replace_labels(labels: Mapping[str, str], others: Mapping[str, str], keys: 
 def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> DrainRemedy:
     """Scale the object that decides the replica count: an HPA or the workload itself."""
     controller, patches = top_controller(owner), list(hpa_patches(state.cluster, owner.workload, replicas))
-    how = f"change {format_changes(scale_to(state.cluster, owner.workload, replicas))}"
+    how = f"change {format_changes(scale_to(state.cluster, owner.workload, replicas))}, and back after the drain"
     if not patches:
         name = f"{controller.kind.lower()}/{controller.name}"
         command = ["kubectl", "scale", "--namespace", owner.namespace, name, f"--replicas={replicas}"]
@@ -227,9 +227,7 @@ def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> DrainRemedy:
         patches = [Patch(controller.kind, owner.namespace, controller.name, {"replicas": replicas})]
     notes = ("Fix: more replicas, so that the PDB allows an eviction. Undo it after the drain.",)
     temporary = tuple(replace(patch, purpose="drain", notes=notes) for patch in patches)
-    return DrainRemedy(
-        f"{how}, and back after the drain", f"{owner.namespace}/{owner.kind}/{owner.name}", replicas, patches=temporary
-    )
+    return DrainRemedy(how, f"{owner.namespace}/{owner.kind}/{owner.name}", replicas, patches=temporary)
 
 
 def _add_standby_remedy(owner: Owner, extra: int) -> DrainRemedy:

@@ -20,7 +20,7 @@ from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
 from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids, long_outage_facts
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Essential, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.drain import detail_grids
@@ -183,17 +183,25 @@ def _fixes(plan: Plan, impacts: Sequence[Impact], simulated: Sequence[Fix]) -> l
     """Merge the *simulated* fixes with the standard remedies for *impacts* and lost quorums, most urgent first.
 
     Fixes for data loss lead. The best fix for a permanent outage precedes those that let a blocked drain go ahead.
+    The default screen always has one fix for what is erased, and one for what blocks the drain.
     """
     safeguards = int(any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts))
+    erased = _pin_first(obstacle_fixes(filter(_erases_data, impacts)))
+    unblocking = _pin_first(obstacle_fixes(impact for impact in impacts if impact.verdict is Verdict.BLOCKED))
+    leading = [*erased, *_pin_first(simulated[:safeguards]), *unblocking]
+    if worst_verdict(impacts) < Verdict.DATA_LOSS:  # only an emptyDir is erased
+        leading = [*simulated[:safeguards], *unblocking[:1], *erased, *unblocking[1:]]
     return [
-        *obstacle_fixes(filter(_erases_data, impacts)),
-        *simulated[:safeguards],
-        *obstacle_fixes(impact for impact in impacts if impact.verdict is Verdict.BLOCKED),
+        *leading,
         *quorum_fixes(plan, plan.quorums),
         *simulated[safeguards:],
         *overload_fixes(impacts),
         *obstacle_fixes(impact for impact in impacts if impact.verdict < Verdict.BLOCKED and not _erases_data(impact)),
     ]
+
+
+def _pin_first(fixes: Iterable[Fix]) -> list[Fix]:
+    return [fix if position else replace(fix, text=Essential(fix.text)) for position, fix in enumerate(fixes)]
 
 
 def _erases_data(impact: Impact) -> bool:

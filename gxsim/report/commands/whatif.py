@@ -121,6 +121,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         fixes=[*_fixes(review, difference), *race_fixes(races)],
         next_command=_next_command(review, difference),
         caveats=[
+            *_removal_caveats(result, verdict),
             *race_caveats(races),
             *_caveats(review, difference),
             *(in_other_namespaces(result.difference, namespace) if namespace else ()),
@@ -282,8 +283,11 @@ def _fixes(review: DiffResult, difference: Difference) -> Iterator[Fix]:
     covered_rules: tuple[str, ...] = ()
     if removed and (obstructed or has_outages) and not difference.loses_control_plane:
         covered_rules = ("drain", NO_ENDPOINT, NOT_READY, "node-loss", "zone-loss")
+        nodes = join_nodes(obstructed or removed, 40)
+        if review.verdict is Verdict.DATA_LOSS:
+            yield Fix(f"Copy the data off {nodes} before the removal.")
         yield from _pending_fixes(review)
-        yield Fix(f"Make {join_nodes(obstructed or removed, 40)} safe to drain; gxsim drain lists the fixes.")
+        yield Fix(f"Make {nodes} safe to drain; gxsim drain lists the fixes.")
     elif difference.newly_pending:
         covered_rules = (NOT_READY,)
         yield from pool_fixes(difference.pool_refusals) or _pending_fixes(review)
@@ -314,6 +318,13 @@ def _next_command(review: DiffResult, difference: Difference) -> Sequence[str]:
     if difference.newly_pending or len(difference.unready_rollouts):
         return ("place",)
     return ("survive",) if review.verdict is Verdict.AT_RISK else ()
+
+
+def _removal_caveats(result: WhatIf, verdict: Verdict) -> Iterator[str]:
+    """Say that manifests are deployed before a node is removed, if data is lost because of that."""
+    removed = result.before.state.node_index.keys() - result.after.state.node_index.keys()
+    if removed and verdict is Verdict.DATA_LOSS and not result.before.case.cluster.pods:
+        yield "Assumed: pods run on the node first. If it never existed, delete it in a Scenario's patches."
 
 
 def _caveats(review: DiffResult, difference: Difference) -> Iterator[str]:

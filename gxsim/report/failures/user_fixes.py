@@ -23,16 +23,21 @@ ENTRY_FIXES = {
 
 
 def with_entry_fixes(fixes: Sequence[Fix], impacts: Sequence[Impact], case: Case) -> list[Fix]:
-    """Add to *fixes* those for users who lose their entry node. They come first, unless another harm is worse."""
+    """Add to *fixes* those for users who lose their entry node, unless all requests fail for as long anyway.
+
+    They come first, unless another harm is worse.
+    """
+    harms = find_user_harms((impact for impact in impacts if impact.is_down or impact.loses_files), case.model)
+    at_entry = [harm for harm in harms if all(impact.root_object.kind == ENTRY for impact in harm.impacts)]
+    if not at_entry:
+        return list(fixes)
     populations = defaultdict[Mitigation, list[str]](list)
     for impact in filter(_loses_entry_node, impacts):
         mitigation = mitigate_entry(impact.name, case)
         if not (mitigation is Mitigation.FASTER_REROUTING and impact.is_permanent):  # no node is left to fail over to
             populations[mitigation].append(impact.name)
     added = [Fix(ENTRY_FIXES[mitigation].format(listed(names, 3))) for mitigation, names in populations.items()]
-    harms = find_user_harms((impact for impact in impacts if impact.is_down or impact.loses_files), case.model)
-    is_worst = all(impact.root_object.kind == ENTRY for harm in harms[:1] for impact in harm.impacts)
-    position = 0 if is_worst else 1
+    position = 0 if at_entry[0] is harms[0] else 1
     return [*fixes[:position], *added, *fixes[position:]]
 
 

@@ -42,4 +42,6 @@ def list_user_rows(impacts: Iterable[Impact], errors: Mapping[ObjectRef, ErrorSe
             rows[ref] = UserRow(TITLES[ENTRY].format(ref.name), errors=series)
         elif ref in rows or ref.kind == HOST:
             rows[ref] = rows.get(ref, UserRow(ref.name))._replace(errors=series)
+    if any(ref.kind == ENTRY for ref in errors):  # the errors of populations include those of their paths
+        rows = {ref: row for ref, row in rows.items() if ref.kind != PATH}
     return [rows[ref] for ref in sorted(rows, key=rank_for_users)]

@@ -285,8 +285,8 @@ def held_by(**budget: int | str) -> Cluster:
 def test_a_blocked_drain_says_what_to_scale_and_how_long_it_takes_then() -> None:
     plan = drain(case(held_by(min_available=2)), ["a"], timeout_s=120.0)
     assert plan.obstacles.columns["remedy"] == [
-        "change replicas 2 → 3 (kubectl scale --namespace default deployment/web --replicas=3), "
-        "and back after the drain"
+        "change replicas 2 → 3, and back after the drain "
+        "(kubectl scale --namespace default deployment/web --replicas=3)"
     ]
     assert not plan.done
     assert plan.helped_s is not None
@@ -296,8 +296,8 @@ def test_a_blocked_drain_says_what_to_scale_and_how_long_it_takes_then() -> None
 def test_a_budget_in_percent_allows_an_eviction_once_there_are_enough_replicas() -> None:
     plan = drain(case(held_by(min_available="80%")), ["a"], timeout_s=120.0)
     assert plan.obstacles.columns["remedy"] == [
-        "change replicas 2 → 5 (kubectl scale --namespace default deployment/web --replicas=5), "
-        "and back after the drain"
+        "change replicas 2 → 5, and back after the drain "
+        "(kubectl scale --namespace default deployment/web --replicas=5)"
     ]
 
 

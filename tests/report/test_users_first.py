@@ -1,0 +1,70 @@
+"""Test that headlines, fixes and charts lead with users where the Model describes them."""
+
+import math
+
+import pytest
+
+import gxsim
+from gxsim.analysis.outage.user_harms import HarmKind
+from gxsim.analysis.whatif.user_outages import find_change_harms
+from gxsim.report.failures.user_rows import list_user_rows
+from gxsim.report.render import render
+from tests.support import builders
+from tests.support.answers import grid_rows
+from tests.support.cases.dependencies import application, own
+from tests.support.cases.web_app import saved
+
+
+@pytest.fixture
+def shop(tmp_path):
+    """East enters at node a, which runs the only web pod. West enters at b, which runs idle applications."""
+    idle = [item for number in range(5) for item in application(f"idle{number}", "b")]
+    cluster = saved(tmp_path, "cluster.json", *map(builders.node, "ab"), *application("web", "a"), *idle)
+    users = {"latitude": 0, "longitude": 0, "rate": 1, "source": "chosen"}
+    model = own(
+        tmp_path,
+        "Model",
+        "model.json",
+        populations=[{"name": "east", "edge": "a", **users}, {"name": "west", "edge": "b", **users}],
+        edges=[{"name": "proxy", "nodes": ["a", "b"], "source": "chosen"}],
+        paths=[{"name": "buy", "share": 1, "steps": ["proxy", "shop/web"], "source": "chosen"}],
+    )
+    return [cluster, model]
+
+
+def test_a_lockout_leads_the_headline_the_table_the_fixes_and_the_chart(shop):
+    result = gxsim.lose(shop, "b", advise=False)
+    answer = render(result)
+    assert answer.headline == "Losing b locks out users in west until repair."
+    users, idle = (next(iter(row.values())) for row in grid_rows(answer.table))
+    assert (users.startswith("users in west"), idle.startswith("idle0, idle1")) == (True, True)
+    assert "DNS health checks" in answer.fixes[0].text
+    assert list_user_rows(result.impacts, result.errors)[0].label == "users in west"
+
+
+def test_health_checks_are_no_fix_if_all_requests_fail_anyway(shop):
+    answer = render(gxsim.lose(shop, "a", advise=False))
+    assert answer.headline == "Losing a stops all requests until repair."
+    assert not any("DNS" in fix.text for fix in answer.fixes)
+
+
+def test_a_drain_says_what_users_notice(shop):
+    answer = render(gxsim.drain(shop, ["a"]), with_fixes=False)
+    assert answer.headline == "Draining a stops all requests until uncordon."
+
+
+@pytest.mark.parametrize(("name", "expected"), [("web", [(HarmKind.REQUESTS, 1, math.inf)]), ("idle0", [])])
+def test_a_change_harms_users_only_through_their_paths(shop, name, expected):
+    result = gxsim.whatif(shop, scale=f"shop/{name}=0")
+    harms = find_change_harms(result.difference, result.after)
+    assert [(harm.kind, harm.share, harm.downtime_s) for harm in harms] == expected
+    assert ("stops all requests" in render(result).headline) == bool(expected)
+
+
+@pytest.mark.slow
+def test_applications_with_the_same_downtime_and_cause_share_a_bar(shop):
+    (ax,) = gxsim.survive(shop, max_downtime="2m", advise=False).plot().axes
+    labels = [label.get_text() for label in ax.get_yticklabels()]
+    assert len(labels) == 3
+    assert labels[0].startswith("users:")
+    assert "until repair: depends on web" in [text.get_text() for text in ax.texts]
