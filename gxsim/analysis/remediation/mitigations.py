@@ -180,7 +180,8 @@ class Mitigations:
             return BY_ERROR.get(impact.payload.cause, Mitigation.UNKNOWN)
         if isinstance(impact.payload, Pauses):
             return Mitigation.DECLARE_FAILOVER if impact.payload.question else Mitigation.FASTER_FAILOVER
-        return self._mitigate_outage(cause) if cause.harm is Harm.OUTAGE else Mitigation.UNKNOWN
+        lacks_pods = cause.harm is Harm.OUTAGE and impact.effect in (Effect.DOWN, Effect.AT_RISK)
+        return self._mitigate_outage(cause) if lacks_pods else Mitigation.UNKNOWN
 
     def _mitigate_outage(self, cause: RootCause) -> Mitigation:
         codes = set(list_reason_codes(cause.lead.impact.reason))

@@ -25,15 +25,15 @@ from gxsim.report.failures.root_causes import list_notes, name_place
 from gxsim.report.failures.unseen import describe_unseen, list_undecided
 from gxsim.report.failures.user_harms import find_share_assumption, word_harm
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_range, counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, Tone, row
+from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, Tone, Wrapping, row
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, Vertex
 
 CAUSE_COLUMN, EFFECT_COLUMN = 0, 1
-NUMBER_WORDS = dict(enumerate(("One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"), 1))
+NUMBER_WORDS = dict(enumerate(("One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine", "Ten"), 1))
 MAX_CAUSE_WIDTH = 36  # more names go below the row
 MAX_EFFECT_WIDTH = 26
 MAX_NAMES = 16
-MAX_PINNED_ROWS = 8  # shown even if the screen is full
+MAX_PINNED_ROWS = 8  # of those that miss a target or last until repair, shown even if the screen is full
 
 
 class Wording(NamedTuple):
@@ -88,13 +88,14 @@ SELF_EXPLAINING = (Mitigation.OFF_DISK_BACKUP, Mitigation.OTHER_MEMBERS)
 
 def cause_groups_grid(result: Survival, plan: Plan | None = None) -> Grid:
     """Tabulate the groups of causes, then what was not simulated. The steps of a *plan* appear below their causes."""
-    rows, notes, pinned = [], {}, MAX_PINNED_ROWS
+    rows, notes, pinned = [], {}, 0
     for group in result.cause_groups:
         cells, below = _build_row(result, group, plan)
         rows.append(cells)
         notes[cells] = below
-        if group.first.loses_data or group.status is Status.UNDECIDED:
-            pinned = max(pinned, len(rows))
+        is_urgent = group.status is Status.VIOLATED or math.inf in group.downtimes_s
+        if group.first.loses_data or group.status is Status.UNDECIDED or (is_urgent and len(rows) <= MAX_PINNED_ROWS):
+            pinned = len(rows)
     if unseen := list_undecided(result.assessment):
         cause = listed([describe_unseen(workload) for workload in unseen], 2)
         owners = ["–"] if result.owner_label else []
@@ -104,10 +105,10 @@ def cause_groups_grid(result: Survival, plan: Plan | None = None) -> Grid:
     return Grid(
         name=CAUSE_GROUPS.name,
         title="Causes and fixes",
-        columns=tuple(Heading(title, keep_if_constant=True) for title in titles),
+        columns=tuple(Heading(title, keep_if_constant=True, wrapping=Wrapping.WORDS) for title in titles),
         rows=tuple(rows),
         notes={cells: below for cells, below in notes.items() if below},
-        min_rows=min(pinned, len(rows)),
+        min_rows=pinned,
     )
 
 
@@ -217,6 +218,8 @@ def _describe_effect(result: Survival, group: CauseGroup) -> tuple[str, Sequence
     if harm:
         return word_harm(harm, UNTIL_REPAIR).action, notes
     dependants = [item for cause in group.causes for item in cause.dependants if item is not cause.lead]
+    if group.mitigation is Mitigation.CONTROL_PLANE:  # the row stands for all of its parts
+        dependants = [item for item in dependants if item.application != group.first.application]
     note = describe_dependants(assessment.judge, dependants, max(group.downtimes_s, default=None))
     if note and not notes:
         if lead.impact.is_down and len(note.text) <= MAX_EFFECT_WIDTH:

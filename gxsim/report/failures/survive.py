@@ -84,7 +84,9 @@ def describe_impact(damage: Damage, short_name: ShortNames, width: int) -> str:
             return clause
         missing = [f"{counted(damage.pods_short, 'pod')} not replaced"] if damage.pods_short else []
         at_risk = [f"{counted(len(damage.may_fail), 'Service')} may go down"] if damage.may_fail else []
-        return ", ".join([*at_risk, *missing]) or background_clause(damage.impacts) or "dependants may go down"
+        others = (f"{impact.name} {impact.effect.kind.phrase}" for impact in damage.impacts if impact.is_side_effect)
+        text = ", ".join([*at_risk, *missing]) or background_clause(damage.impacts)
+        return text or next(others, "dependants may go down")
     named = _named_outages(damage)
     downtimes_s = [downtime_s for impact in named for downtime_s in impact.downtimes_s]
     suffix = f" ({approximate_range(downtimes_s)})" if downtimes_s and math.inf not in downtimes_s else ""

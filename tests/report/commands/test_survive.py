@@ -48,7 +48,9 @@ def survival(request):
 def test_a_real_cluster_fits_one_screen(survival):
     answer = render(survival)
     causes = (cause for cause in survival.root_causes if cause.failure == "node" and cause.lead.impact.is_felt)
-    down = [cause.lead.application.name for cause in causes if cause.lead.impact.is_permanent]
+    permanent = (cause for cause in causes if cause.lead.impact.is_permanent)
+    # One row stands for all parts of the control plane.
+    down = ["plane" if cause.application.name == "control-plane" else cause.object.name for cause in permanent]
     shown = set(re.findall(r"[\w-]+", screen(answer, width=80)))
     assert shown >= set(down[:8])
     assert len(shown.intersection(down)) >= min(12, len(set(down)))
