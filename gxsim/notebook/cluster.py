@@ -275,20 +275,30 @@ class Cluster(ClusterCommands):
 
         return draw_figure(self._placed, repr(self), size=size, ax=ax)
 
-    def explore(self) -> Explorer[Cluster]:
-        """Show widgets that fail nodes, scale workloads and grow the cluster. Requires ipywidgets.
+    def explore(self, view: str = "pods") -> Explorer[Cluster]:
+        """Show widgets that change the load, fail or add nodes, and scale workloads. Requires ipywidgets.
+
+        Parameters
+        ----------
+        view
+            The first view: ``"pods"`` on their nodes, how full the ``"limits"`` are, ``"latency"`` against load, or
+            ``"storage"`` over time.
 
         Examples
         --------
         >>> explorer = gxsim.cluster("gx").explore()
         >>> explorer.command
         'gxsim place -f gx'
+        >>> explorer.view.value = "limits"
+        >>> explorer.load.value = 1.5
+        >>> explorer.command
+        'gxsim headroom -f gx --load 1.5x'
         """
         try:
             from gxsim.notebook.explorer import Explorer
         except ModuleNotFoundError as error:
             raise ModuleNotFoundError("explore() needs ipywidgets: pip install ipywidgets", name=error.name) from None
-        return Explorer(self, self._placed, lambda changed: changed._source)
+        return Explorer(self, self._placed, lambda changed: changed._source, view)
 
     # Changes
 

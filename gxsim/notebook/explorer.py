@@ -2,111 +2,124 @@
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter
 from collections.abc import Callable, Iterable
-from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, Generic
 
 import ipywidgets
 
-from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.placement.inventory import workload_table
 from gxsim.analysis.placement.place import Placed
-from gxsim.errors import ScenarioError
+from gxsim.errors import Argument, ScenarioError
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.k8s.names import split_key
-from gxsim.notebook.pictures import cluster_image, failure_image
-from gxsim.report.common.caveats import ranked_caveats
-from gxsim.report.html import MAX_ROWS, cell_html, code, paragraph, table_html, verdict_html
-from gxsim.report.render import render
-from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.simulation.reasons import brief_text
+from gxsim.notebook.explorer_variants import MAX_CACHED, ClusterT, Settings, Variants
+from gxsim.notebook.explorer_views import VIEWS, Screen
+from gxsim.report.html import cell_html, code, paragraph
 
 if TYPE_CHECKING:
     from gxsim.notebook.reply import Reply
     from gxsim.notebook.source import Source
 
 MAX_GROWTH_PERCENT = 300
-MAX_CACHED = 16  # changed clusters, and answers
+LOAD_STEP, MAX_LOAD = 0.1, 5.0
+MAX_EXTRA_NODES = 10  # or as many as the cluster has
 CONTROL_WIDTH_PX, LETTER_WIDTH_PX = 300, 8  # with the defaults of ipywidgets
 LABEL_WIDTH_PX = 120  # of a control's label and arrow
 HINT = "Ctrl-click or ⌘-click to fail several nodes, or to restore one."
 BUSY = "Simulating… The answer below is out of date."
 SCALABLE_KINDS = ("Deployment", "StatefulSet")
 NO_COMMAND = "not available for this input or order of changes"
-T = TypeVar("T")
-
-
-class Explorable(Protocol):
-    """The questions that the widgets ask of a cluster."""
-
-    def lose(self, *nodes: str, advise: bool) -> Reply: ...
-
-    def place(self) -> Reply: ...
-
-
-ClusterT = TypeVar("ClusterT", bound=Explorable)
 
 
 class Explorer(Generic[ClusterT]):
-    """Widgets that fail nodes, scale workloads and grow a cluster.
+    """Widgets that change a cluster and its load. Only the visible view is computed.
 
     Attributes
     ----------
-    lost, workload, replicas, growth, reset
-        The controls. Failed nodes stay down until repair.
-    cluster
-        The cluster with the chosen replicas and growth, and all of its nodes.
-    answer, error
-        The current answer, or None and the error message.
+    view, load, lost, extra_nodes, like, workload, replicas, growth, reset
+        The controls. Failed nodes stay down until repair. Extra nodes are copies of the node ``like``.
+    error
+        The message if the view has failed.
     python, command
-        Code that reproduces the answer.
+        Code that reproduces ``answer``.
     """
 
-    def __init__(self, cluster: ClusterT, placed: Placed, source_of: Callable[[ClusterT], Source]):
-        self.cluster, self._first, self._source_of = cluster, cluster, source_of
-        self.answer: Reply | None = None
+    def __init__(self, cluster: ClusterT, placed: Placed, source_of: Callable[[ClusterT], Source], view: str = "pods"):
+        if not isinstance(view, str) or view not in VIEWS:
+            raise ScenarioError(Argument("view", str(view)), f"unknown view; {suggest_name(view, VIEWS)}")
+        self._variants = Variants(cluster, source_of)
+        self._get_screen = lru_cache(MAX_CACHED)(lambda name, settings: VIEWS[name](self._variants, settings))
+        self._screen: Screen | None = None
         self.python = self.command = self.error = ""
         self._replicas = _scalable_replicas(placed)
         self._scaled: dict[str, int] = {}  # in the order of the changes
-        self._clusters: dict[tuple[Any, ...], ClusterT] = {}
-        self._answers: dict[tuple[Any, ...], Reply] = {}
-        nodes = [node.name for node in placed.state.nodes]
-        self.lost = ipywidgets.SelectMultiple(
-            options=nodes, description="Fail", rows=min(len(nodes), 6), layout=_layout_for(nodes)
-        )
-        layout = _layout_for(self._replicas)
-        self.workload = ipywidgets.Dropdown(options=[*self._replicas], description="Workload", layout=layout)
-        self.replicas = ipywidgets.IntSlider(description="Replicas", continuous_update=False, layout=layout)
-        self.growth = ipywidgets.IntSlider(
-            max=MAX_GROWTH_PERCENT, step=5, description="Growth %", continuous_update=False, layout=layout
-        )
-        self.reset = ipywidgets.Button(description="Reset", layout={"width": "80px", "flex": "none"})
-        self._status, self._output = ipywidgets.HTML(), ipywidgets.HTML()
-        self.workload.disabled = self.replicas.disabled = not self._replicas
         self._is_setting = False
+        self._create_controls(placed, view)
         self._show_replicas()
-        self.lost.observe(lambda _: self._update(), "value")
-        self.growth.observe(lambda _: self._update(), "value")
+        for control in (self.view, self.load, self.lost, self.extra_nodes, self.like, self.growth):
+            control.observe(lambda _: self._update(), "value")
         self.workload.observe(lambda _: self._show_replicas(), "value")
         self.replicas.observe(lambda _: self._scale(), "value")
         self.reset.on_click(lambda _: self._reset())
-        controls = [self.lost, ipywidgets.VBox([self.workload, self.replicas, self.growth])]
-        self.widget = ipywidgets.VBox(
-            [
-                ipywidgets.HBox(controls, layout={"flex_flow": "row wrap"}),
-                ipywidgets.HBox([self.reset, self._status]),
-                self._output,
-            ]
-        )
+        self._status, self._output = ipywidgets.HTML(), ipywidgets.HTML()
+        capacity = ipywidgets.VBox([self.load, self.extra_nodes, self.like])
+        scaling = ipywidgets.VBox([self.workload, self.replicas, self.growth])
+        rows = [capacity, self.lost, scaling], [self.view, self.reset, self._status]
+        boxes = [ipywidgets.HBox(row, layout={"flex_flow": "row wrap", "margin": "0 0 8px"}) for row in rows]
+        self.widget = ipywidgets.VBox([*boxes, self._output])
         self._update()
+
+    def _create_controls(self, placed: Placed, view: str) -> None:
+        views = [(name.capitalize(), name) for name in VIEWS]
+        self.view = ipywidgets.ToggleButtons(options=views, value=view, style={"button_width": "90px"})
+        nodes = [node.name for node in placed.state.nodes]
+        layout = _layout_for(nodes)
+        slider = {"continuous_update": False, "layout": layout}
+        self.load = ipywidgets.FloatSlider(
+            1.0, min=LOAD_STEP, max=MAX_LOAD, step=LOAD_STEP, description="Load factor", **slider
+        )
+        self.extra_nodes = ipywidgets.IntSlider(
+            max=max(MAX_EXTRA_NODES, len(nodes)), description="Extra nodes", **slider
+        )
+        least_tainted = min(reversed(placed.state.nodes), key=lambda node: len(node.taints))
+        self.like = ipywidgets.Dropdown(options=nodes, value=least_tainted.name, description="Copies of", layout=layout)
+        self.lost = ipywidgets.SelectMultiple(options=nodes, description="Fail", rows=min(len(nodes), 6), layout=layout)
+        slider["layout"] = layout = _layout_for(self._replicas)
+        self.workload = ipywidgets.Dropdown(options=[*self._replicas], description="Workload", layout=layout)
+        self.replicas = ipywidgets.IntSlider(description="Replicas", **slider)
+        self.growth = ipywidgets.IntSlider(max=MAX_GROWTH_PERCENT, step=5, description="Growth %", **slider)
+        self.reset = ipywidgets.Button(description="Reset", layout={"width": "80px", "margin": "0 8px 0 32px"})
+        self.workload.disabled = self.replicas.disabled = not self._replicas
+
+    @property
+    def cluster(self) -> ClusterT:
+        """The cluster with the chosen replicas, growth, load and extra nodes. None of its nodes has failed."""
+        return self._variants.get_cluster(self._settings.changes)
+
+    @property
+    def answer(self) -> Reply | None:
+        """The whole answer of ``command``, or None after an error or if the view lacks its input."""
+        return self._variants.ask(self._screen.questions[0]) if self._screen and self._screen.questions else None
+
+    @property
+    def _settings(self) -> Settings:
+        return Settings(
+            replicas=tuple(self._scaled.items()),
+            growth_percent=self.growth.value,
+            load=round(self.load.value, 2),
+            extra_nodes=self.extra_nodes.value,
+            like=self.like.value,
+            failed_nodes=self.lost.value,
+        )
 
     def _repr_mimebundle_(self, **options: Any) -> Any:
         # Viewers without a kernel show the HTML instead of the widgets.
         return {**self.widget._repr_mimebundle_(**options), "text/html": self._output.value, "text/plain": repr(self)}
 
     def __repr__(self) -> str:
-        return self.error or repr(self.answer)
+        return self._screen.headline if self._screen else self.error
 
     def _show_replicas(self) -> None:
         """Move the slider to the replicas of the selected workload, without triggering a change."""
@@ -125,9 +138,9 @@ class Explorer(Generic[ClusterT]):
             self._update()
 
     def _reset(self) -> None:
-        """Clear the failed nodes, scaling and growth, and recompute the answer."""
+        """Undo all changes and failures, and recompute the answer."""
         self._is_setting, self._scaled = True, {}
-        self.lost.value, self.growth.value = (), 0
+        self.lost.value, self.growth.value, self.load.value, self.extra_nodes.value = (), 0, 1.0, 0
         self._show_replicas()
         self._is_setting = False
         self._update()
@@ -136,6 +149,7 @@ class Explorer(Generic[ClusterT]):
         """Recompute the answer. The previous one is dimmed meanwhile, and removed on an error."""
         if self._is_setting:
             return
+        self.load.disabled = self.lost.disabled = self.view.value == "storage"
         self._status.value = f"<strong>{BUSY}</strong>"
         self._output.value = f'<div style="opacity:0.35">{self._output.value}</div>'
         try:
@@ -143,7 +157,7 @@ class Explorer(Generic[ClusterT]):
             self._output.value = f'<div style="width:0;min-width:100%">{self._recompute()}</div>'
         except BaseException as error:  # ipywidgets would only log it
             is_input_error = isinstance(error, ScenarioError)
-            self.answer, self.python, self.command = None, "", ""
+            self._screen, self.python, self.command = None, "", ""
             self.error = str(error) if is_input_error else f"No answer: {error!r}"
             self._output.value = cell_html(paragraph([self.error]))
             if not is_input_error:
@@ -152,43 +166,16 @@ class Explorer(Generic[ClusterT]):
             self._status.value = f"<small>{HINT}</small>"
 
     def _recompute(self) -> str:
-        """Update the cluster, the answer and the equivalent code, and return them as HTML."""
-        changes: list[tuple[Any, ...]] = [("scale", name, count) for name, count in self._scaled.items()]
-        if self.growth.value:
-            changes.append(("grow", f"{self.growth.value}%"))
-        self.cluster, failed = self._first, self.lost.value
-        for count, (method, *arguments) in enumerate(changes, 1):  # each prefix is cached, so rollouts are reused
-            change = partial(getattr(self.cluster, method), *arguments)
-            self.cluster = _cached(self._clusters, tuple(changes[:count]), change)
-        ask = partial(self.cluster.lose, *failed, advise=False) if failed else self.cluster.place
-        self.answer, self.error = _cached(self._answers, (*changes, failed), ask), ""
-        source, question = self._source_of(self.cluster), "lose" if failed else "place"
-        self.python = f"{source.python}.{question}({', '.join(map(repr, failed))})"
-        self.command = shlex.join(source.command(question, *failed))
-        return self._html(self.answer)
-
-    def _html(self, reply: Reply) -> str:
-        """Render *reply* as HTML. The code to copy comes above the tables, which can be longer than the screen."""
-        result = reply.answer
-        assert isinstance(result, Placed | LossAnswer)
-        report = render(result)
-        outages = report.table if isinstance(result, LossAnswer) else None
-        return cell_html(
-            verdict_html(report),
-            cluster_image(result) if isinstance(result, Placed) else failure_image(result),
-            f"<p>Python: {code(self.python)}<br>Command: {code(self.command) if self.command else NO_COMMAND}</p>",
-            table_html(outages, MAX_ROWS) if outages else "",
-            table_html(_pending_grid(result), MAX_ROWS),
-            paragraph(ranked_caveats(report), small=True),
-        )
-
-
-def _cached(cache: dict[tuple[Any, ...], T], key: tuple[Any, ...], compute: Callable[[], T]) -> T:
-    """Look up *key* in a least-recently-used *cache*, and *compute* the value if it is missing."""
-    cache[key] = cache.pop(key) if key in cache else compute()
-    if len(cache) > MAX_CACHED:
-        del cache[next(iter(cache))]
-    return cache[key]
+        """Compute the visible view and its code, and return them as HTML."""
+        screen = self._get_screen(self.view.value, self._settings)
+        self._screen, self.python, self.command, self.error = screen, "", "", ""
+        if not screen.questions:
+            return cell_html(screen.above)
+        commands = [self._variants.format_command(question) for question in screen.questions]
+        self.python, self.command = self._variants.format_python(screen.questions[0]), commands[0]
+        lines = [f"Python: {code(self.python)}"]
+        lines += (f"Command: {code(command) if command else NO_COMMAND}" for command in dict.fromkeys(commands))
+        return cell_html(screen.above, f"<p>{'<br>'.join(lines)}</p>", screen.below)
 
 
 def _layout_for(names: Iterable[str]) -> ipywidgets.Layout:
@@ -213,19 +200,3 @@ def _scalable_replicas(placed: Placed) -> dict[str, int]:
             name = name.replace("/", f"/{workload['kind'].lower()}/")
         replicas[name] = workload["replicas"]
     return replicas
-
-
-def _pending_grid(result: Placed | LossAnswer) -> Grid:
-    """Build a table that counts the Pending and rejected pods of *result* by workload and cause."""
-    start = result.beginning
-    counts = Counter((pod["workload"], brief_text(pod["diagnosis"])) for pod in start.pending.typed_rows())
-    counts.update({(workload["workload"], workload["why"]): workload["missing"] for workload in start.refused.rows()})
-    if isinstance(result, LossAnswer):
-        pending = (pod for pod in result.pods.typed_rows() if pod["outcome"] == "Pending")
-        counts.update((pod["workload"], brief_text(pod["why"])) for pod in pending)
-    return Grid(
-        name="pods",
-        title="Pending or rejected pods",
-        columns=(Heading("Workload"), Heading("Pending or rejected", numeric=True), Heading("Cause")),
-        rows=tuple(row(name, str(count), cause) for (name, cause), count in counts.most_common()),
-    )

@@ -15,7 +15,7 @@ from gxsim.loader.files.fields import suggest_name
 from gxsim.notebook.totals import totals_line
 from gxsim.report.capacity.node_blocks import draw_nodes
 from gxsim.report.capacity.node_contents import Contents, collect_contents, contents_after
-from gxsim.report.charts.canvas import SIZES_INCHES, draw_chart
+from gxsim.report.charts.canvas import SIZES_INCHES, Chart, draw_chart
 from gxsim.report.charts.figure_svg import render_svg
 from gxsim.report.text.printable import printable_line
 from gxsim.util.units import counted, listed
@@ -76,11 +76,7 @@ def failure_image(result: LossAnswer) -> str:
 
 
 def _image(contents: Contents) -> str:
-    """Draw the nodes and pods in *contents* as an HTML image.
-
-    The SVG is embedded as a data URL, so that it needs no script or style sheet and names stay text.
-    """
-    svg = render_svg(partial(draw_nodes, [contents]))
+    """Draw the nodes and pods in *contents* as an HTML image."""
     blocks = [block for node in contents.nodes for block in node.blocks]
     facts = [f"{counted(len(contents.nodes), 'node')} with {counted(len(blocks), 'pod')}"]
     if moved := sum(block.has_arrived for block in blocks):
@@ -89,6 +85,14 @@ def _image(contents: Contents) -> str:
         facts.append(f"{len(contents.pending)} Pending")
     if conditions := [f"{node.name} is {node.condition}" for node in contents.nodes if node.condition]:
         facts.append(listed(conditions))
-    alt = escape(printable_line("; ".join(facts)))
+    return chart_image(partial(draw_nodes, [contents]), "; ".join(facts))
+
+
+def chart_image(chart: Chart, description: str) -> str:
+    """Draw *chart* as an HTML image.
+
+    The SVG is embedded as a data URL, so that it needs no script or style sheet and names stay text.
+    """
+    svg, alt = render_svg(chart), escape(printable_line(description))
     source = f"data:image/svg+xml;base64,{b64encode(svg.encode()).decode()}"
     return f'<img src="{source}" alt="{alt}" style="max-width:100%;height:auto">'

@@ -3,4 +3,5 @@
 Start with ``headroom``. ``free_capacity`` counts the copies that fit in one cluster state, ``situations`` repeats that
 at peak and after node failures, and ``result`` builds the tables. For load, start with ``load_headroom``.
 ``load_limits`` searches the placements of ``load_placement`` for the largest factor that the ``LoadMeter`` allows.
+``fullness`` reads the same limits at one chosen load, for the explorer.
 """

@@ -1,0 +1,92 @@
+"""The changed clusters that the explorer's controls stand for, and their cached answers."""
+
+import shlex
+from collections.abc import Callable
+from functools import cached_property, lru_cache
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from gxsim.analysis.headroom.fullness import FullnessMeter
+from gxsim.notebook.commands import ClusterCommands
+from gxsim.notebook.reply import Reply
+from gxsim.notebook.source import Source
+
+MAX_CACHED = 16  # changed clusters, and answers
+ClusterT = TypeVar("ClusterT", bound=ClusterCommands)
+Changes = tuple[tuple[Any, ...], ...]  # each is the name of a method of the cluster, followed by its arguments
+
+
+class Settings(NamedTuple):
+    """The values of the controls."""
+
+    replicas: tuple[tuple[str, int], ...]
+    growth_percent: int
+    load: float
+    extra_nodes: int
+    like: str
+    failed_nodes: tuple[str, ...]
+
+    @property
+    def changes(self) -> Changes:
+        """The changes to the cluster, in the order in which a command applies them."""
+        changes: list[tuple[Any, ...]] = [("scale", name, count) for name, count in self.replicas]
+        if self.growth_percent:
+            changes.append(("grow", f"{self.growth_percent}%"))
+        if self.load != 1:
+            changes.append(("load", self.load))
+        if self.extra_nodes:
+            changes.append(("add_nodes", f"like={self.like}", self.extra_nodes))
+        return tuple(changes)
+
+
+class Question(NamedTuple):
+    """A ``command`` about the cluster after ``changes``. ``paths`` stands for its load sweep."""
+
+    command: str
+    changes: Changes
+    targets: tuple[str, ...] = ()
+
+
+class Variants(Generic[ClusterT]):
+    """Changes *cluster* and answers questions about it. A change is rolled out only when an answer needs it."""
+
+    def __init__(self, cluster: ClusterT, source_of: Callable[[ClusterT], Source]):
+        self._first, self._source_of = cluster, source_of
+        self.get_cluster = lru_cache(MAX_CACHED)(self._change)
+        self.get_meter = lru_cache(MAX_CACHED)(self._build_meter)
+        self.ask = lru_cache(MAX_CACHED)(self._ask)
+
+    @cached_property
+    def has_hpas(self) -> bool:
+        return bool(self._first.case.cluster.autoscalers)
+
+    def format_python(self, question: Question) -> str:
+        arguments = "load_sweep=True" if question.command == "paths" else ", ".join(map(repr, question.targets))
+        return f"{self._source_of(self.get_cluster(question.changes)).python}.{question.command}({arguments})"
+
+    def format_command(self, question: Question) -> str:
+        """Return the command line that asks *question*, or an empty string if none can."""
+        arguments = ("--sweep",) if question.command == "paths" else question.targets
+        return shlex.join(self._source_of(self.get_cluster(question.changes)).command(question.command, *arguments))
+
+    def _change(self, changes: Changes) -> ClusterT:
+        if not changes:
+            return self._first
+        method, *arguments = changes[-1]
+        changed: ClusterT = getattr(self.get_cluster(changes[:-1]), method)(*arguments)
+        return changed
+
+    def _build_meter(self, changes: Changes) -> FullnessMeter:
+        return FullnessMeter(self.get_cluster(changes).place().answer)
+
+    def _ask(self, question: Question) -> Reply[Any]:
+        cluster = self.get_cluster(question.changes)
+        match question.command:
+            case "lose":
+                return cluster.lose(*question.targets, advise=False)
+            case "paths":
+                return cluster.paths(load_sweep=True, advise=False)
+            case "headroom":
+                return cluster.headroom()
+            case "forecast":
+                return cluster.forecast()
+        return cluster.place()

@@ -1,0 +1,235 @@
+"""The explorer's views of pods, limits, latency and storage. Each turns the values of the controls into HTML."""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, NamedTuple
+
+from gxsim.analysis.core.verdict import Verdict, derive_verdict, qualify_verdict
+from gxsim.analysis.lose.result import LossAnswer
+from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.placement.unschedulable import explain_denial
+from gxsim.analysis.utilisation.meter import has_requests
+from gxsim.notebook.explorer_variants import Question, Settings, Variants
+from gxsim.notebook.pictures import chart_image, cluster_image, failure_image
+from gxsim.report.capacity.fullness import describe_fullest, fullness_html
+from gxsim.report.capacity.load import coverage_fact, load_headline, unseen_facts
+from gxsim.report.capacity.names import join_names, join_nodes
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.caveats import ranked_caveats
+from gxsim.report.common.gaps import explain_gaps
+from gxsim.report.html import MAX_ROWS, closing_html, collapsed, fixes_html, paragraph, table_html, verdict_html
+from gxsim.report.text.grid import Grid, Heading, row
+from gxsim.simulation.reasons import Reason, brief_text
+from gxsim.simulation.storage.plan import has_storage_growth
+
+NEEDS_USAGE = (
+    "No limit on load is known. Pass usage= or prometheus= to gxsim.cluster, "
+    "or add a Model with usage or with the servers of its stations."
+)
+NEEDS_REQUESTS = (
+    "Latency needs request rates and service times. Add a file of traces to gxsim.cluster, "
+    "or a Model with populations, paths and stations."
+)
+NEEDS_CAPACITY = (
+    "A latency curve needs the service time and capacity of each step. Add a Model whose stations have serviceTime "
+    "and servers. With traces, pass usage= or prometheus= to gxsim.cluster instead."
+)
+NEEDS_GROWTH = (
+    "A storage forecast needs the growth of the data. Pass prometheus= to gxsim.cluster, "
+    "or add a Model with growth or hostGrowth."
+)
+
+
+class Screen(NamedTuple):
+    """A view's ``headline`` as text, the ``questions`` that reproduce it, and the HTML above and below their code."""
+
+    headline: str
+    questions: Sequence[Question]
+    above: str
+    below: str = ""
+
+
+def show_pods(variants: Variants[Any], settings: Settings) -> Screen:
+    """Show the pods on their nodes, and the outages after a failure."""
+    question = _build_question("place", settings)
+    reply = variants.ask(question)
+    result, report = reply.answer, reply._report
+    picture = cluster_image(result) if isinstance(result, Placed) else failure_image(result)
+    outages = table_html(report.table, MAX_ROWS) if settings.failed_nodes and report.table else ""
+    below = outages + table_html(_pending_grid(variants, settings), MAX_ROWS) + closing_html(report)
+    return Screen(report.verdict_line, [question], verdict_html(report) + picture, below)
+
+
+def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
+    """Show how full each limit is."""
+    simulated = _select_simulated(variants, settings)
+    fullness = variants.get_meter(simulated.changes).measure(settings.load / simulated.load, settings.failed_nodes)
+    today = variants.get_meter(settings._replace(load=1.0).changes)
+    headline, facts, caveats = NEEDS_USAGE, [], []
+    if load := today.load_limits:
+        headline = describe_fullest(fullness, settings.load)
+        carried = load_headline(load)
+        facts = [f"With all nodes up, {carried[0].lower()}{carried[1:]} {coverage_fact(load)}"]
+        caveats = list(unseen_facts(load))
+    is_overloaded = any(level.is_overloaded for limit in fullness.limits for level in limit.levels)
+    verdict = qualify_verdict(derive_verdict(is_degraded=is_overloaded), today.beginning.gaps)
+    report = replace(_build_report(verdict, headline), facts=facts, caveats=caveats, beginning=today.beginning)
+    report = explain_gaps(report)
+    outcome = variants.ask(_build_question("place", simulated))._report
+    reports = [*_list_problems(outcome, simulated, settings), report]
+    has_outage = outcome.verdict is not None and outcome.verdict >= Verdict.OUTAGE
+    above = _headlines_html(reports) + paragraph(report.facts) + fullness_html(fullness, has_outage=has_outage)
+    pending = _pending_grid(variants, simulated)
+    below = collapsed(pending.title, table_html(pending, MAX_ROWS)) if pending.rows else ""
+    questions = [*dict.fromkeys([_build_question("headroom", settings), Question("headroom", settings.changes)])]
+    return Screen(reports[0].verdict_line, questions, above, below + _caveats_html(report))
+
+
+def show_latency(variants: Variants[Any], settings: Settings) -> Screen:
+    """Show latency against load: with all nodes, and once the pods of the failed ones are replaced."""
+    from gxsim.report.traffic.load_plot import describe_curves, draw_curves, read_curve  # start-up time
+
+    if not has_requests(variants.get_cluster(()).case.model):
+        return _ask_for_input(NEEDS_REQUESTS)
+    simulated, failed = _select_simulated(variants, settings), settings.failed_nodes
+    questions = [Question("paths", simulated.changes)]
+    healthy = variants.ask(questions[0])
+    reports = (
+        _list_problems(variants.ask(_build_question("", simulated))._report, simulated, settings) if failed else []
+    )
+    curve = read_curve(healthy.answer.tables, "with all nodes up")
+    if curve is None:
+        return _show_one_load(variants, settings, reports)
+    reports += _list_problems(healthy._report, simulated, settings)
+    curves, notes = [curve], []
+    if failed:
+        outage = variants.get_meter(simulated.changes).find_path_outage(failed)
+        label = f"without {join_nodes(failed, 30)}"
+        if outage and (outage.stops_paths or outage.causes):
+            verb = "fail" if outage.is_certain else "may fail"
+            notes.append(f"There is no curve {label}, because requests {verb} at any load until repair.")
+        else:
+            questions.append(Question("paths", (*simulated.changes, ("remove", *failed))))
+            reduced = variants.ask(questions[-1])
+            if second := read_curve(reduced.answer.tables, label):
+                curves.append(second)
+                notes.append("For the dashed curves, the failed nodes are deleted and all users enter at the others.")
+            if not second or reduced.verdict > max(healthy.verdict, Verdict.WARNING):
+                notes.append(f"At {simulated.load:g}x load {label}: {reduced._report.headline}")
+    if variants.has_hpas:
+        notes.append("The curves are for the pods that HPAs run at the chosen load.")
+    rate = curve.offered_rate * settings.load / simulated.load
+    headline = describe_curves(curves, rate, settings.load, healthy.answer.beginning.assumed.requests)
+    is_saturated = any(rate > curve.saturation_rate for curve in curves)
+    reports.append(_build_report(derive_verdict(is_degraded=is_saturated), headline))
+    picture = chart_image(partial(draw_curves, curves, rate), f"Latency against load. {headline}")
+    above = _headlines_html(reports) + paragraph(notes) + picture
+    return Screen(reports[0].verdict_line, questions, above, _caveats_html(healthy._report))
+
+
+def _show_one_load(variants: Variants[Any], settings: Settings, problems: Sequence[Answer]) -> Screen:
+    """Show the latency at the chosen load with all nodes up, for input that gives no curve."""
+    question = Question("paths", settings.changes)
+    report = variants.ask(question)._report
+    reports = [*problems, report]
+    if settings.failed_nodes:
+        reports[-1] = replace(report, headline=f"With all nodes up: {report.headline}")
+    table = table_html(report.table, MAX_ROWS) if report.table else ""
+    above = _headlines_html(reports) + table + paragraph([NEEDS_CAPACITY])
+    return Screen(reports[0].verdict_line, [question], above, _caveats_html(report))
+
+
+def show_storage(variants: Variants[Any], settings: Settings) -> Screen:
+    """Show the disks and volumes over time. Their growth follows neither the load nor a failure."""
+    from gxsim.report.files.result_charts import draw_result  # start-up time
+
+    placed = variants.ask(Question("place", ())).answer
+    if not has_storage_growth(placed.state, placed.case.model):
+        return _ask_for_input(NEEDS_GROWTH)
+    question = Question("forecast", settings._replace(load=1.0).changes)
+    reply = variants.ask(question)
+    report = reply._report
+    above = verdict_html(report) + paragraph(["The forecast is for today's growth of data, with all nodes up."])
+    above += chart_image(partial(draw_result, reply.answer), f"Storage over time. {report.headline}")
+    table = table_html(report.table, MAX_ROWS) if report.table else ""
+    return Screen(report.verdict_line, [question], above, table + closing_html(report))
+
+
+VIEWS: dict[str, Callable[[Variants[Any], Settings], Screen]] = {
+    "pods": show_pods,
+    "limits": show_limits,
+    "latency": show_latency,
+    "storage": show_storage,
+}
+
+
+def _build_question(command: str, settings: Settings) -> Question:
+    """Return *command* as a question, or ``lose`` if nodes fail."""
+    return Question("lose" if settings.failed_nodes else command, settings.changes, settings.failed_nodes)
+
+
+def _select_simulated(variants: Variants[Any], settings: Settings) -> Settings:
+    """Return the settings to simulate. Without HPAs, load moves no pod, so one run serves every load."""
+    return settings if variants.has_hpas else settings._replace(load=1.0)
+
+
+def _build_report(verdict: Verdict, headline: str) -> Answer:
+    """Build the report of a view. It never says OK, because it checks less than its command."""
+    return Answer(verdict=None if verdict is Verdict.OK else verdict, headline=headline, document=dict)
+
+
+def _list_problems(report: Answer, simulated: Settings, settings: Settings) -> list[Answer]:
+    """Return *report* if it has more than a warning. It names its load if that is not the chosen one."""
+    if report.verdict is None or report.verdict <= Verdict.WARNING:
+        return []
+    if simulated.load == settings.load:
+        return [report]
+    return [replace(report, headline=f"At {simulated.load:g}x load: {report.headline}")]
+
+
+def _ask_for_input(message: str) -> Screen:
+    return Screen(message, (), paragraph([message]))
+
+
+def _headlines_html(reports: Sequence[Answer]) -> str:
+    """Return the verdict of each report, and the step that settles an UNKNOWN."""
+    parts = []
+    for report in reports:
+        parts.append(verdict_html(report))
+        if report.verdict is Verdict.UNKNOWN:
+            parts.append(fixes_html(report.fixes[:1]))
+    return "".join(dict.fromkeys(parts))
+
+
+def _caveats_html(report: Answer) -> str:
+    """Return the first caveat, and the others collapsed."""
+    caveats = ranked_caveats(replace(report, beginning=report.beginning and report.beginning.with_portable_paths()))
+    others = collapsed("More caveats", paragraph(caveats[1:], small=True)) if caveats[1:] else ""
+    return paragraph(caveats[:1], small=True) + others
+
+
+def _pending_grid(variants: Variants[Any], settings: Settings) -> Grid:
+    """Build a table that counts the Pending and rejected pods by cause."""
+    reply = variants.ask(_build_question("place", settings))
+    result, start = reply.answer, reply._report.beginning or reply.answer.beginning
+    pods = [(pod["workload"], brief_text(pod["diagnosis"])) for pod in start.pending.typed_rows()]
+    if len(start.refused):
+        events = variants.ask(Question("place", settings.changes)).answer.state.events
+        denials = {event.name: brief_text(explain_denial(event.denial)) for event in events if event.denial}
+        for rejected in start.refused.rows():
+            workload = rejected["workload"]
+            pods += [(workload, denials.get(workload, rejected["why"]))] * rejected["missing"]
+    if isinstance(result, LossAnswer):
+        pending = (pod for pod in result.pods.typed_rows() if pod["outcome"] == "Pending")
+        for pod in pending:
+            why = pod["why"]
+            if isinstance(why, Reason) and why.denial:
+                why = explain_denial(why.denial)
+            pods.append((pod["workload"], brief_text(why)))
+    rows = []
+    for cause, count in Counter(cause for _, cause in pods).most_common():
+        rows.append(row(join_names([name for name, why in pods if why == cause], 60), str(count), cause))
+    columns = (Heading("Workloads"), Heading("Pending or rejected", numeric=True), Heading("Cause"))
+    return Grid(name="pods", title="Pending or rejected pods", columns=columns, rows=tuple(rows))

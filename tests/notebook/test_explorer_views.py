@@ -1,0 +1,155 @@
+"""The views of limits, latency and storage agree with their commands, and never show an outage as spare capacity."""
+
+import json
+import shlex
+
+import pytest
+from typer.testing import CliRunner
+
+import gxsim
+from gxsim.analysis.headroom.fullness import FullnessMeter
+from gxsim.cli import app
+from gxsim.notebook.cluster import Cluster
+from gxsim.notebook.explorer_views import NEEDS_CAPACITY, NEEDS_GROWTH, NEEDS_REQUESTS, NEEDS_USAGE
+from tests.support.paths import ROOT
+
+SHOP, MODEL = (ROOT / "docs" / "example" / name for name in ("shop.yaml", "model.yaml"))
+QUOTA = {
+    "apiVersion": "v1",
+    "kind": "ResourceQuota",
+    "metadata": {"name": "team", "namespace": "shop"},
+    "spec": {"hard": {"pods": "8", "requests.cpu": "100"}},
+}
+
+
+@pytest.fixture(scope="module")
+def shop():
+    return gxsim.cluster(SHOP, MODEL)
+
+
+@pytest.fixture
+def brief_shop(tmp_path, monkeypatch):
+    """The shop with a short run and short load sweeps."""
+    monkeypatch.setattr("gxsim.traffic.run.REQUESTS_PER_LEVEL", 100)
+    scenario = tmp_path / "scenario.yaml"
+    scenario.write_text("{apiVersion: gxsim/v1alpha1, kind: Scenario, metadata: {name: brief}, spec: {horizon: 5s}}")
+    return gxsim.cluster(SHOP, MODEL, scenario)
+
+
+def shown(explorer):
+    return explorer._repr_mimebundle_()["text/html"]
+
+
+def run_command(explorer):
+    return json.loads(CliRunner().invoke(app, [*shlex.split(explorer.command)[1:], "-o", "json"]).stdout)
+
+
+def find_node(cluster, workload):
+    return cluster.pods.set_index("workload").node[workload]
+
+
+def test_workers_fill_in_proportion_to_the_load(shop):
+    limits = FullnessMeter(shop.place().answer).measure(3).limits
+    shares = {(limit.causes[0].place, limit.basis): levels[0].share for limit, levels in limits}
+    assert shares["shop/postgres", "assumed rate"] == pytest.approx(3 * 50 * 0.008 / 2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("inputs", [(SHOP, MODEL), ("gx/busy-shop",)], ids=["fixed", "autoscaled"])
+def test_the_bars_are_the_used_column_of_the_command(inputs):
+    explorer = gxsim.cluster(*inputs).explore("limits")
+    explorer.extra_nodes.value, explorer.load.value = 1, 2.5
+    used = run_command(explorer)["tables"]["load_limits"]["columns"]["used_percent"]
+    assert f"({max(used):.0f}%, " in repr(explorer)
+    assert f"{used[0]:.0f}%<" in shown(explorer)
+    assert ">down<" not in shown(explorer)
+
+
+def test_moving_the_load_simulates_nothing(shop, monkeypatch):
+    explorer = shop.explore("limits")
+    for command in ("lose", "paths", "forecast", "headroom", "place"):
+        monkeypatch.setattr(Cluster, command, None)
+    explorer.load.max = explorer.load.value = 6
+    assert repr(explorer).startswith("DEGRADED")
+    explorer.reset.click()
+    assert repr(explorer).startswith("Fullest at 1x")
+
+
+@pytest.mark.slow
+def test_a_failure_that_stops_requests_has_no_bars_and_no_curve(shop, brief_shop):
+    explorer = brief_shop.explore("limits")
+    explorer.lost.value = (find_node(shop, "shop/postgres"),)
+    assert repr(explorer) == repr(explorer.answer)
+    assert explorer.answer.is_outage
+    assert "all requests fail" in shown(explorer)
+    explorer.view.value = "latency"
+    assert repr(explorer).startswith("OUTAGE")
+    assert "There is no curve without" in shown(explorer)
+
+
+@pytest.mark.slow
+def test_a_traced_dependency_that_stays_down_has_no_curve(monkeypatch):
+    monkeypatch.setattr("gxsim.traffic.run.REQUESTS_PER_LEVEL", 100)
+    cluster = gxsim.cluster(ROOT / "docs" / "example-traces")
+    explorer = cluster.explore("latency")
+    explorer.lost.value = (find_node(cluster, "images/postgres"),)
+    assert "There is no curve without" in shown(explorer)
+
+
+@pytest.mark.slow
+def test_latency_is_compared_with_and_without_a_node(shop, brief_shop):
+    explorer = brief_shop.explore("latency")
+    node = min(set(shop.nodes.node) - {find_node(shop, "shop/postgres")})
+    explorer.load.value, explorer.lost.value = 2, (node,)
+    rate = run_command(explorer)["tables"]["saturation"]["columns"]["saturation_rate"][0]
+    assert f"100/s (assumed rate). The cluster saturates at {rate:.0f}/s with all nodes up, and at" in shown(explorer)
+    assert "--remove-node" in shown(explorer)
+
+
+@pytest.mark.slow
+def test_storage_ignores_the_load(shop):
+    explorer = shop.explore("limits")
+    explorer.load.value, explorer.view.value = 2, "storage"
+    assert explorer.load.disabled
+    assert repr(explorer).endswith(run_command(explorer)["answer"][0])
+
+
+@pytest.mark.parametrize(
+    ("view", "message"), [("limits", NEEDS_USAGE), ("latency", NEEDS_REQUESTS), ("storage", NEEDS_GROWTH)]
+)
+def test_a_view_without_its_input_says_what_to_add(view, message):
+    assert message in shown(gxsim.cluster(SHOP).explore(view))
+
+
+@pytest.mark.slow
+def test_without_a_capacity_latency_answers_for_the_chosen_load():
+    spec = {
+        "populations": [{"name": "users", "rate": 1}],
+        "paths": [{"name": "web", "steps": ["shop/web"], "share": 1}],
+    }
+    model = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "rates"}, "spec": spec}
+    explorer = gxsim.cluster(SHOP, model).explore("latency")
+    explorer.load.value = 2
+    assert ".load('2x').paths(" in explorer.python
+    assert repr(explorer) == repr(explorer.answer)
+    assert NEEDS_CAPACITY in shown(explorer)
+
+
+def test_a_full_quota_is_a_bar_and_one_short_cause():
+    explorer = gxsim.cluster(SHOP, QUOTA).explore("limits")
+    explorer.growth.value = 200
+    assert "pods: 8 of 8" in shown(explorer)
+    assert shown(explorer).count("ResourceQuota team rejects") == 1
+    assert "forbidden" not in shown(explorer)
+
+
+def test_surviving_nodes_must_hold_the_displaced_requests(shop):
+    nodes = shop.nodes
+    cpu = FullnessMeter(shop.place().answer).measure(1, [nodes.node[0]]).nodes[0]
+    requested, allocatable = nodes.requests_cpu_milli.sum(), nodes.allocatable_cpu_milli
+    assert cpu.shares == pytest.approx([requested / allocatable.sum(), requested / allocatable[1:].sum()])
+
+
+def test_an_unknown_view_names_the_nearest(shop):
+    with pytest.raises(gxsim.ScenarioError, match="limits"):
+        shop.explore("limit")
