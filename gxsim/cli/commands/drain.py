@@ -157,13 +157,12 @@ def drain(
     instructions = []
     if out is not None:
         from gxsim.report.files.drain_page import drain_files
-        from gxsim.report.page.files import summary, write_texts
+        from gxsim.report.page.files import write_texts
 
         texts = drain_files(plan, in_documents(command, case), edits.list_flags(changes))
         paths = write_texts(texts, out, case, replaces_patches=False)
         patches = [*plan.remedy_patches, *advised_patches(plan.advice)]
-        instructions = [f"Written: {summary(paths, out)}"]
-        instructions += write_patches(patches, out, case, advised_plan(plan.advice))
+        instructions = write_patches(patches, out, case, advised_plan(plan.advice), beside=paths)
     show_answer(answer, view, reserved_lines=len(instructions))
     for line in instructions:
         echo(line, err=True)

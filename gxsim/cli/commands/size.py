@@ -105,11 +105,11 @@ def size(
     sized_case = result.case
     assert sized_case is not None
 
-    def write_plan(folder: Path) -> list[str]:
+    def write_plan(folder: Path, written: list[Path]) -> list[str]:
         from gxsim.report.page.files import write_texts
 
         if result.plan:
-            return write_patches(result.plan.patches, folder, sized_case, result.plan)
+            return write_patches(result.plan.patches, folder, sized_case, result.plan, beside=written)
         write_texts({}, folder, sized_case, replaces_run=False)  # Earlier patches do not belong to this plan.
         return []
 

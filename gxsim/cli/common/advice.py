@@ -71,24 +71,33 @@ PatchFolder = Annotated[
 ]
 
 
-def write_patches(patches: "Sequence[Patch]", folder: Path, case: "Case", plan: "Plan | None" = None) -> list[str]:
+def write_patches(
+    patches: "Sequence[Patch]", folder: Path, case: "Case", plan: "Plan | None" = None, *, beside: Sequence[Path] = ()
+) -> list[str]:
     """Write *patches* and their edits of the source in place of those of an earlier run.
 
     With the *plan* that they come from, the edited source is simulated. Returns lines on how to use the files.
+    The first also names the files *beside* them, which the command has written already.
     """
     from gxsim.analysis.edits.at_source import write_at_source
     from gxsim.loader.files.reader import PATCHES
     from gxsim.report.failures.source import fix_files, source_instructions
-    from gxsim.report.page.files import write_texts
+    from gxsim.report.page.files import summary, write_texts
     from gxsim.util.units import counted
 
     change = write_at_source(plan.case if plan else case, patches, plan)
     if plan and change.verification:
         plan = replace(plan, after=change.verification.standing)
-    if written := write_texts(fix_files(patches, change, plan), folder, case, replaces_run=False):
-        count = sum(path.parent == folder / PATCHES for path in written)
-        return [f"Written: {folder / PATCHES}/ ({counted(count, 'file')})", *source_instructions(change, folder)]
-    return ["No patches written: none of the fixes is a manifest change."]
+    written = write_texts(fix_files(patches, change, plan), folder, case, replaces_run=False)
+    patch_files = [path for path in written if path.parent == folder / PATCHES]
+    lines = []
+    if beside:
+        lines.append(f"Written: {summary([*beside, *patch_files], folder)}")
+    elif written:
+        lines.append(f"Written: {folder / PATCHES}/ ({counted(len(patch_files), 'file')})")
+    if not written:
+        return [*lines, "No patches written: none of the fixes is a manifest change."]
+    return [*lines, *source_instructions(change, folder)]
 
 
 def echo_source_instructions(change: "SourceChange", folder: Path) -> None:

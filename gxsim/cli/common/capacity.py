@@ -27,11 +27,11 @@ def show_capacity(
     case: "Case",
     out: Path | None,
     view: View,
-    write_more: Callable[[Path], Sequence[str]] | None = None,
+    write_more: Callable[[Path, list[Path]], Sequence[str]] | None = None,
 ) -> None:
     """Print *answer*, and write the files of *result* into the folder *out* if one is given.
 
-    *write_more* adds files to the folder, and returns lines on how to use them.
+    *write_more* gets the folder and its files. If it adds any, it returns a line on all of them, then instructions.
     """
     from gxsim.cli.common.answers import show_answer
 
@@ -42,8 +42,9 @@ def show_capacity(
     from gxsim.report.page.files import summary
 
     written = write_capacity_page(result, answer, case, out)  # before printing, which a closed pipe may cut short
-    instructions = write_more(out) if write_more else ()
+    lines = write_more(out, written) if write_more else ()
+    location, *instructions = lines or [f"Written: {summary(written, out)}"]
     show_answer(answer, view, reserved_lines=1 + len(instructions))
-    echo(f"Written: {summary(written, out)}", err=not view.is_terminal)
+    echo(location, err=not view.is_terminal)
     for line in instructions:
         echo(line, err=True)

@@ -31,7 +31,8 @@ from gxsim.util.units import counted, listed
 MAX_CAVEAT_LENGTH = 100
 MAX_ASSUMPTION_LENGTH = 180  # leaves the end of the second line for the pointer to -v
 MAX_SUBJECTS = 5  # per row of the notes table
-RANKED_CODES = (NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP, NoteCode.GIVEN_PLACEMENT)  # not by category
+# Notes with these codes have a rank of their own. The others are ranked by category.
+RANKED_CODES = (NoteCode.DUPLICATE, NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP, NoteCode.GIVEN_PLACEMENT)
 TITLES = {
     LEFT_OUT: "Skipped",
     NOT_MODELLED: "Not simulated",
@@ -67,6 +68,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         *_describe_replaced_models(beginning.notes),
         *input_gaps(beginning, answer.about),
         *note_caveats(ranked[NoteCode.UNSAMPLED_TRACES]),  # the request rate may be far too low
+        *note_caveats(ranked[NoteCode.DUPLICATE]),  # one of two versions of an object is skipped
         *answer.caveats,
         *note_caveats(ranked[None]),
         *([] if answer.reports_baseline else _baseline_problems(beginning)),

@@ -54,23 +54,21 @@ def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserv
     fixes = _without_details([fix.text for fix in full.fixes if not fix.is_contingency])
     chosen = {text for text in (*facts, *fixes, *caveats) if isinstance(text, Essential)}
     chosen.update(fixes[:1])
-    max_lines = MAX_CLOSING_LINES - reserved_lines
     has_table = answer.table is not None and bool(answer.table.rows)
     if not has_table:
         chosen.update(facts)
 
-    def fits(closing: Closing) -> bool:
-        return len(closing_lines(closing if has_table else replace(closing, facts=()), DEFAULT_WIDTH)) <= max_lines
+    def count_lines(sentences: set[str], *, is_compact: bool) -> int:
+        closing = replace(_select(full, sentences), is_compact=is_compact)
+        return len(closing_lines(closing if has_table else replace(closing, facts=()), DEFAULT_WIDTH))
 
-    leading_caveats = caveats[: _count_leading_caveats(caveats)]
-    everything = _select(full, chosen.union(facts, fixes[:MAX_FIXES], [command], leading_caveats))
-    if fits(everything):
-        return everything
-    for sentences in _by_priority(facts, fixes[:MAX_FIXES], command, leading_caveats):
-        if fits(replace(_select(full, chosen.union(sentences)), is_compact=True)):
+    max_lines = max(MAX_CLOSING_LINES - reserved_lines, count_lines(chosen, is_compact=True))
+    fixes, caveats = fixes[:MAX_FIXES], caveats[: _count_leading_caveats(caveats)]
+    everything = [*facts, *fixes, command, *caveats]  # tried first, because it may need no pointer
+    for sentences in (everything, *_by_priority(facts, fixes, command, caveats)):
+        if count_lines(chosen.union(sentences), is_compact=True) <= max_lines:
             chosen.update(sentences)
-    closing = _select(full, chosen)
-    return replace(closing, is_compact=not fits(closing))
+    return replace(_select(full, chosen), is_compact=count_lines(chosen, is_compact=False) > max_lines)
 
 
 def _without_details(sentences: Sequence[str]) -> list[str]:
