@@ -67,7 +67,7 @@ def test_no_fix_follows_a_hidden_one_which_may_state_its_condition():
 
 def test_details_and_repetitions_are_left_out_although_there_is_space():
     answer = replace(CROWDED, facts=["Twice.", "Twice.", Detail("Minor.")], fixes=(), caveats=(), next_command=())
-    assert closing(answer) == "Twice.\nDetails: -v\n"
+    assert closing(answer) == "Twice.\n"
     assert closing(answer, verbose=True) == "Twice.\nMinor.\n"
 
 

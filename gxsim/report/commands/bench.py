@@ -1,6 +1,6 @@
 """The report of ``gxsim bench``: regressions against the baseline, and the metrics of each case."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
@@ -11,11 +11,12 @@ from gxsim.analysis.review.bench_measurement import CaseMeasurement
 from gxsim.model.spec.suite import SCORE
 from gxsim.report.ci.bench import describe_failure, format_number, metric_title
 from gxsim.report.ci.findings import MAX_HEADLINE_LENGTH, idle_exceptions, table_grid
-from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix
 from gxsim.report.common.caveats import input_gaps, input_grid, note_caveats
 from gxsim.report.common.document import tables_document, to_json_types
 from gxsim.report.common.gaps import GapText, describe_gap
 from gxsim.report.common.input_summary import input_summary_document
+from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.util.units import counted, listed
 
@@ -50,7 +51,7 @@ def bench_answer(result: BenchResult) -> Answer:
         table=_changes_grid(changes) if changes else _metrics_grid(result.measured),
         facts=[
             *_describe_broken(failures),
-            *([f"Checks: {summary}."] if summary else []),
+            *([Detail(f"Checks: {summary}.")] if summary else []),
             *idle_exceptions(result.exceptions),
         ],
         fixes=[*_fixes(failures), *dict.fromkeys(Fix(Essential(text.remedy)) for text in _gap_texts(result))],
@@ -96,10 +97,14 @@ def _fixes(failures: Sequence[MetricComparison]) -> Iterator[Fix]:
 def _caveats(result: BenchResult) -> Iterator[str]:
     for name, file in result.left_out.items():
         yield f"Skipped case {name}: {file} is missing."
+    cases_by_caveat = defaultdict(list)
     for case in result.measured:
         if case.beginning is not None:
-            for caveat in (*input_gaps(case.beginning), *note_caveats(case.beginning.notes)):
-                yield f"Case {case.name}: {caveat}"
+            for caveat in dict.fromkeys((*input_gaps(case.beginning), *note_caveats(case.beginning.notes))):
+                cases_by_caveat[caveat].append(case.name)
+    for caveat, names in cases_by_caveat.items():
+        mark = type(caveat)  # Essential, Detail or plain text
+        yield mark(f"{plural(len(names), 'Case', 'Cases')} {listed(names, 3)}: {caveat}")
 
 
 def _document(result: BenchResult) -> dict[str, Any]:

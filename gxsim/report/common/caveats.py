@@ -32,7 +32,7 @@ MAX_CAVEAT_LENGTH = 100
 MAX_ASSUMPTION_LENGTH = 180  # leaves the end of the second line for the pointer to -v
 MAX_SUBJECTS = 5  # per row of the notes table
 # Notes with these codes have a rank of their own. The others are ranked by category.
-RANKED_CODES = (NoteCode.DUPLICATE, NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP, NoteCode.GIVEN_PLACEMENT)
+RANKED_CODES = (NoteCode.DUPLICATE, NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP)
 TITLES = {
     LEFT_OUT: "Skipped",
     NOT_MODELLED: "Not simulated",
@@ -74,8 +74,6 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         *([] if answer.reports_baseline else _baseline_problems(beginning)),
         *_uncertainties(beginning, answer.about),
         *(on_raft if ABOUT_START_UPS in answer.about else map(Detail, on_raft)),  # it matters to failures only
-        # These repeat what the user's own files say.
-        *map(Detail, note_caveats(ranked[NoteCode.GIVEN_PLACEMENT])),
         *map(Detail, describe_planned(beginning) if judges_services else ()),
     ]
     return [caveat for caveat in dict.fromkeys(caveats) if caveat not in answer.facts]
@@ -159,7 +157,7 @@ def note_caveats(notes: Sequence[Note]) -> Iterator[str]:
     for note in notes:
         if note.code is NoteCode.UNMATCHED_NAMES:  # never shortened, because it ends with a line to copy
             yield f"Ignored: {note.subject} ({note.reason})."
-    described = (NoteCode.REPLACED_MODEL, NoteCode.UNMATCHED_NAMES)
+    described = (NoteCode.REPLACED_MODEL, NoteCode.UNMATCHED_NAMES, NoteCode.GIVEN_PLACEMENT)
     prominent = [note for note in notes if note.first and not note.missing and note.code not in described]
     operators = [note for note in prominent if note.reason == OPERATOR_REASON]
     for category in CATEGORIES:
@@ -168,6 +166,9 @@ def note_caveats(notes: Sequence[Note]) -> Iterator[str]:
         if category == NOT_MODELLED and operators:
             kinds = list(dict.fromkeys(note.subject.partition(" ")[0] for note in operators))
             yield f"Not simulated: the {'operator' if len(kinds) == 1 else 'operators'} of {listed(kinds, 3)}."
+    for note in notes:
+        if note.code is NoteCode.GIVEN_PLACEMENT:  # repeats what the user's own files say
+            yield Detail(_summarise(note.category, [note]))
 
 
 def _summarise(category: str, notes: Sequence[Note]) -> str:

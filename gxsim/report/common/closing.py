@@ -22,7 +22,7 @@ SHORT_POINTER = "More: -v"
 class Closing:
     """What follows the table of an answer.
 
-    ``pointer`` says that ``-v`` shows more. Further tables and minor caveats (``has_details``) get no line for that.
+    ``pointer`` says that ``-v`` shows more. Further tables and details (``has_details``) get no line for that.
     In a compact closing, short facts share a line, and the pointer goes wherever there is space.
     """
 
@@ -50,7 +50,8 @@ def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserv
     """
     full = full_closing(answer, command, namespace)
     facts, caveats = _without_details(full.facts), _without_details(full.caveats)
-    full = replace(full, caveats=caveats, has_details=answer.details is not tuple or caveats != full.caveats)
+    has_details = answer.details is not tuple or facts != full.facts or caveats != full.caveats
+    full = replace(full, facts=facts, caveats=caveats, has_details=has_details)
     fixes = _without_details([fix.text for fix in full.fixes if not fix.is_contingency])
     chosen = {text for text in (*facts, *fixes, *caveats) if isinstance(text, Essential)}
     chosen.update(fixes[:1])
