@@ -68,7 +68,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         *_describe_replaced_models(beginning.notes),
         *input_gaps(beginning, answer.about),
         *note_caveats(ranked[NoteCode.UNSAMPLED_TRACES]),  # the request rate may be far too low
-        *note_caveats(ranked[NoteCode.DUPLICATE]),  # one of two versions of an object is skipped
+        *map(Essential, note_caveats(ranked[NoteCode.DUPLICATE])),  # one of two versions of an object is skipped
         *answer.caveats,
         *note_caveats(ranked[None]),
         *([] if answer.reports_baseline else _baseline_problems(beginning)),
