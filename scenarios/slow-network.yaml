@@ -34,9 +34,10 @@ spec:
     - commit(orderers) < 700ms
     - stuck == 0                                                # a heartbeat has ten seconds to get through
     - moved == 0
-    # A call from Boston holds its connection for 0.63 s, so the pool of 15 serves 24 of the 28 requests per second that
+    # A call from Boston holds its connection for 0.63 s, so the pool of 15 serves 24 of the 30 requests per second that
     # the svc-identity pod receives. Once its queue is longer than the response timeout of a minute, its requests fail.
+    # The svc-wallet pod there is just above the same limit.
     - p99(all/asia) > 30s
     - p99(all/emea) > 1s                                        # requests that pass through a pod in Asia
     - answered(all) > 75%
-    - answered(all) < 85%                                       # 92% in the baseline, where routes without a workload are refused
+    - answered(all) < 85%                                       # 100% in the baseline

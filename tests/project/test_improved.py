@@ -88,7 +88,9 @@ def test_the_case_study_quotes_the_downtime() -> None:
     (channel,) = (impact for impact in result.impacts if impact.object.kind == "Channel")
     assert requests.downtime_s == pytest.approx(request_recovery_s(result), abs=10)
     assert channel.downtime_s == pytest.approx(result.ledgers[0].longest_pause(STALLED).duration_s, abs=0.5)
-    assert f"fail for {approximate_duration(requests.downtime_s)}; channel mainnet stalls" in screen(result)
+    assert f"fail for {approximate_duration(requests.downtime_s)} (assumed rate); channel mainnet stalls" in screen(
+        result
+    )
     assert_quoted("**Downtime** of requests", "until repair", f"{5 * round(requests.downtime_s / 5)} s")
     assert_quoted("Downtime of the ledger", "until repair", f"up to {5 * round(channel.downtime_s / 5)} s")
 

@@ -22,6 +22,7 @@ from gxsim.report.capacity.load import (
     format_factor,
     load_caveats,
     load_fixes,
+    outage_fixes,
     unseen_facts,
 )
 from gxsim.report.capacity.names import join_names, join_nodes
@@ -72,7 +73,7 @@ def load_growth_answer(growth: LoadForecast, base: Answer, start: date | None) -
         )
     headline = _load_headline(growth, "assumed load" if load.assumption else "load", start)
     facts = [*_cap_facts(growth.caps, start), coverage_fact(load)]
-    fixes = [*load_fixes(load)] if growth.first_months else []
+    fixes = [*(load_fixes(load) if growth.first_months else ()), *outage_fixes(load)]
     if growth.verdict is Verdict.UNKNOWN:
         headline, facts, fixes = coverage_fact(load), [f"Ignoring the rest: {headline}", *facts[:-1]], [Fix(ADD_USAGE)]
     facts = [*map(describe_outage, load.outages[:1]), *facts, *unseen_facts(load)]

@@ -128,7 +128,7 @@ def describe_outage(outage: PathOutage) -> str:
         return f"{losing} locks out {join_names(outage.locked_out, 40)} until repair."
     paths = f"path {outage.paths[0]}" if len(outage.paths) == 1 else counted(len(outage.paths), "path")
     effect = f"{'stops' if outage.is_certain else 'may stop'} {'all requests' if outage.is_total else paths}"
-    return f"{losing} {effect} until repair, through {_name_causes(outage)}."
+    return f"{losing} {effect} until repair (cause: {_name_causes(outage)})."
 
 
 def _name_causes(outage: PathOutage) -> str:

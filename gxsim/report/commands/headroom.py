@@ -49,7 +49,7 @@ from gxsim.report.capacity.load import (
     unseen_facts,
 )
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
-from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.answer import Answer, Detail, Fix
 from gxsim.report.common.assumed import assumed_caveats
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import ADD_USAGE
@@ -122,9 +122,11 @@ def _with_load(counts: Answer, result: Headroom, load: LoadLimits, *, keeps_tabl
     limits, outages = limits_grid(load, result.tight_quotas), [describe_outage(outage) for outage in load.outages]
     counts = replace(counts, unfiltered_tables=(LIMITS.name,))  # Load in one namespace can fill limits in another.
     if not result.is_about_load:
+        carried = [load_headline(load), *map(Detail, outages[:1])]
+        facts = [*carried, *counts.facts] if outages else [*counts.facts, *carried]
         return replace(
             counts,
-            facts=[*outages[:1], *counts.facts, load_headline(load), coverage_fact(load), *unseen_facts(load)],
+            facts=[*facts, coverage_fact(load), *unseen_facts(load)],
             caveats=[*assumed_caveats(load.assumption), *counts.caveats],
             details=lambda: [limits, load_grid(load), *counts.details()],
         )
