@@ -156,6 +156,7 @@ class Mitigations:
 
     def __init__(self, judge: Judge):
         self._case, self._state = judge.classifier.case, judge.classifier.state
+        self._applications = judge.applications
 
     def choose(self, cause: RootCause) -> Mitigation:
         """Return what ends *cause*, or what decides it if it is undecided."""
@@ -189,10 +190,14 @@ class Mitigations:
             if code in codes:
                 return mitigation
         too_few = self._find_too_few_pods(cause)
-        if too_few is None:
+        if too_few is None or not self._is_own_pod(too_few.failed[0], cause):
             return Mitigation.UNKNOWN
         mitigation = _classify(propose_for_target(too_few, self._state, self._case.model, _find_excess_s(cause)))
         return Mitigation.UNKNOWN if mitigation in REPLACES_PODS and codes & REJECTS_PODS else mitigation
+
+    def _is_own_pod(self, pod: int, cause: RootCause) -> bool:
+        """Return False for the pod of a dependency. A failure that was only screened lists clients as causes too."""
+        return self._points.workloads[pod] in self._applications.workloads(cause.object)
 
     @cached_property
     def _points(self) -> SinglePoints:

@@ -1,7 +1,7 @@
 """Decide which application each object belongs to, and by which names a suite can refer to it."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from fnmatch import fnmatchcase
@@ -58,6 +58,11 @@ class Application:
 DNS_APPLICATION = Application(ApplicationKind.APP, "", "dns")
 CONTROL_PLANE_APPLICATION = Application(ApplicationKind.APP, "", "control-plane")
 ALL_USERS = Application(ApplicationKind.USERS, "", "all")  # the request paths, which every population uses
+
+
+def without_users(applications: Iterable[Application]) -> list[Application]:
+    """Leave out the users, who have rows and targets like applications but are not counted as such."""
+    return [application for application in applications if application.kind is not ApplicationKind.USERS]
 
 
 def is_comparable(pattern: str, name: str) -> bool:

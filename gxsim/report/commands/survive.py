@@ -16,6 +16,7 @@ from gxsim.analysis.remediation.advice_tables import advised_patches
 from gxsim.analysis.survive.cause_groups import CAUSE_GROUPS
 from gxsim.analysis.survive.planning import propose_for_spot
 from gxsim.analysis.survive.result import IGNORES_REPAIR, Survival
+from gxsim.analysis.targets.applications import without_users
 from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome
 from gxsim.analysis.targets.exceptions import EXCEPTIONS
 from gxsim.analysis.targets.judge import Status
@@ -38,7 +39,6 @@ from gxsim.report.failures.applications import (
     suite_fields,
     targets_sentence,
     with_accepted_risks,
-    without_users,
 )
 from gxsim.report.failures.cause_groups import count_causes, design_fixes
 from gxsim.report.failures.connection_errors import detection_facts, error_fixes
@@ -73,6 +73,7 @@ from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, SERVICE
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
+MAX_UNDECIDED_WIDTH = 44
 MAX_PAUSED_WIDTH = 72
 CRITICAL_EFFECTS = {
     CONTROL_PLANE.kind: "The control plane",
@@ -335,8 +336,14 @@ def _list_undecided_clients(result: Survival) -> Iterator[str]:
     assessment = result.assessment
     with_row = {cause.application for cause in assessment.open_causes}
     clients = [item for item in assessment.undecided if item not in with_row and not assessment.find_unseen(item)]
-    if clients and assessment.applications_with(Status.VIOLATED):
-        yield f"Undecided: {fit_names(list(map(assessment.judge.applications.label, clients)), MAX_PAUSED_WIDTH)}."
+    if not (clients and assessment.applications_with(Status.VIOLATED)):
+        return
+    names = fit_names(list(map(assessment.judge.applications.label, clients)), MAX_UNDECIDED_WIDTH)
+    doubts = (item for item in assessment.judgements if item.fails and item.application in clients)
+    if all(item.impact.effect is Effect.AT_RISK and not item.unknown_start for item in doubts):
+        yield f"Undecided: {names}. Fix the above, or declare needs in a Model."
+    else:
+        yield f"Undecided: {names}. Fix the causes above first."
 
 
 def _summary(result: Survival) -> Iterator[str]:

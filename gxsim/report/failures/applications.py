@@ -9,7 +9,7 @@ from typing import NamedTuple
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, is_election, is_route
-from gxsim.analysis.targets.applications import Application, ApplicationKind
+from gxsim.analysis.targets.applications import Application, without_users
 from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome, Assessment
 from gxsim.analysis.targets.exceptions import EXCEPTIONS, EXPIRED
 from gxsim.analysis.targets.judge import Judgement, Status
@@ -321,11 +321,6 @@ def describe_cause(judgement: Judgement, place: str = "") -> str:
     here = "in one zone" if judgement.failure is Disruption.ZONE else "on one node"
     cause = short_cause(reason, place or here, outlasts_failure=impact.is_permanent)
     return cause or ("not simulated" if judgement.downtime_s is None else impact.effect.kind.phrase)
-
-
-def without_users(applications: Iterable[Application]) -> list[Application]:
-    """Leave out the users, who have rows and targets like applications but are not counted as such."""
-    return [application for application in applications if application.kind is not ApplicationKind.USERS]
 
 
 def _count_subjects(subjects: Sequence[Application], total: str) -> tuple[str, int]:

@@ -31,7 +31,6 @@ from gxsim.simulation.dependencies.graph import ENTRY, GROUP, Vertex
 CAUSE_COLUMN, EFFECT_COLUMN = 0, 1
 NUMBER_WORDS = dict(enumerate(("One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine", "Ten"), 1))
 MAX_CAUSE_WIDTH = 36  # more names go below the row
-MAX_EFFECT_WIDTH = 26
 MAX_NAMES = 16
 MAX_PINNED_ROWS = 8  # of those that miss a target or last until repair, shown even if the screen is full
 
@@ -199,7 +198,7 @@ def _name_cause(assessment: Assessment, cause: RootCause) -> str:
 
 
 def _describe_effect(result: Survival, group: CauseGroup) -> tuple[str, Sequence[RowNote]]:
-    """Say what *group* does to data or users, or else to its objects. What else it takes down may go below the row."""
+    """Say what *group* does to data or users, or else to its objects. What else it takes down goes below the row."""
     assessment, lead = result.assessment, group.first.lead
     if group.first.harm is Harm.DATA_LOSS:
         losses = {describe_harm(cause.lead) for cause in group.causes}
@@ -222,8 +221,6 @@ def _describe_effect(result: Survival, group: CauseGroup) -> tuple[str, Sequence
         dependants = [item for item in dependants if item.application != group.first.application]
     note = describe_dependants(assessment.judge, dependants, max(group.downtimes_s, default=None))
     if note and not notes:
-        if lead.impact.is_down and len(note.text) <= MAX_EFFECT_WIDTH:
-            return note.text, ()
         notes.append(RowNote(note.text))
     return _describe_own_effect(group), notes
 

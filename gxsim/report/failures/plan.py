@@ -18,7 +18,7 @@ from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.node_pool import find_pool
 from gxsim.report.common.advice import as_sentence
-from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix
 from gxsim.report.failures.cause_groups import cause_groups_grid
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, RowNote, row
@@ -104,7 +104,7 @@ def describe_step(step: Step) -> str:
 def plan_facts(plan: Plan) -> Iterator[str]:
     """Yield sentences on the cluster before and after *plan*, on its cost, and on what remains."""
     for number, sentence in enumerate(compare_standings(plan)):
-        yield sentence if number else Essential(sentence)
+        yield Detail(sentence) if number else Essential(sentence)
     if plan.new_nodes:
         models = fit_names(list(dict.fromkeys(list_models(plan))), MAX_NAMES_WIDTH)
         yield Essential(f"First add {counted(len(plan.new_nodes), 'node')} like {models}.")

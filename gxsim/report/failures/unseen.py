@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from gxsim.analysis.core.unseen_workloads import UnseenWorkload
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.targets.applications import without_users
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.exceptions import SUGGESTED_VALIDITY
 from gxsim.analysis.targets.judge import Status
@@ -43,7 +44,7 @@ def with_unseen(answer: Answer, assessment: Assessment) -> Answer:
     if not workloads or answer.beginning is None:
         return answer
     count = len({outcome.application for outcome in assessment.unseen if outcome.status is Status.UNDECIDED})
-    share = f"{count} of {counted(len(assessment.applications), 'application')}"
+    share = f"{count} of {counted(len(without_users(assessment.applications)), 'application')}"
     consequence = plural(count, "was not simulated, so its target is", "were not simulated, so their targets are")
     sentence = f"{share} {consequence} undecided."
     if answer.verdict is not Verdict.UNKNOWN:  # the rows of worse applications may push theirs off the screen

@@ -16,7 +16,7 @@ from gxsim.report.common.document import API_VERSION, to_json_types
 from gxsim.report.common.exception_entries import exception_fields
 from gxsim.report.common.patch_files import EXCEPTIONS, EXCEPTIONS_HEADER
 from gxsim.report.failures.connection_errors import error_fixes
-from gxsim.report.failures.plan import with_plan_summary
+from gxsim.report.failures.plan import plan_caveats, with_plan_summary
 from gxsim.report.failures.source import apply_instructions, describe_previews, fix_files, source_caveats
 from gxsim.report.failures.unseen import unseen_fixes
 from gxsim.util.units import counted, listed
@@ -56,7 +56,9 @@ def with_instructions(answer: Answer, written: WrittenPlan, folder: Path) -> Ans
         facts.insert(1, acceptance if steps else Essential(acceptance))
         facts += map(Detail, exception_instructions(written, folder))
     omissions = [*source_caveats(written.change), *describe_previews(written.change)]
-    caveats = [*map(Essential, omissions[:1]), *answer.caveats[:1], *omissions[1:], *answer.caveats[1:]]
+    conditions = [*plan_caveats(written.plan)][:1]
+    others = [caveat for caveat in answer.caveats if caveat not in conditions]
+    caveats = [*map(Essential, (*omissions[:1], *conditions)), *omissions[1:], *others]
     return replace(answer, facts=facts, fixes=[*steps, *answer.fixes], caveats=caveats)
 
 

@@ -115,6 +115,18 @@ def test_a_written_plan_keeps_the_closing_brief(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
+def test_a_client_in_a_screened_failure_does_not_get_the_remedy_of_its_database():
+    objects = [
+        *component("shop/web", "web", 3, calls="db"),
+        *single("db", build=b.stateful_set, nodeSelector={b.HOSTNAME: "a"}),
+    ]
+    objects += (part for name in ("mail", "cart") for part in single(name, nodeSelector={b.HOSTNAME: "c"}))
+    result = survive(objects, most=1, advise=False)
+    remedies = {cause.object.name: group.mitigation for group in result.cause_groups for cause in group.causes}
+    assert (remedies["db"], remedies["web"]) == (Mitigation.FAILOVER, Mitigation.UNKNOWN)
+
+
+@pytest.mark.slow
 def test_gx_has_six_remedies():
     result = gxsim.survive("gx", suite="gx/suite", sizes=1, score=False, advise=False)
     assert [group.mitigation for group in result.cause_groups] == [
