@@ -16,8 +16,9 @@ import typer
 
 import gxsim
 from gxsim import cli
+from gxsim.cli import _error_lines
 from gxsim.cli.common.crash_report import write_report
-from gxsim.errors import InvariantError
+from gxsim.errors import InvariantError, ScenarioError, combine_errors
 from tests.support.loading import two_scheduling_orders
 from tests.support.paths import ROOT
 
@@ -621,3 +622,10 @@ logging.getLogger("matplotlib.font_manager").warning("Could not save")
 """
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False, cwd=ROOT)
     assert (ended.returncode, ended.stdout, ended.stderr) == (0, "", "")
+
+
+def test_a_repeated_input_error_is_stated_once_with_all_its_places():
+    problems = {"a.yaml:1": "not a number", "a.yaml:2": "unknown field", "a.yaml:3": "not a number"}
+    error = combine_errors(ScenarioError(path, problem) for path, problem in problems.items())
+    lines = ["error: a.yaml:1: not a number", "  also a.yaml:3", "error: a.yaml:2: unknown field"]
+    assert list(_error_lines(error)) == lines

@@ -271,7 +271,8 @@ def _find_confinement(state: ClusterState, workload: Workload, *, is_zonal: bool
 
 def _decision(state: ClusterState, name: str, workload: Workload | None, *objections: Objection) -> Proposal:
     grounds = find_grounds(state.cluster, workload, objections)
-    return Proposal(Remedy.DECISION, name, {"grounds": str(grounds)}, objections=grounds.objections)
+    details = {"grounds": str(grounds), "redundancy": grounds.remedy}
+    return Proposal(Remedy.DECISION, name, details, objections=grounds.objections)
 
 
 # ---- scheduling -------------------------------------------------------------------------------------------------

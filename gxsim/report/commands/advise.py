@@ -12,7 +12,7 @@ from gxsim.analysis.advise.trials import GAINS, HEADROOM, NO_ADVICE, NOT_TRIED, 
 from gxsim.analysis.remediation.second_replica import STANDBY_CONDITION
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
-from gxsim.report.common.advice import WITHOUT_OUTAGE, as_sentence, instruction, short_instruction
+from gxsim.report.common.advice import WITHOUT_OUTAGE, as_sentence, brief_decision, instruction, short_instruction
 from gxsim.report.common.answer import Answer, Detail, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.lose import ABOUT_LOSSES
@@ -141,7 +141,9 @@ def _fix(gain: Row, input_options: Sequence[str]) -> Fix:
     elif gain["workload"]:
         step = f"for {name_in(gain['workload'])}, {step}"
     command = f"gxsim {gain['command']} {shlex.join(input_options)} {gain['options']}"
-    return Fix(" ".join([as_sentence(step), *_list_conditions(gain)]), [command] if input_options else [])
+    conditions = _list_conditions(gain)
+    brief = brief_decision(gain["change"], _target(gain)) if gain["goal"] == OUTAGE and not conditions else ""
+    return Fix(" ".join([as_sentence(step), *conditions]), [command] if input_options else [], brief=brief)
 
 
 def _list_conditions(gain: Row) -> list[str]:

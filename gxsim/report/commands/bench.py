@@ -11,7 +11,7 @@ from gxsim.analysis.review.bench_measurement import CaseMeasurement
 from gxsim.model.spec.suite import SCORE
 from gxsim.report.ci.bench import describe_failure, format_number, metric_title
 from gxsim.report.ci.findings import MAX_HEADLINE_LENGTH, idle_exceptions, table_grid
-from gxsim.report.common.answer import Answer, Detail, Essential, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix, with_prefix
 from gxsim.report.common.caveats import input_gaps, input_grid, note_caveats
 from gxsim.report.common.document import tables_document, to_json_types
 from gxsim.report.common.gaps import GapText, describe_gap
@@ -103,8 +103,7 @@ def _caveats(result: BenchResult) -> Iterator[str]:
             for caveat in dict.fromkeys((*input_gaps(case.beginning), *note_caveats(case.beginning.notes))):
                 cases_by_caveat[caveat].append(case.name)
     for caveat, names in cases_by_caveat.items():
-        mark = type(caveat)  # Essential, Detail or plain text
-        yield mark(f"{plural(len(names), 'Case', 'Cases')} {listed(names, 3)}: {caveat}")
+        yield with_prefix(f"{plural(len(names), 'Case', 'Cases')} {listed(names, 3)}: ", caveat)
 
 
 def _document(result: BenchResult) -> dict[str, Any]:

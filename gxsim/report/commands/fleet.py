@@ -9,7 +9,7 @@ from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, EvaluationMet
 from gxsim.analysis.survive.fleet import CLUSTERS, Fleet, FleetMember
 from gxsim.analysis.survive.score import format_score
 from gxsim.report.commands.survive import ABOUT_SURVIVAL, survive_headline
-from gxsim.report.common.answer import Answer, Essential
+from gxsim.report.common.answer import Answer, Essential, with_prefix
 from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import describe_gap
@@ -41,7 +41,7 @@ def fleet_answer(fleet: Fleet) -> Answer:
         next_command=["survive", worst.row["cluster"]] if worst else (),
         caveats=[*scope, *notes],
         details=lambda: [_details_grid(fleet, names)],
-        document=lambda: tables_document("SurviveClustersResult", fleet.tables.values(), warnings=notes),
+        document=lambda: tables_document("SurviveClustersResult", fleet.tables.values(), warnings=[*map(str, notes)]),
     )
 
 
@@ -68,7 +68,7 @@ def _notes(fleet: Fleet) -> Iterator[str]:
             notes += [describe_gap(gap, beginning).problem for gap in beginning.gaps]
             notes += [*input_gaps(beginning, ABOUT_SURVIVAL), *note_caveats(beginning.notes)]
         notes += score_notes(member.score)
-        yield from (f"{member.row['cluster']}: {note}" for note in dict.fromkeys(notes))
+        yield from (with_prefix(f"{member.row['cluster']}: ", note) for note in dict.fromkeys(notes))
 
 
 def _short_names(fleet: Fleet) -> dict[str, str]:

@@ -128,7 +128,7 @@ def _add_caveats(fixes: Iterable[Fix], caveats: Mapping[str, set[str]]) -> list[
         stated = [text for text in unstated if text in caveats.get(fix.text, ())]
         unstated = [text for text in unstated if text not in stated]
         conditions = [as_sentence(text) for text in stated if text != CONFIRM_HINT]
-        completed.append(replace(fix, text=" ".join([fix.text, *conditions])) if conditions else fix)
+        completed.append(replace(fix, text=" ".join([fix.text, *conditions]), brief="") if conditions else fix)
         if CONFIRM_HINT in stated:  # an alternative, without which the fix is still safe
             completed.append(Fix(as_sentence(CONFIRM_HINT), is_decision=fix.is_decision))
     return completed
@@ -215,6 +215,14 @@ def in_documents(command: Sequence[str], case: Case) -> list[str]:
 def as_sentence(clause: str) -> str:
     """Capitalise *clause* and end it with a full stop."""
     return f"{clause[:1].upper()}{clause[1:]}."
+
+
+def brief_decision(change: FixCell, names: str) -> str:
+    """Word a decision on the workloads *names* by its remedy, or else by its first reason; "" for another *change*."""
+    if not change.grounds:
+        return ""
+    first_reason = change.grounds._replace(objections=change.grounds.objections[:1]).cause
+    return f"Decide on {names}: {change.grounds.remedy or first_reason}."
 
 
 def instruction(change: FixCell, names: str) -> str:
@@ -344,12 +352,13 @@ def _change_fix(group: Sequence[Row], command: Sequence[str], endless: str) -> F
 
     summary = _fit(describe, workloads if names_workloads else _shortest_names(group))
     text = " ".join([summary, *map(as_sentence, _own_caveats(group[0]))])
+    brief = "" if _own_caveats(group[0]) else brief_decision(change, listed(workloads, 2))
     if not command:
-        return Fix(text, is_decision=bool(change.grounds))
+        return Fix(text, is_decision=bool(change.grounds), brief=brief)
     if failed_nodes := group[0]["lost_before"]:
         command = _lose_command(failed_nodes.items, command)
     commands = dict.fromkeys(f"{shlex.join(command)} {advice['options']}" for advice in group)
-    return Fix(text, list(commands), is_decision=bool(change.grounds))
+    return Fix(text, list(commands), is_decision=bool(change.grounds), brief=brief)
 
 
 def _describe_scaling(change: FixCell) -> str:

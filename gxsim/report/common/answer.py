@@ -43,13 +43,19 @@ class Detail(str):
     __slots__ = ()
 
 
+def with_prefix(prefix: str, sentence: str) -> str:
+    """Put *prefix* before *sentence*, which stays Essential or Detail if it is."""
+    return type(sentence)(prefix + sentence)
+
+
 @dataclass(frozen=True, slots=True)
 class Fix:
     """A remediation: an imperative sentence, and the shell commands that carry it out.
 
     Commands appear with ``-v``, in Markdown and on pages. A ``safeguard`` always precedes them. A
     contingency is an emergency action for an outage that has not happened, which the terminal shows only with ``-v``.
-    A decision gives the cause where no change is safe, and is not labelled as a fix.
+    A decision gives the cause where no change is safe, and is not labelled as a fix. On a crowded screen, ``brief``
+    replaces the text. It may leave out reasons, but no condition.
     """
 
     text: str
@@ -58,6 +64,7 @@ class Fix:
     is_destructive: bool = False
     is_contingency: bool = False
     is_decision: bool = False
+    brief: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

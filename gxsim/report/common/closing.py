@@ -44,8 +44,8 @@ def full_closing(answer: Answer, command: str = "", namespace: str = "") -> Clos
 def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserved_lines: int = 0) -> Closing:
     """Choose what fits ``MAX_CLOSING_LINES`` at the default width, less the *reserved_lines* of the caller.
 
-    Essential sentences and the best fix are always chosen. The others are tried in turns: the first caveat, the
-    command and the first fact, then the second fact, fix and caveat, and so on. Each list ends at its first entry that
+    Essential sentences and the best fix are always chosen. The others are tried in turns: the command, the first
+    caveat and the first fact, then the second fact, fix and caveat, and so on. Each list ends at its first entry that
     does not fit, because a later one may rely on it. Without a table, the facts take its place and do not count.
     """
     full = full_closing(answer, command, namespace)
@@ -63,13 +63,22 @@ def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserv
         closing = replace(_select(full, sentences), is_compact=is_compact)
         return len(closing_lines(closing if has_table else replace(closing, facts=()), DEFAULT_WIDTH))
 
-    max_lines = max(MAX_CLOSING_LINES - reserved_lines, count_lines(chosen, is_compact=True))
+    allowed_lines = MAX_CLOSING_LINES - reserved_lines
+    max_lines = max(allowed_lines, count_lines(chosen, is_compact=True))
     fixes, caveats = fixes[:MAX_FIXES], caveats[: _count_leading_caveats(caveats)]
     everything = [*facts, *fixes, command, *caveats]  # tried first, because it may need no pointer
+    shortened = [_shorten(fix) for fix in answer.fixes]
+    if shortened != list(answer.fixes) and count_lines(chosen.union(everything), is_compact=False) > allowed_lines:
+        return brief_closing(replace(answer, fixes=shortened), command, namespace, reserved_lines)
     for sentences in (everything, *_by_priority(facts, fixes, command, caveats)):
         if count_lines(chosen.union(sentences), is_compact=True) <= max_lines:
             chosen.update(sentences)
     return replace(_select(full, chosen), is_compact=count_lines(chosen, is_compact=False) > max_lines)
+
+
+def _shorten(fix: Fix) -> Fix:
+    """Return *fix* with its brief text, if it has one that no mark overrules."""
+    return replace(fix, text=fix.brief) if fix.brief and not isinstance(fix.text, Essential | Detail) else fix
 
 
 def _without_details(sentences: Sequence[str]) -> list[str]:
@@ -91,7 +100,7 @@ def _caveat_pointer(hidden: int, *, is_any_shown: bool = True) -> str:
 
 def _by_priority(facts: list[str], fixes: list[str], command: str, caveats: list[str]) -> Iterator[list[str]]:
     """Yield each sentence in its turn, with those before it in its list, on which it may rely."""
-    yield from (caveats[:1], [command], facts[:1])
+    yield from ([command], caveats[:1], facts[:1])
     for count in range(2, max(len(facts), len(fixes), len(caveats)) + 1):
         yield from (facts[:count], fixes[:count], caveats[:count])
 
@@ -102,7 +111,7 @@ def _select(full: Closing, chosen: set[str]) -> Closing:
     fixes = {fix.text: fix for fix in full.fixes if fix.text in chosen}
     caveats = [caveat for caveat in full.caveats if caveat in chosen]
     command = full.command if full.command in chosen else ""
-    hidden_fixes = [fix for fix in full.fixes if fix.commands or fix.text not in chosen]
+    hidden_fixes = [fix for fix in full.fixes if fix.commands or fix.text == fix.brief or fix.text not in chosen]
     pointer = ""
     if hidden := len(full.caveats) - len(caveats):
         pointer = _caveat_pointer(hidden, is_any_shown=bool(caveats))

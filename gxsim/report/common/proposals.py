@@ -5,4 +5,6 @@ from gxsim.report.common.answer import Fix
 
 
 def proposal_fix(proposal: Proposal) -> Fix:
-    return Fix(f"{proposal}.", is_decision=proposal.is_decision)
+    redundancy = proposal.details.get("redundancy")
+    brief = f"Decide on {proposal.name}: {redundancy}." if redundancy else ""
+    return Fix(f"{proposal}.", is_decision=proposal.is_decision, brief=brief)

@@ -45,3 +45,11 @@ def test_the_next_command_accepts_the_change_flags(tmp_path, monkeypatch):
     (command,) = (line.split()[2:] for line in lines if line.startswith("Next:"))
     explained = CliRunner().invoke(app, command, catch_exceptions=False)
     assert (command[0], explained.exit_code) == ("explain", 1)
+
+
+@pytest.mark.slow
+def test_workloads_that_one_quota_rejects_share_a_row():
+    text = screen(gxsim.place("gx/testnet-devnet"))
+    assert text.count("exceeded quota: fabric-testnet") == 1
+    assert "Raise persistentvolumeclaims in the ResourceQuota fabric-testnet/fabric-testnet." in text
+    assert "backend-mainnet/postgres" in text

@@ -1,9 +1,11 @@
 """The report of ``gxsim quorum``."""
 
 import pytest
+from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.cli import app
 from gxsim.report.render import render
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, grid_rows, screen
@@ -40,3 +42,9 @@ def test_a_node_that_holds_a_majority_comes_first():
     assert grid_rows(answer.table)[0]["Group"] == "kubeops/opensearch-cluster-master"
     assert answer.next_command == ["lose", "env016ar130-worker02"]
     assert_fits_screen(screen(answer))
+
+
+@pytest.mark.slow
+def test_a_member_that_is_down_is_named_with_a_fix():
+    output = CliRunner().invoke(app, ["quorum", "-f", "gx", "--scale", "fabric/orderer2=0"]).stdout
+    assert "Fix: Bring back member orderer2-0 of orderers." in output
