@@ -57,7 +57,8 @@ class Unschedulable(NamedTuple):
         """Describe a Pending pod of *workload*, or else one that its template would create."""
         for pod in state.pending_pods():
             if pod_workload_key(state, pod) == workload.key:
-                return cls.of_pod(state, pod, error)
+                # a rollout keeps the volumes that were provisioned before it
+                return cls.of_pod(state, pod, error)._replace(volumes=pinning_volumes(state, pod, with_new=True))
         return cls(workload.key, workload.template, (), error, is_daemon=workload.kind == "DaemonSet")
 
 
