@@ -121,6 +121,7 @@ def _run_replay(case: Case, view: View, seed: int | None, out: Path | None, *, h
     """Replay *case*, print the answer and write it to *out*, if given. Return True if every expectation holds."""
     from gxsim.analysis.run.replay import replay
     from gxsim.cli.common.answers import show_answer
+    from gxsim.report.common.answer import Essential
     from gxsim.report.files.capacity_page import write_capacity_page
     from gxsim.report.page import files
     from gxsim.report.render import render
@@ -133,7 +134,9 @@ def _run_replay(case: Case, view: View, seed: int | None, out: Path | None, *, h
     answer = render(result)
     if out is not None:
         written = files.summary(write_capacity_page(result, answer, case, out, has_page=has_page), out)
-        answer = replace(answer, facts=[*answer.facts, f"Written: {written}"]) if view.is_terminal else answer
+        answer = (
+            replace(answer, facts=[*answer.facts, Essential(f"Written: {written}")]) if view.is_terminal else answer
+        )
     show_answer(answer, view)
     return result.passed
 
@@ -149,11 +152,12 @@ def print_result(result: Result, view: View, *, written: str = "") -> None:
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.commands.run import quiet_answer, run_answer
     from gxsim.report.common.advice import in_documents
+    from gxsim.report.common.answer import Essential
 
     command = in_documents(result.command, result.case) if view.output == Format.markdown else result.command
     answer = run_answer(result, namespace=view.namespace, command=command, with_fixes=not (view.quiet or view.is_data))
     if view.quiet and not view.is_data:
         answer = quiet_answer(result, answer)
     elif written and view.is_terminal:
-        answer = replace(answer, facts=[*answer.facts, f"Written: {written}"])
+        answer = replace(answer, facts=[*answer.facts, Essential(f"Written: {written}")])
     show_answer(answer, view)

@@ -20,7 +20,7 @@ from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
 from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids, long_outage_facts
-from gxsim.report.common.answer import Answer, Essential, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.drain import detail_grids
@@ -40,7 +40,7 @@ from gxsim.report.failures.races import race_caveats, race_clause, race_facts, r
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_fixes import load_caveats
-from gxsim.report.failures.user_harms import describe_user_harms
+from gxsim.report.failures.user_harms import describe_remaining, describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.wrapping import find_commands
@@ -183,16 +183,13 @@ def _fixes(plan: Plan, impacts: Sequence[Impact], simulated: Sequence[Fix]) -> l
     """Merge the *simulated* fixes with the standard remedies for *impacts* and lost quorums, most urgent first.
 
     Fixes for data loss lead. The best fix for a permanent outage precedes those that let a blocked drain go ahead.
-    The default screen always has one fix for what is erased, and one for what blocks the drain.
+    The default screen always has one fix of each of these three kinds.
     """
     safeguards = int(any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts))
-    erased = _pin_first(obstacle_fixes(filter(_erases_data, impacts)))
-    unblocking = _pin_first(obstacle_fixes(impact for impact in impacts if impact.verdict is Verdict.BLOCKED))
-    leading = [*erased, *_pin_first(simulated[:safeguards]), *unblocking]
-    if worst_verdict(impacts) < Verdict.DATA_LOSS:  # only an emptyDir is erased
-        leading = [*simulated[:safeguards], *unblocking[:1], *erased, *unblocking[1:]]
     return [
-        *leading,
+        *_pin_first(obstacle_fixes(filter(_erases_data, impacts))),
+        *_pin_first(simulated[:safeguards]),
+        *_pin_first(obstacle_fixes(impact for impact in impacts if impact.verdict is Verdict.BLOCKED)),
         *quorum_fixes(plan, plan.quorums),
         *simulated[safeguards:],
         *overload_fixes(impacts),
@@ -201,7 +198,10 @@ def _fixes(plan: Plan, impacts: Sequence[Impact], simulated: Sequence[Fix]) -> l
 
 
 def _pin_first(fixes: Iterable[Fix]) -> list[Fix]:
-    return [fix if position else replace(fix, text=Essential(fix.text)) for position, fix in enumerate(fixes)]
+    pinned = list(fixes)
+    if pinned and not isinstance(pinned[0].text, Detail):
+        pinned[0] = replace(pinned[0], text=Essential(pinned[0].text))
+    return pinned
 
 
 def _erases_data(impact: Impact) -> bool:
@@ -233,15 +233,12 @@ def _find_harms(plan: Plan, impacts: Sequence[Impact]) -> list[UserHarm]:
 
 
 def _describe_user_outage(plan: Plan, impacts: Sequence[Impact]) -> str:
-    """Describe the outage of the Model's users or ledgers. Return "" if there is none, or another outlasts it."""
+    """Describe the outage of the Model's users or ledgers. Return "" if there is none, or its length is open."""
     harms = _find_harms(plan, impacts)
-    if not has_modelled_outage(harms):
-        return ""
-    is_open_ended = any(impact.is_felt and (impact.is_permanent or lasts_while_blocked(impact)) for impact in impacts)
-    if is_open_ended and not any(impact.is_permanent for impact in harms[0].impacts):
+    if not has_modelled_outage(harms) or any(map(lasts_while_blocked, impacts)):
         return ""
     until = outage_end_of(plan, harms[0].impacts[0])
-    return describe_user_harms(harms[:1], until, beginning=plan.beginning)
+    return describe_user_harms(harms[:1], until, beginning=plan.beginning) + describe_remaining(harms, impacts)
 
 
 def _blockage(plan: Plan) -> str:

@@ -1,6 +1,5 @@
 """The report of ``gxsim lose``."""
 
-import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice, pairwise
@@ -37,7 +36,7 @@ from gxsim.report.failures.overloads import overload_clause, overload_facts, ove
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import list_standby_fixes, with_store_notes
 from gxsim.report.failures.user_fixes import load_caveats, lockout_caveats, with_entry_fixes
-from gxsim.report.failures.user_harms import describe_user_harms
+from gxsim.report.failures.user_harms import describe_remaining, describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
@@ -193,23 +192,14 @@ def _down_now(result: LossAnswer) -> list[str]:
 
 
 def _user_clause(result: LossAnswer, max_length: int) -> str:
-    """Return the end of the headline if the Model's users or ledgers have an outage, and otherwise "".
-
-    It adds the control plane, or the Services that stay down after users have recovered.
-    """
+    """Return the end of the headline if the Model's users or ledgers have an outage, and otherwise ""."""
     harms = find_user_harms(result.impacts, result.case.model)
     if not has_modelled_outage(harms):
         return ""
     down = [impact for impact in result.impacts if impact.is_felt]
-    permanent = sum(service.is_permanent for service in _services_and_workloads(down)[0])
-    remark = ""
-    if any(impact.vertex == CONTROL_PLANE for impact in down):
-        remark = " and takes down the control plane"
-    elif permanent and all(harm.downtime_s < math.inf for harm in harms):
-        remark = f"; {counted(permanent, 'Service')} {plural(permanent, 'stays', 'stay')} down"
-    return (
-        describe_user_harms(harms, _until_recovery(result, down), max_length - len(remark), result.beginning) + remark
-    )
+    remark = describe_remaining(harms, down)
+    clause = describe_user_harms(harms, _until_recovery(result, down), max_length - len(remark), result.beginning)
+    return clause + remark
 
 
 def _until_recovery(result: LossAnswer, down: Sequence[Impact]) -> str:

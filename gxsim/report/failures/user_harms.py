@@ -1,18 +1,21 @@
 """Word the harms to users and data with which the headlines of all commands lead."""
 
+import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.core.assumed_load import Assumption
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.outage.effects import Effect, FailedConnections
+from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE, HarmKind, UserHarm, longest_downtime_s
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.names import first_that_fits
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.failures.data_recovery import loses_recent_writes
 from gxsim.report.failures.impacts import describe_entry_points
-from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, listed, percent, plural
+from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, listed, percent, plural
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE
 
 MAX_NAMES_LENGTH = 32
 
@@ -38,6 +41,8 @@ def describe_user_harms(
     """
     if not harms:
         return ""
+    if harms[0].kind is HarmKind.REQUESTS and harms[0].is_total:  # nothing else matters meanwhile
+        harms = harms[:1]
     first, *others = (word_harm(harm, permanent) for harm in harms[:2])
     phrase = f"{first.action} {first.lasts}".strip()
     assumptions = [find_share_assumption(harm, beginning) for harm in harms[:2]]
@@ -48,6 +53,17 @@ def describe_user_harms(
             0, mark_assumed(f"{opening} and {second.action} {second.lasts}", assumptions[0] or assumptions[1])
         )
     return first_that_fits(*phrases, max_length=max_length)
+
+
+def describe_remaining(harms: Sequence[UserHarm], impacts: Sequence[Impact]) -> str:
+    """Return what a headline adds to *harms*: the control plane, or Services that stay down after users recover."""
+    down = [impact for impact in impacts if impact.is_felt]
+    if any(impact.vertex == CONTROL_PLANE for impact in down):
+        return " and takes down the control plane"
+    permanent = sum(impact.is_permanent and impact.object.kind == SERVICE for impact in down)
+    if permanent and all(harm.downtime_s < math.inf for harm in harms):
+        return f"; {counted(permanent, 'Service')} {plural(permanent, 'stays', 'stay')} down"
+    return ""
 
 
 def word_harm(harm: UserHarm, permanent: str) -> HarmWords:
