@@ -32,7 +32,7 @@ MAX_CAVEAT_LENGTH = 100
 MAX_ASSUMPTION_LENGTH = 180  # leaves the end of the second line for the pointer to -v
 MAX_SUBJECTS = 5  # per row of the notes table
 # Notes with these codes have a rank of their own. The others are ranked by category.
-RANKED_CODES = (NoteCode.DUPLICATE, NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP)
+RANKED_CODES = (NoteCode.DUPLICATE, NoteCode.UNSAMPLED_TRACES, NoteCode.ASSUMED_RAFT_GROUP, NoteCode.GIVEN_PLACEMENT)
 TITLES = {
     LEFT_OUT: "Skipped",
     NOT_MODELLED: "Not simulated",
@@ -64,6 +64,9 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         if note.category != LEFT_OUT:
             ranked[note.code if note.code in RANKED_CODES else None].append(note)
     on_raft = note_caveats(ranked[NoteCode.ASSUMED_RAFT_GROUP])  # ranked low, because any sign against it is a gap
+    on_placement = note_caveats(ranked[NoteCode.GIVEN_PLACEMENT])
+    if ABOUT_START_UPS in answer.about and answer.verdict in (Verdict.OK, Verdict.WARNING):
+        on_placement = map(str, on_placement)  # no mere detail: with pods on other nodes, the failure may do harm
     caveats = [
         *_describe_replaced_models(beginning.notes),
         *input_gaps(beginning, answer.about),
@@ -72,6 +75,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
         *answer.caveats,
         *note_caveats(ranked[None]),
         *([] if answer.reports_baseline else _baseline_problems(beginning)),
+        *on_placement,
         *_uncertainties(beginning, answer.about),
         *(on_raft if ABOUT_START_UPS in answer.about else map(Detail, on_raft)),  # it matters to failures only
         *map(Detail, describe_planned(beginning) if judges_services else ()),
