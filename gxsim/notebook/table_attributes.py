@@ -27,6 +27,7 @@ class TableAttributes:
     bridged: DataFrame
     caches: DataFrame
     callers: DataFrame
+    cause_groups: DataFrame
     causes: DataFrame
     checks: DataFrame
     claims: DataFrame
@@ -227,6 +228,7 @@ class TableAttributes:
     still_waiting: DataFrame
     summary: DataFrame
     survival: DataFrame
+    tight_quotas: DataFrame
     traced_latency: DataFrame
     traffic_nodes: DataFrame
     traffic_over_time: DataFrame
