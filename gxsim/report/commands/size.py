@@ -91,7 +91,7 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
         headline = f"By node count: {headline}"
         obstacles.append(f"The cheapest plan is unknown: prices are in {listed([*filter(None, result.currencies)])}.")
     if obstacles and result.state is not None:
-        headline, *facts = [obstacles[0], Essential(headline), *obstacles[1:], *facts]
+        headline, facts = obstacles[0], [Essential(headline), *obstacles[1:], *facts]
     elif result.lacks_usage and result.verdict is Verdict.UNKNOWN:
         headline, *facts = [NO_USAGE, f"With today's requests: {headline}", *facts]
     bound = result.bound if math.isfinite(result.bound) else None

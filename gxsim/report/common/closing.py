@@ -53,7 +53,7 @@ def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserv
     has_details = answer.details is not tuple or facts != full.facts or caveats != full.caveats
     full = replace(full, facts=facts, caveats=caveats, has_details=has_details)
     fixes = _without_details([fix.text for fix in full.fixes if not fix.is_contingency])
-    chosen = {text for text in (*facts, *fixes, *caveats) if isinstance(text, Essential)}
+    chosen: set[str] = {text for text in (*facts, *fixes, *caveats) if isinstance(text, Essential)}
     chosen.update(fixes[:1])
     has_table = answer.table is not None and bool(answer.table.rows)
     if not has_table:

@@ -76,7 +76,8 @@ def with_store_notes(answer: Answer, impacts: Iterable[Impact], assessment: Asse
     undecided = [impact for impact in impacts if impact.verdict is Verdict.UNKNOWN]
     if assessment:
         undecided = [judgement.impact for judgement in assessment.judgements if judgement.verdict is Verdict.UNKNOWN]
-    problems, fixes = [], []
+    problems: list[str] = []
+    fixes: list[Fix] = []
     for pauses in _by_store(undecided):
         if pauses.question:
             step = propose_declaration(pauses.store, pauses.question)
