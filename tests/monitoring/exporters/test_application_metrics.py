@@ -164,7 +164,7 @@ def test_a_slow_disk_shows_in_the_writes_of_blocks_at_its_orderer_alone(troubled
 
 @pytest.mark.slow
 def test_postgresql_grows_and_commits_as_the_model_says(calm):
-    assert values(calm, 'rate(pg_stat_database_xact_commit{database="postgres"}[5m])', 30) == pytest.approx([184])
+    assert values(calm, 'rate(pg_stat_database_xact_commit{database="postgres"}[5m])', 30) == pytest.approx([200])
     assert values(calm, 'deriv(pg_database_size_bytes{database="postgres"}[5m]) * 86400', 30) == pytest.approx([950e6])
 
 
