@@ -16,7 +16,7 @@ import numpy as np
 from gxsim.analysis.core.assumed_load import Assumption
 from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.seeds import simulate_with_ranges
-from gxsim.analysis.core.service_status import find_planned_paths
+from gxsim.analysis.core.service_status import ServiceStatus, find_planned_paths
 from gxsim.analysis.core.verdict import Verdict, derive_verdict, qualify_verdict
 from gxsim.analysis.remediation.request_remedies import remedy_table
 from gxsim.analysis.scenario.simulate import simulate
@@ -144,7 +144,7 @@ class PathsAnswer(CommandResult):
             PathConcern.INFERRED_DEPENDENCIES: derive_verdict(is_at_risk=bool(self.at_risk_s)),
             PathConcern.OTHER_RUNS: derive_verdict(is_degraded=self.failures_in_other_runs is not None),
             PathConcern.NO_REQUESTS: derive_verdict(is_uncertain=not self.traffic.tally.sent.sum()),
-            PathConcern.PLANNED_SERVICES: derive_verdict(has_warnings=PLANNED_PATHS.name in self.tables),
+            PathConcern.PLANNED_SERVICES: derive_verdict(has_warnings=self.has_planned_requests),
             PathConcern.UNKNOWN_CAPACITY: derive_verdict(is_uncertain=bool(self.assumed_steps_with_more_load)),
             PathConcern.UNKNOWN_WORKERS: derive_verdict(is_uncertain=bool(self.unproven_steps)),
             PathConcern.UNUSABLE_TRACES: derive_verdict(is_uncertain=self.unusable_traces is not None),
@@ -153,6 +153,11 @@ class PathsAnswer(CommandResult):
             PathConcern.TRACED_ERRORS: derive_verdict(is_uncertain=bool(self.traced and self.traced.has_many_errors)),
             PathConcern.SLOWDOWN: derive_verdict(is_degraded=bool(self.traced and self.traced.slowdown)),
         }
+
+    @property
+    def has_planned_requests(self) -> bool:
+        """True if a share of the requests goes to a planned Service."""
+        return len(self.tables.get(PLANNED_PATHS.name, ())) > 0
 
     @property
     def problems(self) -> list[Problem]:
@@ -389,7 +394,7 @@ def _simulate_seed(
     failures = RequestFailures(traffic)
     failed = failures.table()
     tables += [failed, remedy_table(failed, traffic.plan, health)]
-    if len(planned):
+    if result.beginning and result.beginning.services_with(ServiceStatus.PLANNED):
         tables.append(planned)
     if len(runs) > 1:
         tables.append(hide_assumed_latency(delay_comparison_table(runs), traffic.plan))

@@ -99,7 +99,7 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
     facts += describe_local_overload(result.local_overload)
     if not result.traced:
         facts += _describe_single_pods(result)
-    planned = [*describe_planned(result.beginning)] if result.beginning and PLANNED_PATHS.name in tables else []
+    planned = [*describe_planned(result.beginning)] if result.beginning and result.has_planned_requests else []
     answer = Answer(
         verdict=result.verdict,
         headline=headline,
@@ -270,7 +270,7 @@ def _details(result: PathsAnswer) -> Iterator[Grid]:
     yield Grid(name=REMEDIES.name, title="Weaknesses of failing Services", columns=columns, rows=findings)
     yield from advice_grids(tables)
     yield from local_routing_grids(tables)
-    if PLANNED_PATHS.name in tables:
+    if result.has_planned_requests:
         planned = (
             row(path["path"], path["service"], f"{path['sent']:,}") for path in tables[PLANNED_PATHS.name].rows()
         )

@@ -103,6 +103,6 @@ def test_with_ample_cpu_asia_wins_and_the_americas_lose(gx):
     reads = {row["population"]: row for row in result.tables["local_routing"].rows() if row["path"] == "identity"}
     assert (reads["asia"]["p50_s"], reads["asia"]["local_p50_s"]) == pytest.approx((0.455, 0.009), rel=0.05)
     assert (reads["americas"]["p50_s"], reads["americas"]["local_p50_s"]) == pytest.approx((0.412, 0.471), rel=0.05)
-    assert "planned_paths" not in result.tables
+    assert len(result.tables["planned_paths"]) == 0
     assert result.verdict is Verdict.OK
     assert_fits_screen(screen(render(result)))

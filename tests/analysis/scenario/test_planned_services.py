@@ -53,4 +53,4 @@ def test_a_broken_path_stays_an_outage(objects, options, tmp_path):
     result = simulate_paths(tmp_path, objects, **options)
     assert result.verdict >= Verdict.OUTAGE
     assert gxsim.run(result.case, advise=False).verdict >= Verdict.OUTAGE
-    assert "planned_paths" not in result.tables
+    assert not result.has_planned_requests
