@@ -146,7 +146,7 @@ def lose(
         with_fixes=with_fixes,
         is_written=out is not None,
     )
-    show_answer(answer, view)
+    show_answer(answer, view, reserved_lines=1 if out else 0)
     if out is not None:
         _write_report(result, out, command)
     raise typer.Exit(_exit_code(result, fail_on))

@@ -81,7 +81,7 @@ def write_patches(
     """
     from gxsim.analysis.edits.at_source import write_at_source
     from gxsim.loader.files.reader import PATCHES
-    from gxsim.report.failures.source import fix_files, source_instructions
+    from gxsim.report.failures.source import fix_files, source_instructions, with_location
     from gxsim.report.page.files import summary, write_texts
     from gxsim.util.units import counted
 
@@ -90,14 +90,14 @@ def write_patches(
         plan = replace(plan, after=change.verification.standing)
     written = write_texts(fix_files(patches, change, plan), folder, case, replaces_run=False)
     patch_files = [path for path in written if path.parent == folder / PATCHES]
-    lines = []
-    if beside:
-        lines.append(f"Written: {summary([*beside, *patch_files], folder)}")
-    elif written:
-        lines.append(f"Written: {folder / PATCHES}/ ({counted(len(patch_files), 'file')})")
+    instructions = list(source_instructions(change, folder))
     if not written:
-        return [*lines, "No patches written: none of the fixes is a manifest change."]
-    return [*lines, *source_instructions(change, folder)]
+        instructions = ["No patches written: none of the fixes is a manifest change."]
+    if beside:
+        return with_location(instructions, folder, summary([*beside, *patch_files], folder))
+    if written:
+        return [f"Written: {folder / PATCHES}/ ({counted(len(patch_files), 'file')})", *instructions]
+    return instructions
 
 
 def echo_source_instructions(change: "SourceChange", folder: Path) -> None:

@@ -3,6 +3,7 @@
 import os
 import shlex
 from collections.abc import Iterator, Sequence
+from itertools import product
 from pathlib import Path
 
 from gxsim.analysis.core.edit import Patch
@@ -29,6 +30,7 @@ from gxsim.report.failures.plan import (
 )
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.markdown import escape_markdown, table_markdown
+from gxsim.report.text.paragraphs import DEFAULT_WIDTH
 from gxsim.report.text.short_names import fit_names
 from gxsim.util.units import counted, listed, plural
 
@@ -47,6 +49,15 @@ def source_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
     yield from apply_instructions(change, folder)
     yield from source_caveats(change)
     yield from describe_previews(change)
+
+
+def with_location(instructions: Sequence[str], folder: Path, contents: str) -> list[str]:
+    """Lead the *instructions* with the *contents* of *folder*, or with a shorter location if that saves a line."""
+    for location, shared in product((folder / "report.html", f"{folder}/"), instructions):
+        line = f"Written: {location}. {shared}"
+        if len(line) <= DEFAULT_WIDTH:
+            return [line, *(text for text in instructions if text != shared)]
+    return [f"Written: {contents}", *instructions]
 
 
 def apply_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
