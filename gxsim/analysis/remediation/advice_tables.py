@@ -313,7 +313,9 @@ class _OngoingAdvice(NamedTuple):
 
 def advice_row(advice: Advice) -> dict[str, Any]:
     """Return the row of the table ``advice``."""
-    has_caveats = advice.is_tried or not advice.obstacle
+    caveats = advice.caveats if advice.is_tried or not advice.obstacle else (str(advice.obstacle),)
+    if advice.has_longer_indirect_outage:
+        caveats += ("it still goes down when a dependency does",)
     return {
         "object": advice.subject.name,
         "kind": advice.subject.kind,
@@ -323,7 +325,7 @@ def advice_row(advice: Advice) -> dict[str, Any]:
         "none_s": None if advice.downtime_s == inf else advice.downtime_s,
         "none_with_change_s": advice.after_s if advice.fixes and advice.after_s != inf else None,
         "options": advice.options,
-        "caveat": Joined(advice.caveats if has_caveats else (str(advice.obstacle),), "; "),
+        "caveat": Joined(caveats, "; "),
         "tried": advice.tried,
         "lost_before": "",
         "impact_class": advice.impact_class,

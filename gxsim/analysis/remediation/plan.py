@@ -69,6 +69,8 @@ class Advice:
         The recovery target to meet. Without one, a fix aims at no downtime.
     is_luck
         The outage was not simulated, but the rules allow it. *downtime_s* is that without the luck.
+    has_longer_indirect_outage
+        Another failure keeps *subject* down for longer through a dependency. Neither downtime includes that.
     awaits_confirmation
         A second replica would be safe if the workload can run twice, but nothing shows that.
     is_tried
@@ -89,6 +91,7 @@ class Advice:
     target: ObjectTarget | None = None
     goal: Target | None = None
     is_luck: bool = False
+    has_longer_indirect_outage: bool = False
     awaits_confirmation: bool = False
     is_tried: bool = False
     fixes: Fixes = ()

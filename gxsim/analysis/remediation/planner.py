@@ -521,12 +521,24 @@ class Planner:
                 advice = problem.advice
                 advice.rejected, advice.is_tried = dict(task.rejected), not is_over_budget
                 if task.current and self._direct_downtime_s(trial, advice) < task.threshold_s(advice):
-                    advice.fixes, advice.after_s = task.fixes, self.scope.downtime_s(trial, advice, is_direct=False)
+                    advice.fixes = task.fixes
+                    self._record_downtime(trial, advice)
                 advice.obstacle = None
                 if not (advice.fixes or advice.rejected or advice.subject == API):
                     advice.obstacle = problem.find_obstacle()
                     advice.is_tried &= advice.obstacle is None
                 self.describer.describe(problem, trial, self.scope)
+
+    def _record_downtime(self, trial: Trial, advice: Advice) -> None:
+        """Store the downtime that the fixes of *advice* leave, so that it compares with the downtime without them.
+
+        Among all failures, the latter is that of the subject's own pods, even if a dependency stays down for longer.
+        """
+        advice.after_s = self.scope.downtime_s(trial, advice, is_direct=False)
+        if not isinstance(self.scope, AllFailures) or advice.after_s is None or advice.downtime_s is None:
+            return
+        if advice.after_s > advice.downtime_s + DOWNTIME_NOISE_S:
+            advice.after_s, advice.has_longer_indirect_outage = self._direct_downtime_s(trial, advice), True
 
     def _verifier(self, trial: Trial, tasks: Sequence[_Task]) -> Callable[[Case], Verification]:
         """Return the function behind ``Plan.verify``, for the plan that *tasks* have in *trial*."""

@@ -12,6 +12,7 @@ from gxsim.analysis.remediation.outcomes import list_harm
 from gxsim.errors import ScenarioError
 from tests.support.cases.load import daily_usage
 from tests.support.cases.remediation import ZONE, deployment, outcomes, printed, prose, served, write
+from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.usefixtures("terminal")
 
@@ -149,3 +150,12 @@ def test_neighbours_are_of_the_same_series(own, near):
 def test_bad_input_is_named(options, said):
     with pytest.raises(ScenarioError, match=said):
         gxsim.advise(write("apps.json", served("web")), **options)
+
+
+@pytest.mark.slow
+def test_a_benefit_leaves_out_the_longer_outage_of_a_dependency_and_says_so():
+    gains = {gain["object"]: gain for gain in gxsim.advise(ROOT / "docs/example").gains.rows()}
+    cart = gains["shop/cart"]
+    assert cart["none_with_change_s"] == 0
+    assert cart["gain_s"] == cart["none_s"] > 300
+    assert "dependency" in cart["caveat"]
