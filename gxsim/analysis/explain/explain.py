@@ -25,8 +25,11 @@ from gxsim.kube.state.node_pools import Launch, PoolActivity
 from gxsim.loader.scenario.targets import find_node, find_pods
 from gxsim.model.base.notes import Action
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.model.k8s.pod import BACK_OFF
+from gxsim.simulation.bootstrap.snapshot import has_no_status, is_crash_looping
 from gxsim.simulation.results.node_pools import NEW_NODES, new_node_rows, refusal_table
 
+NOT_READY = "NotReady"  # the status gives no reason
 EXPLAIN = TableSchema(
     "explain",
     "The scheduler's filter result and weighted scores for each node",
@@ -49,7 +52,8 @@ class Explained(CommandResult):
     ``runs_on`` is the pod's current node, or empty if it is Pending. ``chosen`` is the node that the scheduler would
     pick now. ``message`` is the scheduler's message if no node fits. If the cluster then has node pools, ``new_nodes``
     has the node that one would add for the pod. ``pool_refusals`` says why none is added for it, or for other Pending
-    pods of the explained workload.
+    pods of the explained workload. ``unready_reason`` is set if a snapshot shows the pod on a node but not Ready, such
+    as ``CrashLoopBackOff``.
     """
 
     pod: str
@@ -61,12 +65,13 @@ class Explained(CommandResult):
     new_nodes: Table | None = None
     pool_refusals: Table | None = None
     fix: Proposal | None = None  # if no node fits
+    unready_reason: str = ""
 
     @property
     def verdict(self) -> Verdict:
-        """DEGRADED if the pod is Pending, AT_RISK if it would get no node, and WARNING if no node fits as it is."""
+        """DEGRADED if the pod is Pending or not Ready, AT_RISK if it would get no node, WARNING if none fits now."""
         verdict = derive_verdict(
-            is_degraded=not self.runs_on,
+            is_degraded=not self.runs_on or bool(self.unready_reason),
             is_at_risk=not (self.chosen or self.new_nodes),
             has_warnings=not any(self.nodes.columns["fits"]),
         )
@@ -87,7 +92,7 @@ def explain(
         Manifests, a snapshot, a Scenario or a loaded Case. Pass a result of ``place`` to reuse it for several pods.
     name : str
         An object such as ``web-0``, ``deploy/web``, ``shop/web`` or ``svc/cart``. For a workload, its first Pending pod
-        is explained, or else its first pod.
+        is explained, or else the first that is not Ready, or else its first pod.
     node : str, optional
         Report only this node.
     at : str or float, optional
@@ -119,7 +124,8 @@ def explain(
     state = placed.state.copy()
     only_node = find_node(state, node) if node else None
     named_pods = list(find_pods(state, name))
-    pod = min(named_pods, key=lambda pod: (state.pod_node[pod] != PENDING, pod))
+    unready = _find_unready_reasons(state, named_pods)
+    pod = min(named_pods, key=lambda pod: (state.pod_node[pod] != PENDING, pod not in unready, pod))
     key, node_before = state.pod_key(pod), int(state.pod_node[pod])
     template = state.templates[state.pod_template[pod]]
     owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
@@ -144,7 +150,18 @@ def explain(
         new_nodes=new_nodes,
         pool_refusals=refusals,
         fix=fix,
+        unready_reason=unready.get(pod, ""),
     )
+
+
+def _find_unready_reasons(state: ClusterState, pods: Sequence[int]) -> dict[int, str]:
+    """Map those of *pods* that a snapshot shows on a node but not Ready to the reason in their status."""
+    rows = {state.pod_key(row): row for row in pods if state.pod_active[row] and not state.pod_ready[row]}
+    reasons = {}
+    for pod in state.cluster.pods:
+        if pod.key in rows and pod.node_name and not (pod.ready or pod.placed or has_no_status(pod)):
+            reasons[rows[pod.key]] = BACK_OFF if is_crash_looping(state, pod) else pod.waiting or NOT_READY
+    return reasons
 
 
 def _ask_pools(placed: Placed, pod: int, named_pods: Sequence[int]) -> tuple[Table | None, Table | None]:

@@ -4,9 +4,10 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from gxsim.analysis.explain.explain import EXPLAIN, Explained
+from gxsim.analysis.explain.explain import EXPLAIN, NOT_READY, Explained
 from gxsim.analysis.explain.explain_failure import CAUSES, ExplainedFailure
 from gxsim.model.base.notes import ABOUT_OUTAGES
+from gxsim.model.k8s.pod import BACK_OFF
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
@@ -36,6 +37,8 @@ def _scheduling_answer(result: Explained) -> Answer:
     fixes = pool_fixes(result.pool_refusals)
     if result.fix and not (fixes or gets_node):
         fixes = [proposal_fix(result.fix)]
+    if result.unready_reason:
+        fixes = [*fixes, _diagnosis_fix(result)]
     return Answer(
         verdict=result.verdict,
         status="" if result.runs_on else "PENDING",
@@ -51,16 +54,31 @@ def _scheduling_answer(result: Explained) -> Answer:
     )
 
 
+def _diagnosis_fix(result: Explained) -> Fix:
+    namespace, _, name = result.pod.partition("/")
+    command = "logs --previous" if result.unready_reason == BACK_OFF else "describe pod"
+    return Fix(f"Find the cause: kubectl {command} {name} -n {namespace}")
+
+
+def _describe_unready(result: Explained) -> str:
+    return "is not Ready" if result.unready_reason == NOT_READY else f"is in {result.unready_reason}"
+
+
 def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
     if len(nodes) == 1 and result.chosen not in ("", nodes[0]["node"]):
-        return f"{result.pod} {'fits' if nodes[0]['fits'] else 'does not fit'} on {nodes[0]['node']}."
+        fit = f"{result.pod} {'fits' if nodes[0]['fits'] else 'does not fit'} on {nodes[0]['node']}."
+        return f"{fit} It {_describe_unready(result)}." if result.unready_reason else fit
     if result.new_nodes and not result.runs_on:
         return f"{result.pod} is Pending until pool {result.new_nodes.columns['pool'][0]} adds a node."
     if not result.runs_on:
         return f"{result.pod} is Pending{', but would fit now' if result.chosen else ': no node fits'}."
     verb = "is placed" if result.beginning.lacks_pods or not result.beginning.running else "runs"
-    again = ", but would need a new node to restart" if result.new_nodes else ", but would not fit again"
-    return f"{result.pod} {verb} on {result.runs_on}{'' if result.chosen else again}."
+    conjunction = "but"
+    if result.unready_reason:
+        verb, conjunction = _describe_unready(result), "and"
+    current = f"{result.pod} {verb} on {result.runs_on}"
+    again = "would need a new node to restart" if result.new_nodes else "would not fit again"
+    return f"{current}." if result.chosen else f"{current}, {conjunction} {again}."
 
 
 def _pool_facts(result: Explained) -> Iterator[str]:

@@ -1,5 +1,7 @@
 """The report of explain."""
 
+import pytest
+
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.report.render import render
@@ -30,3 +32,15 @@ def test_one_node(tmp_path):
 def test_service_that_is_down(request, tmp_path):
     case = cluster(tmp_path, 2, constrained_deployment("large", 1, 5), builders.service("large"))
     assert_transcript(request, "explain-service", screen(gxsim.explain(case, "svc/large")))
+
+
+@pytest.mark.parametrize("reason", ["CrashLoopBackOff", "ImagePullBackOff"])
+def test_a_pod_that_fits_but_does_not_run_is_degraded(reason):
+    broken = builders.pod("broken", "a", ready=False)
+    name = broken["spec"]["containers"][0]["name"]
+    broken["status"]["containerStatuses"] = [{"name": name, "state": {"waiting": {"reason": reason}}}]
+    placed = gxsim.place([builders.node("a"), broken, builders.pod("healthy", "a")])
+    result = gxsim.explain(placed, "broken")
+    assert (result.verdict, result.unready_reason, result.chosen) == (Verdict.DEGRADED, reason, "a")
+    assert reason in render(result).headline
+    assert gxsim.explain(placed, "healthy").verdict is Verdict.OK
