@@ -124,7 +124,8 @@ class Problem:
         if workload.replicas < 2:
             obstacles += list_single_pod_objections(state, model, self.pod, is_quorum=subject.kind == QUORUM)
         elif hazard := check_fixes(state, model, [Fix(candidates.spread, target)], self.pod):
-            obstacles.append(hazard)
+            is_spread = hazard.code is ObjectionCode.ALREADY_SET
+            obstacles.append(self._explain_failed_spread(hazard, workload.replicas) if is_spread else hazard)
         if candidates.has_pinned_volumes(subject):
             obstacles.append(Objection(ObjectionCode.VOLUMES_TOGETHER))
         if candidates.is_pinned(workload.template):
@@ -132,6 +133,17 @@ class Problem:
         if not obstacles and self.awaits_confirmation():
             obstacles.append(Objection(ObjectionCode.UNCONFIRMED))
         return obstacles
+
+    def _explain_failed_spread(self, existing: Objection, replicas: int) -> Objection:
+        """Say what is left to change if failed nodes take down a workload despite its *existing* spread rule."""
+        subject = self.advice.subject
+        nodes = self.candidates.run.nodes_before(subject).values()
+        remaining = sum(node not in self.candidates.failed for node in nodes)
+        if subject.kind == QUORUM and max(replicas, len(nodes)) / 2 < remaining < len(nodes):
+            return Objection(ObjectionCode.NEEDS_OVER_MAJORITY)
+        if len(nodes) - remaining > 1:
+            return Objection(ObjectionCode.FAIL_TOGETHER, existing.object)
+        return existing
 
     def _filter(self, proposals: Iterable[Fixes]) -> Iterator[Fixes]:
         run = self.candidates.run

@@ -64,7 +64,7 @@ def _load_rows(growth: LoadForecast) -> Iterator[BarRow]:
         yield BarRow("load", (), "unknown: no usage was measured")
         return
     for situation, limit in growth.limits.limits.items():
-        outcome = f"{bottleneck_cells(limit)[0]} is overloaded" if limit.overloaded else "requests fail"
+        outcome = f"overloads {bottleneck_cells(limit)[0]}" if limit.overloaded else "requests fail"
         yield _month_row(f"load, {SITUATIONS[situation]}", growth.month_of(limit), growth.months, outcome)
 
 

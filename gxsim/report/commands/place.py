@@ -9,6 +9,7 @@ from gxsim.analysis.core.input_summary import REJECTED_PODS
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.job_fit import describe_job_fit
 from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
+from gxsim.kube.state import NO_OWNER
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
 from gxsim.report.capacity.devices import device_facts, device_grids
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace, title_with_namespace
@@ -40,7 +41,7 @@ def place_answer(placed: Placed, namespace: str = "", *, has_scheduler_config: b
     return Answer(
         verdict=placed.verdict_in(namespace),
         headline=sentences[0],
-        table=_workloads_grid(pods, rejected),
+        table=_workloads_grid(pods, _with_top_owners(placed, rejected)),
         facts=[*sentences[1:], *_fullest_node(placed), *device_facts(devices)],
         fixes=list(_fixes(placed, rejected, namespace)),
         next_command=("explain", pending[0]) if pending else (),
@@ -79,6 +80,15 @@ def _problems(placed: Placed, pods: Rows, rejected: Rows, namespace: str) -> Ite
         yield f"{counted(unattached, 'pod')} cannot attach a volume that another node holds"
     if overfull := list(placed.overfull):
         yield f"{counted(len(overfull), 'node')} cannot fit the pods that the Placement assigns"
+
+
+def _with_top_owners(placed: Placed, rejected: Rows) -> Rows:
+    """Name each ReplicaSet among the *rejected* workloads by its Deployment, as the rows of pods do."""
+    owners = placed.state.owners
+    parents = {(owner.kind, owner.key): owners[owner.parent].key for owner in owners if owner.parent != NO_OWNER}
+    return [
+        {**entry, "workload": parents.get((entry["kind"], entry["workload"]), entry["workload"])} for entry in rejected
+    ]
 
 
 def _workloads_grid(pods: Rows, rejected: Rows) -> Grid:

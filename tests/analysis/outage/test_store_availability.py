@@ -10,11 +10,14 @@ from gxsim.analysis.core.failures import fail_nodes
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.outage.effects import Doubt, Effect, Pauses
 from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.remediation.advice_tables import advised_plan
+from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.analysis.targets.judge import Status
 from gxsim.report.failures.applications import describe_cause
 from gxsim.report.render import render
 from tests.support import builders as b
 from tests.support.cases import datastores as d
+from tests.support.cases.effects import apart
 
 pytestmark = pytest.mark.usefixtures("short_losses")
 THREE_COPIES = "default.replication.factor=3\nmin.insync.replicas="
@@ -204,3 +207,15 @@ def test_a_slow_failover_names_its_timeout(tmp_path, objects):
     assert "slow failover: down-after-milliseconds is 3m" in map(describe_cause, result.assessment.judgements)
     assert "Lower down-after-milliseconds for shop/db, which is 3m." in render(result).fixes[0].text
     assert not render(gxsim.lose(case, "a", advise=False, max_downtime=300)).fixes
+
+
+@pytest.mark.parametrize(
+    ("quorum", "nodes", "code"), [(3, "a", ObjectionCode.NEEDS_OVER_MAJORITY), (2, "ab", ObjectionCode.FAIL_TOGETHER)]
+)
+def test_the_decision_on_a_store_that_is_already_spread_names_what_is_left(tmp_path, quorum, nodes, code):
+    objects = d.sentinel(quorum=quorum)
+    for obj in objects:
+        if obj["kind"] in ("StatefulSet", "Pod"):
+            obj["spec"].get("template", obj)["spec"] |= apart("db")
+    (decision,) = advised_plan(gxsim.lose(d.load(tmp_path, objects), list(nodes)).advice).decisions
+    assert decision.grounds.objections[0].code is code

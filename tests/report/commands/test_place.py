@@ -1,10 +1,13 @@
 """The report of place."""
 
+import json
+
 import pytest
 from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.cli import app
 from gxsim.report.render import render
 from tests.support import builders
@@ -53,3 +56,11 @@ def test_workloads_that_one_quota_rejects_share_a_row():
     assert text.count("exceeded quota: fabric-testnet") == 1
     assert "Raise persistentvolumeclaims in the ResourceQuota fabric-testnet/fabric-testnet." in text
     assert "backend-mainnet/postgres" in text
+
+
+def test_rejected_pods_of_a_rollout_are_named_by_their_deployment(tmp_path):
+    new = tmp_path / "new.json"
+    new.write_text(json.dumps(constrained_deployment("api", 3, 1)))
+    placed = gxsim.place(apply_changes(cluster(tmp_path, 2, QUOTA), {"apply": [str(new)]}))
+    assert list(placed.refused().columns["kind"]) == ["ReplicaSet"]
+    assert [next(iter(row.values())) for row in grid_rows(render(placed).table)] == ["api", "api", "web"]

@@ -72,7 +72,7 @@ def test_the_charts_show_the_values_of_the_tables():
     now, node_down, zone_down = headroom.load.factor
     expected = f"full at {now:g}x; {node_down:g}x with a node down; {zone_down:g}x with a zone down"
     assert expected in " ".join(texts(headroom.plot()).split())
-    assert all(f"{month:.0f} months: " in texts(forecast.plot()) for month in forecast.load_months.month)
+    assert all(f"{month:.0f} months: overloads" in texts(forecast.plot()) for month in forecast.load_months.month)
 
 
 def test_charts_share_a_figure_through_ax():
