@@ -10,6 +10,7 @@ import gxsim
 
 BEGIN_NS = 1_798_800_000 * 10**9
 SERVER, CLIENT, CONSUMER = 2, 3, 5
+STATUS_ERROR = 2
 
 
 class Span(NamedTuple):
@@ -22,6 +23,7 @@ class Span(NamedTuple):
     kind: int = SERVER
     name: str = "GET /"
     host: str = ""
+    is_error: bool = False
 
 
 def query(start_ms, duration_ms, host="db"):
@@ -42,6 +44,8 @@ def write_traces(file, requests):
         fields = {"traceId": f"{trace:032x}", "spanId": span_id, "parentSpanId": parent, "name": span.name}
         fields |= {"startTimeUnixNano": str(start_ns), "endTimeUnixNano": str(start_ns + round(span.duration_ms * 1e6))}
         fields |= {"kind": span.kind, "attributes": _attributes("server.address", span.host)}
+        if span.is_error:
+            fields["status"] = {"code": STATUS_ERROR}
         by_service.setdefault(span.service, []).append(fields)
         for child in span.children:
             add(child, trace, time_s, span_id)

@@ -9,6 +9,7 @@ from gxsim.analysis.core.gaps import MIN_QUORUM_MEMBERS, node_refs, workload_ref
 from gxsim.analysis.core.unseen_workloads import find_unrendered_releases, find_unseen_resources
 from gxsim.analysis.core.usage_gaps import find_usage_notes
 from gxsim.analysis.core.vpa_gaps import find_vpa_notes
+from gxsim.errors import ScenarioError
 from gxsim.kube.datastores.resolution import find_stores
 from gxsim.kube.devices.allocations import explain_unsimulated_claims
 from gxsim.kube.state import NO_OWNER, ClusterState
@@ -53,6 +54,7 @@ def find_gap_notes(case: Case, state: ClusterState, databases: Iterable[Separate
     yield from find_scheduling_notes(state)
     yield from find_vpa_notes(case, state)
     yield from find_usage_notes(state, case.model)
+    yield from _invalid_path_notes(case, state)
     given = {workload.full_key for workload in state.cluster.workloads}
     for owner in state.owners:
         if owner.parent == NO_OWNER and not owner.deleted:
@@ -68,6 +70,21 @@ def find_scheduling_notes(state: ClusterState) -> Iterator[Note]:
     dropped = {note.subject for note in state.cluster.notes if note.code is NoteCode.GATED_FIELD}
     notes = (*_device_notes(state), *_gang_notes(state))
     return (note for note in notes if note.subject not in dropped)
+
+
+def _invalid_path_notes(case: Case, state: ClusterState) -> Iterator[Note]:
+    """Yield a note for each path that ``gxsim paths`` rejects. The LoadMeter then counts no request at all."""
+    paths = [path for path in case.model.paths if path.share > 0]
+    if not (paths and case.model.populations):
+        return
+    from gxsim.traffic.topology.call_order import expand_calls  # start-up time
+
+    for path in paths:
+        try:
+            expand_calls(path, state)
+        except ScenarioError as error:
+            gap = Gap((), GapReason.INVALID_PATH, error.problem)
+            yield Note(category=NOT_MODELLED, subject="the load of requests", reason=f"path {gap.cause}", gap=gap)
 
 
 def _ordering_notes(state: ClusterState) -> Iterator[Note]:

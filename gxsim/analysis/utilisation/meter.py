@@ -97,7 +97,7 @@ class LoadMeter:
 
             try:
                 self.requests = RequestMeter(self.model, self._usage, self._began_unix_s, self.requests)
-            except ScenarioError:
+            except ScenarioError:  # ``find_gap_notes`` reports the path
                 self.requests = None
 
     def _count_steps(self) -> int:

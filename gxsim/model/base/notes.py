@@ -53,6 +53,7 @@ class NoteCode(Enum):
     PARTIAL_KIND = auto()  # the input has the missing kind, but only for some namespaces
     REPLACED_MODEL = auto()  # a Model that the user named is dropped in favour of another
     SCALED_UNDER_HPA = auto()  # a workload with an HPA is scaled manually
+    TRACED_ERRORS = auto()  # failed requests in the traces count as successes
     UNSAMPLED_TRACES = auto()  # the request rate assumes that the traces hold every request
     SELECTS_NO_POD = auto()  # a route leads to a Service without pods
     UNMATCHED_NAMES = auto()  # traces or call metrics name something that no single object matches
@@ -95,6 +96,7 @@ class GapReason(Enum):
     NO_USAGE = "no-usage"  # for a question about load
     PARTIAL_USAGE = "partial-usage"  # usage was supplied, but does not describe it
     SHORT_USAGE = "short-usage"  # its series covers too little of the period
+    INVALID_PATH = "invalid-path"  # it cannot be simulated, so the load of all requests is unknown
     UNREAD_FILE = "unread-file"  # it may define any object
     UNREAD_DISKS = "unread-disks"  # their levels were supplied or asked for, but cannot be used
     HPA_METRIC = "hpa-metric"  # it cannot be derived from the load
@@ -126,6 +128,7 @@ HIDDEN_ACTIONS = {
     GapReason.NO_USAGE: Action.COUNT,
     GapReason.PARTIAL_USAGE: Action.MEASURE,
     GapReason.SHORT_USAGE: Action.MEASURE,
+    GapReason.INVALID_PATH: Action.MEASURE,
     GapReason.UNREAD_DISKS: Action.FILL,
     GapReason.HPA_METRIC: Action.COUNT,
     GapReason.UNREADY_PODS: Action.STOP | Action.CALL,

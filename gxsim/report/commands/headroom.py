@@ -17,7 +17,7 @@ from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
 from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.loader.nodes.machine_types import machine_types
 from gxsim.loader.nodes.prices import format_money
-from gxsim.model.base.notes import ABOUT_USAGE, UNKNOWN
+from gxsim.model.base.notes import ABOUT_USAGE, UNKNOWN, NoteCode
 from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.report.capacity.devices import device_facts, device_grids
@@ -49,8 +49,9 @@ from gxsim.report.capacity.load import (
     unseen_facts,
 )
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
-from gxsim.report.common.answer import Answer, Detail, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix
 from gxsim.report.common.assumed import assumed_caveats
+from gxsim.report.common.caveats import note_caveats
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import ADD_USAGE
 from gxsim.report.common.proposals import proposal_fix
@@ -149,6 +150,8 @@ def _with_load(counts: Answer, result: Headroom, load: LoadLimits, *, keeps_tabl
     by_situation = replace(load_grid(load), note=" ".join(fact for fact in others if fact not in facts))
     fixes = list(load_fixes(load)) if load.is_tight or load.verdict is Verdict.UNKNOWN else []
     fixes = [*fixes, *outage_fixes(load)] if load.limits[NOW].factor < 1 else [*outage_fixes(load), *fixes]
+    # A request that fails early costs less than one that succeeds, so the factors may be too high.
+    on_errors = [note for note in result.beginning.notes if note.code is NoteCode.TRACED_ERRORS]
     return replace(
         counts,
         status="",
@@ -157,7 +160,7 @@ def _with_load(counts: Answer, result: Headroom, load: LoadLimits, *, keeps_tabl
         facts=facts,
         fixes=[*fixes, *counts.fixes] if result.leads_with_load else [*counts.fixes, *fixes],
         next_command=overload_command(load) if has_outage else counts.next_command or overload_command(load),
-        caveats=[*load_caveats(load), *counts.caveats],
+        caveats=[*map(Essential, note_caveats(on_errors)), *load_caveats(load), *counts.caveats],
         details=lambda: [by_situation, *filter(None, [other_table]), *counts.details()],
     )
 

@@ -75,6 +75,9 @@ TEXTS = {
         "The usage of {names} may miss the peak: {cause}.",
         "Supply at least a day of usage, or accept a shorter period with --since.",
     ),
+    GapReason.INVALID_PATH: GapText(
+        "The load of requests is unknown: a path of the Model cannot be simulated.", "Correct the path {cause}."
+    ),
     GapReason.UNREAD_FILE: GapText(
         "{names} could not be read; -v says why.", "If no workload needs what was not read, add {cause}"
     ),

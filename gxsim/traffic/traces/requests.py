@@ -216,7 +216,8 @@ class TracedRequests:
             reason = f"a path keeps {MAX_CALLS} calls, nested {MAX_DEPTH} deep"
             yield _note(NOT_MODELLED, f"the load of some calls on {listed(truncated, 2)}", reason)
         if (error_share := self._visits.is_error[self._roots].mean()) >= MIN_ERROR_SHARE:
-            yield _note(NOT_MODELLED, f"errors in {error_share:.0%} of the traces", "they are simulated as successes")
+            note = _note(NOT_MODELLED, f"errors in {error_share:.0%} of the traces", "they are simulated as successes")
+            yield replace(note, code=NoteCode.TRACED_ERRORS)
         if quiet := [steps[step] for step, pods in self._backends.items() if pods.usage_ratio < QUIET_USAGE_RATIO]:
             yield _note(ASSUMED, "the traced load is today's load", f"the usage of {listed(quiet, 2)} peaks higher")
         configured = filter(None, (model.find_station(steps[step]) for step in self._rows))

@@ -10,6 +10,7 @@ from gxsim.analysis.core.case import with_settled_hpas
 from gxsim.analysis.edits.revisions import apply_changes
 from gxsim.analysis.utilisation.meter import LoadMeter
 from gxsim.kube.demand.cpu_times import build_demand_with_requests
+from gxsim.model.base.notes import GapReason
 from tests.support import builders as b
 from tests.support.cases.loads import DESCRIPTIONS, cluster, describe, service, traffic
 
@@ -127,3 +128,22 @@ def test_headroom_starts_from_the_replicas_that_lose_does():
         for replicas in (5, 1)
     )
     assert unscaled.main_fits == scaled.main_fits
+
+
+@pytest.mark.parametrize(
+    "ask",
+    [
+        lambda objects: gxsim.lose(objects, "a", advise=False),
+        lambda objects: gxsim.drain(objects, "a", advise=False),
+        lambda objects: gxsim.survive(objects, sizes=1, advise=False, score=False, jobs=1),
+        lambda objects: gxsim.whatif(objects, scale="shop/web=2"),
+        gxsim.headroom,
+    ],
+    ids=["lose", "drain", "survive", "whatif", "headroom"],
+)
+def test_a_path_that_cannot_be_simulated_is_a_gap(ask):
+    model = describe("workers", 2.4)
+    model["spec"]["paths"][0]["lookup"] = "web"  # without a step of the cluster's DNS
+    result = ask(cluster(*service(), model))
+    assert GapReason.INVALID_PATH in {gap.reason for gap in result.beginning.gaps}
+    assert result.verdict is not gxsim.Verdict.OK

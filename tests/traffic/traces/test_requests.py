@@ -8,6 +8,7 @@ from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import NOT_MODELLED, NoteCode
 from gxsim.traffic.traces.trees import MAX_CALLS
 from tests.support import spans
+from tests.support.answers import screen
 from tests.support.traced_shop import CLIENT, CONSUMER, Span, application, load_shop, poisson_times_s, query
 
 
@@ -134,3 +135,9 @@ def test_hand_written_spans_need_no_kind(tmp_path):
     database = {"db.system": "postgresql", "server.address": "db"}
     trace = [spans.Span("web", kind="INTERNAL"), spans.Span("web", 2, 1, "INTERNAL", attributes=database)]
     assert load_shop(tmp_path, [], more=[spans.otlp(trace)]).model.paths[0].steps == ("shop/web", "shop/db")
+
+
+def test_headroom_says_that_errors_count_as_successes(tmp_path):
+    roots = [Span("web", 0, 100, is_error=number % 4 == 0) for number in range(40)]
+    case = load_shop(tmp_path, enumerate(roots))
+    assert screen(gxsim.headroom(case)).count("errors in 25% of the traces") == 1
