@@ -11,7 +11,7 @@ from tests.support.paths import ROOT
 
 TUTORIAL = ROOT / "docs" / "tutorial"
 BLOCK = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
-TRIMS_OUTPUT = re.compile(r"[|>]| (-q|--quiet|--no-advise|--no-score)\b")
+TRIMS_OUTPUT = re.compile(r"[|>]| (-q|--quiet|--no-advise|--no-score)\b|advise=False")
 
 
 def read_examples(page):
@@ -55,7 +55,7 @@ def test_the_index_of_questions_uses_existing_options():
     ids=lambda page: page.stem,
 )
 def test_first_examples_show_whole_default_answers(page):
-    commands = re.findall(r"^\$ gxsim .*", page.read_text("utf-8"), re.MULTILINE)
+    commands = re.findall(r"^\$ gxsim .*|\b(?:gxsim|gx)\.\w+\(.*", page.read_text("utf-8"), re.MULTILINE)
     assert commands
     assert [command for command in commands if TRIMS_OUTPUT.search(command)] == []
 
