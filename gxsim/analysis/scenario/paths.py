@@ -23,6 +23,7 @@ from gxsim.analysis.scenario.simulate import simulate
 from gxsim.analysis.scenario.trace_comparison import TraceComparison
 from gxsim.analysis.scenario.traffic_problems import Problem, Row, all_users, find_problems, table_rows
 from gxsim.errors import Argument, ScenarioError
+from gxsim.kube.demand.containers import cpu_limit_milli
 from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.notes import Note, NoteCode
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -41,6 +42,7 @@ from gxsim.traffic.results.saturation import measure_capacity
 from gxsim.traffic.results.tables import ALL, delay_comparison_table, load_latency_table, traffic_tables
 from gxsim.traffic.run import LEVELS, Traffic, load_curve, run_traffic
 from gxsim.traffic.topology.configured_load import configured_load
+from gxsim.traffic.topology.routes import RouteStop
 from gxsim.util.rng import Streams
 
 if TYPE_CHECKING:
@@ -91,6 +93,7 @@ class PathConcern(Enum):
     PLANNED_SERVICES = auto()
     UNKNOWN_CAPACITY = auto()
     UNKNOWN_WORKERS = auto()
+    UNMEASURED_CPU = auto()
     UNUSABLE_TRACES = auto()
     UNMATCHED_NAMES = auto()
     FEW_TRACES = auto()
@@ -147,6 +150,7 @@ class PathsAnswer(CommandResult):
             PathConcern.PLANNED_SERVICES: derive_verdict(has_warnings=self.has_planned_requests),
             PathConcern.UNKNOWN_CAPACITY: derive_verdict(is_uncertain=bool(self.assumed_steps_with_more_load)),
             PathConcern.UNKNOWN_WORKERS: derive_verdict(is_uncertain=bool(self.unproven_steps)),
+            PathConcern.UNMEASURED_CPU: derive_verdict(is_uncertain=bool(self.unchecked_cpu_limits)),
             PathConcern.UNUSABLE_TRACES: derive_verdict(is_uncertain=self.unusable_traces is not None),
             PathConcern.UNMATCHED_NAMES: derive_verdict(is_uncertain=self.rests_on_unmatched_names),
             PathConcern.FEW_TRACES: derive_verdict(is_uncertain=bool(self.traced and self.traced.has_few_traces)),
@@ -218,6 +222,26 @@ class PathsAnswer(CommandResult):
         if not (self.beginning and self.traced and self.traced.is_changed):
             return False
         return any(note.code is NoteCode.UNMATCHED_NAMES for note in self.beginning.notes)
+
+    @property
+    def unmeasured_stops(self) -> list[RouteStop]:
+        """The running steps without a CPU time, if the cluster or load differs from the traced one."""
+        stops = self.traffic.plan.visited_stops if self.traced and self.traced.is_changed else ()
+        return [stop for stop in stops if len(stop.endpoints.replicas.node) and not stop.is_pool and stop.cpu is None]
+
+    @property
+    def unchecked_cpu_limits(self) -> list[str]:
+        """The names of the ``unmeasured_stops`` that a CPU limit may throttle."""
+        state, names = self.health.timeline.state, []
+        for stop in self.unmeasured_stops:
+            if stop.service is None:
+                continue
+            for pod in stop.endpoints.replicas.pod.tolist():
+                template = state.templates[state.pod_template[pod]]
+                if cpu_limit_milli(template, stop.service.serving_container(template).name) < math.inf:
+                    names.append(stop.name)
+                    break
+        return names
 
     @property
     def at_risk_s(self) -> dict[str, float]:

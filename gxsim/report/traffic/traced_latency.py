@@ -3,11 +3,12 @@
 import math
 from collections.abc import Iterator
 
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.paths import PathConcern, PathsAnswer
 from gxsim.analysis.scenario.trace_comparison import TraceComparison
 from gxsim.analysis.scenario.traffic_problems import Row, step_name
 from gxsim.model.base.notes import NoteCode
-from gxsim.report.common.answer import Fix
+from gxsim.report.common.answer import Essential, Fix
 from gxsim.report.common.caveats import note_caveats
 from gxsim.report.text.formatting import latency, listed, percent
 from gxsim.report.text.grid import Grid, Heading, row
@@ -57,6 +58,8 @@ def describe_trace_concerns(result: PathsAnswer) -> Iterator[tuple[PathConcern, 
     if steps := result.unproven_steps:
         text = f"{listed(list(steps), 2)} may run out of workers"
         yield PathConcern.UNKNOWN_WORKERS, f"{text}: the traces show only {max(steps.values())} per pod."
+    if limited := result.unchecked_cpu_limits:
+        yield PathConcern.UNMEASURED_CPU, f"A CPU limit may slow {listed(limited, 2)}, whose usage is unknown."
 
 
 def describe_mismatch(comparison: TraceComparison) -> str:
@@ -104,6 +107,9 @@ def trace_fixes(result: PathsAnswer) -> Iterator[Fix]:
         yield Fix("Use traces from a healthy period, sampled without a preference for errors.")
     elif result.unproven_steps:
         yield Fix(f"Set the workers in a Model: stations: [{{step: {next(iter(result.unproven_steps))}, servers: N}}]")
+    if limited := result.unchecked_cpu_limits:
+        text = f"Add the CPU usage of {listed(limited, 2)} from the traced period: -f usage.csv"
+        yield Fix(Essential(text) if result.verdict is Verdict.UNKNOWN else text)
 
 
 def describe_unmatched_names(result: PathsAnswer) -> Iterator[str]:
@@ -114,7 +120,6 @@ def describe_unmatched_names(result: PathsAnswer) -> Iterator[str]:
 
 def trace_caveats(result: PathsAnswer) -> Iterator[str]:
     """Yield a sentence on the Services whose CPU could limit a changed cluster but is unknown."""
-    stops = result.traffic.plan.visited_stops if result.traced and result.traced.is_changed else ()
-    running = (stop for stop in stops if len(stop.endpoints.replicas.node) and not stop.is_pool)
-    if unmeasured := [stop.name for stop in running if stop.cpu is None]:
+    unmeasured = [stop.name for stop in result.unmeasured_stops]
+    if unmeasured and not result.unchecked_cpu_limits:
         yield f"The CPU of {listed(unmeasured, 2)} is not simulated; add usage with -f."

@@ -37,3 +37,11 @@ def test_saturation_is_within_15_percent():
 def test_latency_is_near_the_measured_one(name, highest_ratio, percentile):
     predicted_ms = 1000 * predict(name)["paths"].columns[f"{percentile}_s"][-1]
     assert 0.75 <= predicted_ms / float(MEASURED[name][f"{percentile}_ms"]) <= highest_ratio
+
+
+@pytest.mark.parametrize(("rate", "unchecked"), [(None, []), (6, ["images/render"])])
+def test_more_load_under_a_cpu_limit_needs_usage(rate, unchecked):
+    files = [RECORDING / name for name in ("manifests.yaml", "traces.jsonl.gz", "model.yaml")]
+    result = gxsim.paths(files, rate=rate, advise=False)
+    assert result.unchecked_cpu_limits == unchecked
+    assert result.verdict is (gxsim.Verdict.UNKNOWN if unchecked else gxsim.Verdict.OK)
