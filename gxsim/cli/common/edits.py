@@ -16,7 +16,7 @@ NODES_HELP = "Add nodes: m6i.xlarge,count=2 or cpu=16,memory=64Gi or like=NAME."
 HELP = {
     "apply": "Apply these manifests.",
     "set": "Set a field, such as deploy/web:spec.replicas=3 or model:kubelet.start=10s.",
-    "scale": "Scale a workload, such as deploy/web=5.",
+    "scale": "Scale workloads, such as deploy/web=5 or shop/api-*=2.",
     "grow": "Add replicas: 20% (all Deployments outside kube-system), shop=20% or shop/db=2x.",
     "load": "Multiply usage and request rates, and let HPAs follow: 3x, shop=3x or shop/web=+50%.",
     "add_node": NODES_HELP,
