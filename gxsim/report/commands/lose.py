@@ -21,7 +21,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import why_data_is_unknown
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.connection_errors import error_clause, error_fixes
-from gxsim.report.failures.data_recovery import describe_copy, describe_loss, disk_loss_facts
+from gxsim.report.failures.data_recovery import describe_copy, describe_workload_loss, disk_loss_facts
 from gxsim.report.failures.impacts import background_clause, describe_entry_points, full_title
 from gxsim.report.failures.lose import (
     ABOUT_LOSSES,
@@ -405,7 +405,7 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
         yield Essential(f"Data loss: {', '.join(lost)}.")
     local = ["the cluster state (etcd)"] if result.cluster_state_lost else []
     on_volumes = [impact for impact in result.disk_losses if impact.payload_as(StoreLoss).recovery.members[0].claims]
-    yield from disk_loss_facts(on_volumes, "If the disk is lost too", result.state)
+    yield from disk_loss_facts(on_volumes, "If the disk is lost too")
     if len(result.volumes) and not on_volumes:
         local.append(counted(len(result.volumes), "local volume"))
     if workloads := list(dict.fromkeys(map(name_in, result.host_paths.columns["workload"]))):
@@ -545,7 +545,7 @@ def _data_rows(result: LossAnswer) -> Iterator[tuple[str, str, str]]:
         yield (
             impact.name,
             "if the disk is lost",
-            f"loses {describe_loss(impact.payload_as(StoreLoss).recovery)}: {describe_copy(impact)}",
+            f"loses {describe_workload_loss(impact.payload_as(StoreLoss).recovery)}: {describe_copy(impact)}",
         )
     for directory in result.host_paths.rows():
         yield directory["workload"], f"hostPath {directory['path']}", f"stays on {directory['node']}"

@@ -65,7 +65,7 @@ def summary_answer(summary: RunSummary, *, command: Sequence[str] | None = None,
     facts = [*race_facts(races), *overload_facts(summary.caused), *facts, *pool_facts(*find_pool_tables(result.tables))]
     copies = [impact for impact in summary.caused if impact.effect is Effect.COPY_LOST]
     copies.sort(key=lambda impact: impact.payload_as(StoreLoss).recovery.lost_s or 0.0, reverse=True)
-    facts = [*disk_loss_facts(copies, "Among replicated stores", result.state), *facts]
+    facts = [*disk_loss_facts(copies, "Among replicated stores"), *facts]
     fixes = _fixes(summary, result.command if command is None else command) if with_fixes else []
     return Answer(
         verdict=result.verdict,

@@ -17,7 +17,7 @@ from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.failures.connection_errors import describe_share
-from gxsim.report.failures.data_recovery import describe_loss
+from gxsim.report.failures.data_recovery import describe_workload_loss
 from gxsim.report.failures.impacts import ROUTE_CAUSES, dependency_name, entry_point_name, route_cause
 from gxsim.report.failures.lose import short_cause
 from gxsim.report.failures.luck import describe_downtime, describe_luck
@@ -191,7 +191,7 @@ def describe_harm(judgement: Judgement) -> str:
     """Say in a few words how long an impact lasts, or else what it is."""
     impact, downtime_s, target = judgement.impact, judgement.downtime_s, judgement.target
     if judgement.loses_data and impact.recovery:
-        return f"{'loses' if impact.is_certain else 'may lose'} {describe_loss(impact.recovery)}"
+        return f"{'loses' if impact.is_certain else 'may lose'} {describe_workload_loss(impact.recovery)}"
     if judgement.loses_data:
         return "data loss"
     if impact.is_preexisting:

@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact
-from gxsim.kube.state import ClusterState, pod_top_owner, pod_workload_kind
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.answer import Essential
 from gxsim.report.text.formatting import duration, listed, plural
@@ -31,6 +30,11 @@ def describe_loss(recovery: Recovery) -> str:
     return {Copy.NONE: "all data", Copy.UNDECLARED: "local data"}.get(recovery.copy, "one copy")
 
 
+def describe_workload_loss(recovery: Recovery) -> str:
+    """Like ``describe_loss``, for a sentence that names the workload, of which only one pod may lose its data."""
+    return f"{describe_loss(recovery)} of a pod" if recovery.separate_pod else describe_loss(recovery)
+
+
 def describe_copy(impact: Impact) -> str:
     """Say which copy survives, and how long the recovery from it takes at worst."""
     recovery, reason = impact.payload_as(StoreLoss).recovery, brief_text(impact.reason)
@@ -39,13 +43,13 @@ def describe_copy(impact: Impact) -> str:
     return f"{reason}; {'rebuild' if recovery.is_automatic else 'restore'} takes {duration(recovery.restore_s)}"
 
 
-def disk_loss_facts(impacts: Sequence[Impact], condition: str, state: ClusterState) -> Iterator[str]:
+def disk_loss_facts(impacts: Sequence[Impact], condition: str) -> Iterator[str]:
     """Yield a sentence on the first of *impacts* and those that lose as much, if the disks in *condition* are lost."""
     if not impacts:
         return
     loss = describe_loss(impacts[0].payload_as(StoreLoss).recovery)
     alike = [impact for impact in impacts if describe_loss(impact.payload_as(StoreLoss).recovery) == loss]
-    names = list(dict.fromkeys(_name_holder(impact, state) for impact in alike))
+    names = list(dict.fromkeys(name_in(name_holder(impact)) for impact in alike))
     causes = {describe_copy(impact) for impact in alike}
     if len(causes) > 1 and impacts[0].payload_as(StoreLoss).recovery.copy is Copy.NONE:
         causes = {"no copy is on another node"}
@@ -56,11 +60,8 @@ def disk_loss_facts(impacts: Sequence[Impact], condition: str, state: ClusterSta
     yield Essential(fact) if is_lost else fact
 
 
-def _name_holder(impact: Impact, state: ClusterState) -> str:
-    """Name the workload that loses data, or its pod if its other replicas keep separate data of their own."""
-    recovery = impact.payload_as(StoreLoss).recovery
-    pod = recovery.members[0].pods[0]
-    if recovery.copy is not Copy.NONE or len(recovery.members) > 1 or pod_workload_kind(state, pod) != "StatefulSet":
-        return name_in(impact.name)
-    has_siblings = state.owners[pod_top_owner(state, pod)].workload.replicas > 1
-    return state.pod_names[pod] if has_siblings else name_in(impact.name)
+def name_holder(impact: Impact) -> str:
+    """Return the key of what loses data: the object, or its pod if the other replicas keep data of their own."""
+    if impact.recovery and impact.recovery.separate_pod:
+        return f"{impact.object.namespace}/{impact.recovery.separate_pod}"
+    return impact.name

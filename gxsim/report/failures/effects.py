@@ -15,7 +15,7 @@ from gxsim.analysis.outage.slow_etcd import MAX_FSYNC_S
 from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.model.k8s.names import name_in
 from gxsim.report.failures.connection_errors import describe_share, propose_for_errors
-from gxsim.report.failures.data_recovery import FIXES, describe_copy, describe_loss, loses_recent_writes
+from gxsim.report.failures.data_recovery import FIXES, describe_copy, describe_workload_loss, loses_recent_writes
 from gxsim.report.failures.impacts import OTHER_RUN_TEXTS
 from gxsim.report.failures.overloads import overload_cause, overload_length
 from gxsim.report.failures.stores import describe_open_cause
@@ -175,7 +175,7 @@ def _loses_data(impact: Impact) -> Wording:
     recovery = impact.recovery
     if recovery is None:
         return Wording(clause=f"the data of {NAMES} is lost")
-    loss = describe_loss(recovery)
+    loss = describe_workload_loss(recovery)
     clause = f"up to {loss} to {NAMES} are lost" if loses_recent_writes(recovery) else f"{loss} of {NAMES} is lost"
     return Wording(f"loses {loss}", describe_copy(impact), clause, FIXES.get(recovery.copy, ""))
 

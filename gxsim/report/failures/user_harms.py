@@ -12,7 +12,7 @@ from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE, HarmKind, UserHarm
 from gxsim.model.k8s.names import name_in
 from gxsim.report.capacity.names import first_that_fits
 from gxsim.report.common.assumed import mark_assumed
-from gxsim.report.failures.data_recovery import loses_recent_writes
+from gxsim.report.failures.data_recovery import loses_recent_writes, name_holder
 from gxsim.report.failures.impacts import describe_entry_points
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, listed, percent, plural
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE
@@ -71,6 +71,7 @@ def word_harm(harm: UserHarm, permanent: str) -> HarmWords:
     names, lasts = list(dict.fromkeys(impact.name for impact in harm.impacts)), _describe_length(harm, permanent)
     match harm.kind:
         case HarmKind.DATA:
+            names = list(dict.fromkeys(map(name_holder, harm.impacts)))
             short_names = listed([name_in(name) for name in names], 2)
             stores = first_that_fits(listed(names, 3), short_names, max_length=MAX_NAMES_LENGTH)
             if all(impact.recovery and loses_recent_writes(impact.recovery) for impact in harm.impacts):

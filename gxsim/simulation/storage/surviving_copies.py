@@ -46,6 +46,8 @@ class Recovery:
         The RTO: a failover, or else the repair of the disk and the restore.
     is_store
         The Model or the catalogue knows the workload as a datastore, so it is useless while it is empty.
+    separate_pod
+        The name of the one pod that loses all its data, if the other replicas keep separate data of their own.
     """
 
     members: tuple[Member, ...]
@@ -55,6 +57,7 @@ class Recovery:
     restore_s: float | None = None
     outage_s: float | None = None
     is_store: bool = True
+    separate_pod: str = ""
 
     @property
     def workload(self) -> str:
@@ -112,7 +115,9 @@ class DataHolders:
             return Recovery(members=tuple(members), copy=Copy.INFERRED_REPLICA, lost_s=bound_s)
         template = self.state.templates[self.state.pod_template[first.pods[0]]]
         is_store = bool(store or backups) or keeps_data(template)
-        return Recovery(members=tuple(members), is_store=is_store, **loss._asdict())
+        is_separate = loss.copy is Copy.NONE and len(members) == 1 and self._has_intact_sibling(first, missing)
+        separate_pod = self.state.pod_names[first.pods[0]] if is_separate else ""
+        return Recovery(members=tuple(members), is_store=is_store, separate_pod=separate_pod, **loss._asdict())
 
     def find_backups(self, member: Member) -> list[Backup]:
         """Return the backups that the Model declares for *member*."""
@@ -137,6 +142,13 @@ class DataHolders:
         if not member.claims and has_disposable_files(template):
             return False
         return not is_cache(template, self.state.cluster.configurations)
+
+    def _has_intact_sibling(self, member: Member, missing: Collection[Member]) -> bool:
+        """Return True if *member* belongs to a StatefulSet with another member that keeps data."""
+        if pod_workload_kind(self.state, member.pods[0]) != "StatefulSet":
+            return False
+        siblings = (other for other in self.members if other.key == member.key and other != member)
+        return any(other not in missing and self._has_data(other) for other in siblings)
 
     def _has_replica(self, store: Store, missing: Collection[Member]) -> bool:
         """Return True if a member of *store* keeps its data, and fewer nodes lose theirs than there are copies."""
