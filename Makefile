@@ -75,7 +75,7 @@ docs: $(READY)  ## regenerate the reference pages and the output of the examples
 site: $(READY)  ## build the manual in docs/_build; a broken link is an error
 	$(BIN)/sphinx-build --quiet --fail-on-warning --fresh-env docs docs/_build
 
-screenshots: $(READY)  ## recreate the pictures of the manual; needs Chromium
+screenshots: $(READY)  ## recreate the pictures of the manual; needs Chromium and JupyterLab
 	$(BIN)/python docs/screenshots.py
 
 notebooks: $(READY)  ## execute the notebooks and store their outputs

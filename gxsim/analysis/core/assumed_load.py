@@ -16,7 +16,7 @@ from gxsim.simulation.results.overloads import Basis, Resource, Shortage
 
 
 class Quantity(Enum):
-    """What the value of an ``Assumption`` counts."""
+    """The unit of the value of an ``Assumption``."""
 
     CPU_MILLI = auto()
     MEMORY_BYTES = auto()

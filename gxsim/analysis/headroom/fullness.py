@@ -79,7 +79,7 @@ class FullnessMeter:
 
     @cached_property
     def load_limits(self) -> LoadLimits | None:
-        """How far the load can rise with all nodes up, or None if no known limit follows it."""
+        """The limit on load with all nodes up, or None if no known limit follows the load."""
         return find_load_limits(self._placed, None, LoadScope(), with_zones=False, with_table=True)
 
     @cached_property

@@ -20,7 +20,7 @@ PERMANENT_S = 1e9  # stands for inf where a share weighs it
 
 
 class HarmKind(Enum):
-    """What users notice."""
+    """A kind of harm that users notice."""
 
     DATA = auto()  # a store loses data
     REQUESTS = auto()  # request paths are down, or simulated requests fail

@@ -20,7 +20,7 @@ SHORT_POINTER = "More: -v"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Closing:
-    """What follows the table of an answer.
+    """The lines that follow the table of an answer.
 
     ``pointer`` says that ``-v`` shows more. Further tables and details (``has_details``) get no line for that.
     In a compact closing, short facts share a line, and the pointer goes wherever there is space.
