@@ -71,7 +71,9 @@ def show_limits(variants: Variants[Any], settings: Settings) -> Screen:
     if load := today.load_limits:
         headline = describe_fullest(fullness, settings.load)
         carried = load_headline(load)
-        facts = [f"With all nodes up, {carried[0].lower()}{carried[1:]} {coverage_fact(load)}"]
+        is_ambiguous = load.is_multiplied and settings.load != 1  # "this load" would read as the chosen one
+        situation = "At 1x load with all nodes up" if is_ambiguous else "With all nodes up"
+        facts = [f"{situation}, {carried[0].lower()}{carried[1:]} {coverage_fact(load)}"]
         caveats = list(unseen_facts(load))
     is_overloaded = any(level.is_overloaded for limit in fullness.limits for level in limit.levels)
     verdict = qualify_verdict(derive_verdict(is_degraded=is_overloaded), today.beginning.gaps)

@@ -57,7 +57,7 @@ def find_grounds(cluster: Cluster, workload: Workload | None, objections: Iterab
         owners = tuple(objection for objection in objections if objection.code is ObjectionCode.OPERATOR_OWNED)
         return Grounds(owners if remedy else objections, remedy)  # the operator's own setting removes the others
     if ObjectionCode.UNCONFIRMED in codes:
-        return Grounds(objections, f"confirm that it can with {CONFIRM_FLAG} {workload.key}")
+        return Grounds(objections, f"confirm that it can run twice with {CONFIRM_FLAG} {workload.key}")
     if software and codes & NEEDS_SETUP:
         return Grounds(objections, _product_remedy(cluster, workload, software))
     return Grounds(objections)

@@ -55,6 +55,7 @@ class Mitigation(StrEnum):
     CONTROL_PLANE = auto()
     THROUGH_OWNER = auto()
     CONTROLLER = auto()
+    REPLICA_IF_SAFE = auto()  # it only seems that a second replica would do the work twice
     SINGLE_INSTANCE = auto()  # nothing but a change of the software makes it redundant
     # Capacity
     NODE = auto()
@@ -109,9 +110,7 @@ BY_FIX = {
 }
 RUNS_ALONE = (
     ObjectionCode.SINGLE_OPERATOR,
-    ObjectionCode.SERVES_NO_REQUESTS,
     ObjectionCode.ELECTION_OFF,
-    ObjectionCode.NO_ELECTION,
     ObjectionCode.RUNS_ONCE,
     ObjectionCode.SINGLETON,
     ObjectionCode.SHARED_VOLUME,
@@ -126,6 +125,7 @@ BY_OBJECTION = {
     ObjectionCode.PINNED: Mitigation.MATCHING_NODE,
     **dict.fromkeys((ObjectionCode.ONE_PRIMARY, *NEEDS_REPLICATION), Mitigation.FAILOVER),
     **dict.fromkeys(RUNS_ALONE, Mitigation.SINGLE_INSTANCE),
+    **dict.fromkeys((ObjectionCode.NO_ELECTION, ObjectionCode.SERVES_NO_REQUESTS), Mitigation.REPLICA_IF_SAFE),
 }
 BY_REASON = {
     ReasonCode.NODES_LACK_RESOURCES: Mitigation.NODE,
@@ -182,7 +182,9 @@ class Mitigations:
         if isinstance(impact.payload, Pauses):
             return Mitigation.DECLARE_FAILOVER if impact.payload.question else Mitigation.FASTER_FAILOVER
         lacks_pods = cause.harm is Harm.OUTAGE and impact.effect in (Effect.DOWN, Effect.AT_RISK)
-        return self._mitigate_outage(cause) if lacks_pods else Mitigation.UNKNOWN
+        mitigation = self._mitigate_outage(cause) if lacks_pods else Mitigation.UNKNOWN
+        rests_on_guess = cause.status is Status.UNDECIDED and impact.effect is Effect.AT_RISK and impact.dependency
+        return Mitigation.DECLARE_DEPENDENCY if mitigation is Mitigation.UNKNOWN and rests_on_guess else mitigation
 
     def _mitigate_outage(self, cause: RootCause) -> Mitigation:
         codes = set(list_reason_codes(cause.lead.impact.reason))

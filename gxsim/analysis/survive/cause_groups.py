@@ -94,13 +94,26 @@ def group_causes(assessment: Assessment) -> list[CauseGroup]:
 
 
 def find_step(plan: Plan, cause: RootCause) -> Step | None:
-    """Return the step of *plan* that changes the object of *cause*. No step keeps data."""
+    """Return the step of *plan* that changes the object of *cause*, unless lost data or an overload remains."""
     if cause.harm is Harm.DATA_LOSS:
+        return None
+    if cause.harm is Harm.OVERLOAD and _has_decision(plan, cause, ObjectionCode.SHORT_OF_CPU, ObjectionCode.OVERLOADED):
         return None
     for step in plan.steps:
         if ObjectRef(step.target.kind, step.target.namespace, step.target.name) == cause.object:
             return step
     return None
+
+
+def list_unconfirmed(plan: Plan, group: CauseGroup) -> list[str]:
+    """Return the workloads of *group* that *plan* cannot fix until the user confirms that they can run twice."""
+    outages = (cause for cause in group.causes if cause.harm is Harm.OUTAGE)
+    return [str(cause.object) for cause in outages if _has_decision(plan, cause, ObjectionCode.UNCONFIRMED)]
+
+
+def _has_decision(plan: Plan, cause: RootCause, *codes: ObjectionCode) -> bool:
+    decisions = (decision for decision in plan.decisions if decision.name == str(cause.object))
+    return any(objection.code in codes for decision in decisions for objection in decision.grounds.objections)
 
 
 def with_design_decisions(plan: Plan, groups: Iterable[CauseGroup]) -> Plan:

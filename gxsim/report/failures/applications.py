@@ -429,9 +429,10 @@ def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
     if assessment is None:
         return answer
     is_settled = answer.verdict is Verdict.OK
+    sentences = (_describe_erased_data(assessment), answer.headline, targets_sentence(assessment))
     judged = replace(
         answer,
-        headline=with_accepted_risks(f"{answer.headline} {targets_sentence(assessment)}".strip(), assessment),
+        headline=with_accepted_risks(" ".join(filter(None, sentences)), assessment),
         facts=[*_status_facts(assessment), *suite_facts(assessment), *answer.facts],
         fixes=() if is_settled else answer.fixes,
         next_command=() if is_settled else answer.next_command,
@@ -448,6 +449,14 @@ def with_assessment(answer: Answer, assessment: Assessment | None) -> Answer:
         unfiltered_tables=(*answer.unfiltered_tables, APPLICATIONS.name, EXCEPTIONS.name),
     )
     return with_absent_backends(with_unseen(judged, assessment), assessment)
+
+
+def _describe_erased_data(assessment: Assessment) -> str:
+    """Name the stores whose lost files make the verdict DATA LOSS, if the event's own headline is about an outage."""
+    lost = [item.impact for item in assessment.judgements if item.verdict is Verdict.DATA_LOSS]
+    names = list(dict.fromkeys(impact.object.name for impact in lost if impact.verdict is not Verdict.DATA_LOSS))
+    has_outage = any(item.impact.is_felt for item in assessment.judgements)
+    return f"The data of {listed(names, 2)} is lost." if names and has_outage else ""
 
 
 def _compare_with_target(judgement: Judgement) -> str:

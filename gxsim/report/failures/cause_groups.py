@@ -10,7 +10,8 @@ from gxsim.analysis.outage.user_harms import HarmKind, UserHarm, find_user_harms
 from gxsim.analysis.remediation.changes import format_changes
 from gxsim.analysis.remediation.mitigations import Mitigation
 from gxsim.analysis.remediation.plan import Plan, Step
-from gxsim.analysis.survive.cause_groups import CAUSE_GROUPS, CauseGroup, find_step
+from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG
+from gxsim.analysis.survive.cause_groups import CAUSE_GROUPS, CauseGroup, find_step, list_unconfirmed
 from gxsim.analysis.survive.result import Survival
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Status
@@ -63,6 +64,7 @@ WORDINGS = {
     Mitigation.CONTROL_PLANE: Wording("control plane is not redundant", "run it on 3 nodes"),
     Mitigation.THROUGH_OWNER: Wording("set by an operator", "change it in its owner"),
     Mitigation.CONTROLLER: Wording("bare pod", "use a Deployment"),
+    Mitigation.REPLICA_IF_SAFE: Wording("single replica", "replicate if safe"),
     Mitigation.SINGLE_INSTANCE: Wording("may not run twice", "redesign or accept"),
     Mitigation.NODE: Wording("no capacity left", "add a node"),
     Mitigation.MATCHING_NODE: Wording("no other node matches", "add a matching node"),
@@ -144,7 +146,7 @@ def design_fixes(result: Survival) -> list[Fix]:
 def _build_row(result: Survival, group: CauseGroup, plan: Plan | None) -> tuple[tuple[Cell, ...], tuple[RowNote, ...]]:
     """Return the cells of *group*, and the lines below them."""
     assessment = result.assessment
-    cause, notes = _describe_causes(assessment, group)
+    cause, notes = _describe_causes(assessment, group, plan)
     effect, dependants = _describe_effect(result, group)
     if group.status is Status.UNDECIDED:
         effect = f"undecided: {effect}"
@@ -159,10 +161,14 @@ def _build_row(result: Survival, group: CauseGroup, plan: Plan | None) -> tuple[
     if steps and all(steps):
         fix, notes = "patch", []  # the steps name the workloads
     notes += (note._replace(column=EFFECT_COLUMN) for note in dependants)
-    return row(*cells, fix), (*notes, *_describe_steps([step for step in steps if step]))
+    notes += _describe_steps([step for step in steps if step])
+    if plan and (unconfirmed := list_unconfirmed(plan, group)):
+        condition = "for each that can run twice, add an option like" if unconfirmed[1:] else "if it can run twice, add"
+        notes.append(RowNote(f"{condition} {CONFIRM_FLAG} {unconfirmed[0]}"))
+    return row(*cells, fix), tuple(notes)
 
 
-def _describe_causes(assessment: Assessment, group: CauseGroup) -> tuple[str, list[RowNote]]:
+def _describe_causes(assessment: Assessment, group: CauseGroup, plan: Plan | None) -> tuple[str, list[RowNote]]:
     """Name the objects of *group* and what is wrong with them. Names that do not fit the cell go below the row."""
     first, reason = group.first, WORDINGS[group.mitigation].cause
     if (first.object.kind == ENTRY and reason) or group.mitigation is Mitigation.CONTROL_PLANE:
@@ -173,7 +179,7 @@ def _describe_causes(assessment: Assessment, group: CauseGroup) -> tuple[str, li
     if len(names) == 1 and first.application.namespace and first.application.name not in names[0]:
         return f"{names[0]} ({first.application.name}): {reason}", []
     if group.is_mixed:
-        return f"{counted(len(names), 'workload')}: {reason}", _list_variants(assessment, group)
+        return f"{counted(len(names), 'workload')}: {reason}", _list_variants(assessment, group, plan)
     text = f"{', '.join(names)}: {reason}"
     if len(names) == 1 or len(text) <= MAX_CAUSE_WIDTH:
         return text, []
@@ -181,11 +187,12 @@ def _describe_causes(assessment: Assessment, group: CauseGroup) -> tuple[str, li
     return f"{counted(len(names), 'workload')}: {reason}", [RowNote(shown, column=CAUSE_COLUMN)]
 
 
-def _list_variants(assessment: Assessment, group: CauseGroup) -> list[RowNote]:
-    """Say which objects of *group* need which variant of its remedy."""
+def _list_variants(assessment: Assessment, group: CauseGroup, plan: Plan | None) -> list[RowNote]:
+    """Say which objects of *group* need which variant of its remedy, unless *plan* has a step for them."""
     names: dict[Mitigation, list[str]] = {}
     for cause, mitigation in zip(group.causes, group.mitigations, strict=True):
-        names.setdefault(mitigation, []).append(_name_cause(assessment, cause))
+        if not (plan and find_step(plan, cause)):
+            names.setdefault(mitigation, []).append(_name_cause(assessment, cause))
     clauses = (f"{listed(names[mitigation], MAX_NAMES)}: {WORDINGS[mitigation].fix}" for mitigation in names)
     return [RowNote("; ".join(clauses))]
 

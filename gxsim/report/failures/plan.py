@@ -12,7 +12,7 @@ from gxsim.analysis.remediation.describe import TOLERATION_CAVEAT
 from gxsim.analysis.remediation.fixes import FixKind
 from gxsim.analysis.remediation.plan import Decision, Plan, Step
 from gxsim.analysis.remediation.second_replica import CONFIRM_FLAG, CONFIRM_HINT, STATELESS_CONDITION
-from gxsim.analysis.survive.cause_groups import find_step
+from gxsim.analysis.survive.cause_groups import CAUSE_GROUPS, find_step
 from gxsim.analysis.survive.result import Survival
 from gxsim.loader.files.reader import PATCHES
 from gxsim.loader.nodes.prices import format_money
@@ -39,9 +39,11 @@ def with_plan_summary(
     details = answer.details
     if not plan.fixes:
         facts = [_describe_rest(plan), *answer.facts]
+        shows_causes = answer.table is not None and answer.table.name == CAUSE_GROUPS.name
         next_command = () if folder and "--out" in answer.next_command else answer.next_command
         return replace(
             answer,
+            table=cause_groups_grid(result, plan) if shows_causes else answer.table,
             facts=facts,
             fixes=decisions,
             next_command=next_command,

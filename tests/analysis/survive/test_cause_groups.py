@@ -1,14 +1,20 @@
 """Root causes that share a remedy are one row of ``survive``, whose headline leads with users and data."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 from typer.testing import CliRunner
 
 import gxsim
+from gxsim.analysis.remediation.decisions import Grounds
+from gxsim.analysis.remediation.fixes import Objection, ObjectionCode
 from gxsim.analysis.remediation.mitigations import Mitigation
+from gxsim.analysis.remediation.plan import Decision
 from gxsim.analysis.survive.cause_groups import find_step
+from gxsim.analysis.targets.root_causes import Harm
 from gxsim.cli import app
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.report.failures.applications import targets_sentence
 from gxsim.report.failures.cause_groups import cause_groups_grid
 from gxsim.report.failures.user_outages import list_harm_bars
@@ -46,6 +52,7 @@ def with_users(edges="abc", **dns):
     ("objects", "target", "expected"),
     [
         (single("web"), None, [Mitigation.REPLICA_IF_STATELESS]),
+        (single("injector", image="hashicorp/vault-k8s:1.4"), None, [Mitigation.REPLICA_IF_SAFE]),
         (single("web"), "2m", [Mitigation.FASTER_EVICTION]),
         (single("proxy", image="traefik:v3"), "2m", [Mitigation.REPLICA]),
         (single("db", build=b.stateful_set), "2m", [Mitigation.FAILOVER]),
@@ -104,6 +111,31 @@ def test_an_accepted_outage_of_a_host_does_not_lead():
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("fields", "harm"),
+    [({"image": "postgres:17"}, "data of db can be lost"), ({"build": b.stateful_set}, "stay down until repair")],
+)
+def test_a_brief_outage_of_a_host_does_not_hide_permanent_harm(fields, harm):
+    objects = [*single("web"), ingress("shop/web", "shop.example.com"), *single("db", **fields)]
+    headline = render(survive(objects, advise=False)).headline
+    assert "shop.example.com" in headline
+    assert harm in headline
+
+
+@pytest.mark.slow
+def test_the_verdict_data_loss_leads_with_the_store():
+    objects = [*NODES, *single("db", image="postgres:17")]
+    node = gxsim.place(objects).pods().columns["node"][0]
+    assert render(gxsim.lose(objects, node, max_downtime="2m"), with_fixes=False).headline.startswith("The data of db")
+
+
+@pytest.mark.slow
+def test_a_row_names_the_confirmation_that_its_patch_awaits():
+    result = survive(single("web"), max_downtime="65s")
+    assert "--confirm-replica shop/web" in str(grid_rows(with_inline_notes(cause_groups_grid(result, result.plan))))
+
+
+@pytest.mark.slow
 def test_a_written_plan_keeps_the_closing_brief(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     objects = [*NODES, *single("db", build=b.stateful_set), *single("web")]
@@ -138,3 +170,12 @@ def test_gx_has_six_remedies():
         Mitigation.CAPACITY,
     ]
     assert_fits_screen(screen(result))
+
+
+def test_another_patch_of_a_workload_is_no_fix_for_its_remaining_overload():
+    web = ObjectRef("Deployment", "shop", "web")
+    step = SimpleNamespace(target=web)
+    decision = Decision("shop/web", Grounds((Objection(ObjectionCode.SHORT_OF_CPU, "quota"),)), ())
+    plan = SimpleNamespace(steps=[step], decisions=[decision])
+    assert find_step(plan, SimpleNamespace(object=web, harm=Harm.OUTAGE)) is step
+    assert find_step(plan, SimpleNamespace(object=web, harm=Harm.OVERLOAD)) is None
