@@ -42,6 +42,11 @@ class Grounds(NamedTuple):
         reasons = "; ".join(map(str, self.objections)) or "no known change helps"
         return f"gxsim tried {self.tried} ({reasons})" if self.tried else reasons
 
+    @property
+    def brief(self) -> str:
+        """The remedy, or else the first reason."""
+        return self.remedy or self._replace(objections=self.objections[:1]).cause
+
     def __str__(self) -> str:
         return f"{self.cause}. To make it redundant, {self.remedy}" if self.remedy else self.cause
 

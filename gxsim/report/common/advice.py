@@ -221,8 +221,7 @@ def brief_decision(change: FixCell, names: str) -> str:
     """Word a decision on the workloads *names* by its remedy, or else by its first reason; "" for another *change*."""
     if not change.grounds:
         return ""
-    first_reason = change.grounds._replace(objections=change.grounds.objections[:1]).cause
-    return f"Decide on {names}: {change.grounds.remedy or first_reason}."
+    return f"Decide on {names}: {change.grounds.brief}."
 
 
 def instruction(change: FixCell, names: str) -> str:

@@ -111,7 +111,8 @@ def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator
         left_out.remove(invalid)
         yield f"Skipped: {invalid.subject} ({invalid.source}: {invalid.reason})."
     if skipped := [note for note in left_out if note.first or note.code is not NoteCode.HOOK]:
-        yield _summarise(LEFT_OUT, skipped)
+        summary = _summarise(LEFT_OUT, skipped)
+        yield Essential(summary) if any(note.gap for note in skipped) else summary
     if kinds := missing_kinds(beginning, about):
         sentence = missing_kinds_caveat(beginning, kinds)
         consequence = CONSEQUENCES.get(kinds[0]) if len(kinds) == 1 else None

@@ -172,13 +172,14 @@ def plan_caveats(plan: Plan) -> Iterator[str]:
 
 def decision_fixes(plan: Plan) -> list[Fix]:
     """Word the decisions of *plan*, those with the same grounds together."""
-    groups: dict[tuple[bool, str], list[str]] = {}
+    groups: dict[tuple[bool, str], list[Decision]] = {}
     for decision in plan.decisions:
-        groups.setdefault((is_zonal(decision), str(decision.grounds)), []).append(_short_name(plan, decision.name))
-    fixes = [
-        Fix(f"Decide on {listed(names, 3)}{' (zone failure)' if only_zonal else ''}: {grounds}.", is_decision=True)
-        for (only_zonal, grounds), names in sorted(groups.items(), key=lambda group: group[0][0])
-    ]
+        groups.setdefault((is_zonal(decision), str(decision.grounds)), []).append(decision)
+    fixes = []
+    for (only_zonal, grounds), decisions in sorted(groups.items(), key=lambda group: group[0][0]):
+        names = listed([_short_name(plan, decision.name) for decision in decisions], 3)
+        opening = f"Decide on {names}{' (zone failure)' if only_zonal else ''}"
+        fixes.append(Fix(f"{opening}: {grounds}.", is_decision=True, brief=f"{opening}: {decisions[0].grounds.brief}."))
     if plan.optional_replicas:
         fixes.append(replica_decision(plan))
     return fixes

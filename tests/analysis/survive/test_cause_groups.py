@@ -15,6 +15,7 @@ from gxsim.analysis.survive.cause_groups import find_step
 from gxsim.analysis.targets.root_causes import Harm
 from gxsim.cli import app
 from gxsim.model.base.object_ref import ObjectRef
+from gxsim.report.common.closing import MAX_CLOSING_LINES, brief_closing
 from gxsim.report.failures.applications import targets_sentence
 from gxsim.report.failures.cause_groups import cause_groups_grid
 from gxsim.report.failures.user_outages import list_harm_bars
@@ -133,6 +134,14 @@ def test_the_verdict_data_loss_leads_with_the_store():
 def test_a_row_names_the_confirmation_that_its_patch_awaits():
     result = survive(single("web"), max_downtime="65s")
     assert "--confirm-replica shop/web" in str(grid_rows(with_inline_notes(cause_groups_grid(result, result.plan))))
+
+
+@pytest.mark.slow
+def test_a_skipped_workload_stays_on_a_crowded_screen():
+    invalid, _ = single("mail")
+    invalid["spec"]["replicas"] = "many"
+    answer = render(survive([invalid, *single("web")], advise=False))
+    assert "Skipped: " in brief_closing(answer, reserved_lines=MAX_CLOSING_LINES).caveats[0]
 
 
 @pytest.mark.slow
