@@ -42,6 +42,8 @@ class WrittenPlan:
         The outcome for each application with ``plan``.
     by_hand
         The workloads with a safe fix that only ``patches/`` has. No exception accepts what it ends.
+    withdrawn
+        The edits for redundancy that failed at the source, so that the plan was searched again without them.
     exceptions, verdict
         What accepts the rest, and the verdict of ``survive`` once all of this is adopted.
     """
@@ -51,6 +53,7 @@ class WrittenPlan:
     plan: Plan
     assessment: Assessment
     by_hand: tuple[ObjectTarget, ...]
+    withdrawn: tuple[WorkloadEdit, ...]
     exceptions: tuple[Accepted, ...]
     verdict: Verdict
 
@@ -60,7 +63,9 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
     assert result.planning is not None
     full = result.planning.plan
     change = write_at_source(full.case, full.patches, full)
-    if unscalable := _find_unscalable(full, change):
+    unscalable = _find_unscalable(full, change)
+    withdrawn = tuple(edit for step, edit in _pair(full, change) if step.target in unscalable)
+    if unscalable:
         full = result.planning.search(unscalable)
         change = write_at_source(full.case, full.patches, full)
     rerun = partial(
@@ -98,6 +103,7 @@ def write_plan(result: Survival, *, horizon_s: float | str = HORIZON_S, most: in
         plan=with_design_decisions(plan, result.cause_groups),
         assessment=assessment,
         by_hand=by_hand,
+        withdrawn=withdrawn,
         exceptions=exceptions,
         verdict=verdict,
     )

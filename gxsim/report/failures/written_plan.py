@@ -58,8 +58,18 @@ def with_instructions(answer: Answer, written: WrittenPlan, folder: Path) -> Ans
     omissions = [*source_caveats(written.change), *describe_previews(written.change)]
     conditions = [*plan_caveats(written.plan)][:1]
     others = [caveat for caveat in answer.caveats if caveat not in conditions]
-    caveats = [*map(Essential, (*omissions[:1], *conditions)), *omissions[1:], *others]
+    caveats = [*map(Essential, (*omissions[:1], *conditions)), *omissions[1:], *_explain_fallbacks(written), *others]
     return replace(answer, facts=facts, fixes=[*steps, *answer.fixes], caveats=caveats)
+
+
+def _explain_fallbacks(written: WrittenPlan) -> Iterator[str]:
+    """Yield why workloads get another change than the redundancy that ``survive`` advises without ``--out``."""
+    names: dict[str, list[str]] = {}
+    for edit in written.withdrawn:
+        if edit.omissions and not edit.places and edit.workload in written.change.written:
+            names.setdefault(str(edit.omissions[0]), []).append(edit.workload.name)
+    for reason, workloads in names.items():
+        yield f"The plan adds no redundancy to {listed(workloads, 3)}: {reason}."
 
 
 def plan_files(written: WrittenPlan) -> dict[str, str]:

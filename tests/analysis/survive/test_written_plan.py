@@ -180,3 +180,6 @@ def test_what_a_chart_does_not_take_is_not_promised(takes_tolerations):
     assert {target.name for target in written.by_hand} == ({"cron"} if takes_tolerations else {"cron", "web"})
     assert not written.exceptions
     assert {decision.reason.code for decision in written.plan.decisions} == {ObjectionCode.NOT_WRITTEN}
+    case = confirm_replicas(gxsim.load(["nodes.yaml", "chart"]), ["shop/web"])
+    confirmed = gxsim.survive(case, sizes=1, score=False, max_downtime="2m")
+    assert [edit.workload.name for edit in write_plan(confirmed).withdrawn] == ["web"]
