@@ -43,6 +43,8 @@ class Mitigation(StrEnum):
     FASTER_REROUTING = auto()
     RETRIES = auto()
     OTHER_MEMBERS = auto()
+    KEEPALIVE = auto()
+    ALLOW_TRAFFIC = auto()
     # Redundancy
     FAILOVER = auto()
     FASTER_FAILOVER = auto()
@@ -113,6 +115,7 @@ RUNS_ALONE = (
     ObjectionCode.ELECTION_OFF,
     ObjectionCode.RUNS_ONCE,
     ObjectionCode.SINGLETON,
+    ObjectionCode.SHARDED,
     ObjectionCode.SHARED_VOLUME,
     ObjectionCode.CAPPED,
     ObjectionCode.FIXED_BY_CHART,
@@ -135,6 +138,15 @@ BY_REASON = {
     ReasonCode.QUOTA_EXCEEDED: Mitigation.QUOTA,
     ReasonCode.FAILS_OVER: Mitigation.FASTER_FAILOVER,
 }
+DENIES_TRAFFIC = frozenset(
+    {
+        ReasonCode.BACKEND_DENIED,
+        ReasonCode.DNS_DENIED,
+        ReasonCode.INGRESS_DENIED,
+        ReasonCode.PROBE_TARGET_DENIED,
+        ReasonCode.STARTUP_DEPENDENCY_DENIED,
+    }
+)
 REPLACES_PODS = (Mitigation.REPLICA, Mitigation.REPLICA_IF_STATELESS, Mitigation.SPREAD, Mitigation.FASTER_EVICTION)
 REJECTS_PODS = frozenset(
     {
@@ -163,8 +175,11 @@ class Mitigations:
         lead, impact = cause.lead, cause.lead.impact
         if cause.harm is Harm.DATA_LOSS:
             return mitigate_data_loss(impact)
+        codes = set(list_reason_codes(impact.reason))
         if cause.harm is Harm.DOWN_NOW:
-            return Mitigation.UNKNOWN
+            return Mitigation.ALLOW_TRAFFIC if codes & DENIES_TRAFFIC else Mitigation.UNKNOWN
+        if ReasonCode.CONNECTIONS_HANG in codes:
+            return Mitigation.KEEPALIVE
         if cause.object.kind == ENTRY:
             return mitigate_entry(cause.object.name, self._case)
         if cause.application == CONTROL_PLANE_APPLICATION and cause.harm is Harm.OUTAGE:
@@ -182,12 +197,11 @@ class Mitigations:
         if isinstance(impact.payload, Pauses):
             return Mitigation.DECLARE_FAILOVER if impact.payload.question else Mitigation.FASTER_FAILOVER
         lacks_pods = cause.harm is Harm.OUTAGE and impact.effect in (Effect.DOWN, Effect.AT_RISK)
-        mitigation = self._mitigate_outage(cause) if lacks_pods else Mitigation.UNKNOWN
+        mitigation = self._mitigate_outage(cause, codes) if lacks_pods else Mitigation.UNKNOWN
         rests_on_guess = cause.status is Status.UNDECIDED and impact.effect is Effect.AT_RISK and impact.dependency
         return Mitigation.DECLARE_DEPENDENCY if mitigation is Mitigation.UNKNOWN and rests_on_guess else mitigation
 
-    def _mitigate_outage(self, cause: RootCause) -> Mitigation:
-        codes = set(list_reason_codes(cause.lead.impact.reason))
+    def _mitigate_outage(self, cause: RootCause, codes: set[ReasonCode]) -> Mitigation:
         for code, mitigation in BY_REASON.items():
             if code in codes:
                 return mitigation

@@ -53,6 +53,8 @@ WORDINGS = {
     Mitigation.FASTER_REROUTING: Wording("traffic is rerouted late", "shorten checks or TTL"),
     Mitigation.RETRIES: Wording("dead pods get traffic", "have clients retry"),
     Mitigation.OTHER_MEMBERS: Wording("clients use one member", "use the other members"),
+    Mitigation.KEEPALIVE: Wording("connections hang", "shorten keepalives"),
+    Mitigation.ALLOW_TRAFFIC: Wording("a NetworkPolicy denies traffic", "allow that traffic"),
     Mitigation.FAILOVER: Wording("no failover", "set up a failover"),
     Mitigation.FASTER_FAILOVER: Wording("slow failover", "shorten the failover"),
     Mitigation.REPLICA: Wording("single replica", "add a replica"),
@@ -84,7 +86,7 @@ DESIGN_FIXES = {
     Mitigation.DNS_HEALTH_CHECKS: "Add health checks to the public DNS, so that users in {names} are rerouted.",
 }
 # The simulated reason, such as a local volume, would not explain these fixes.
-SELF_EXPLAINING = (Mitigation.OFF_DISK_BACKUP, Mitigation.OTHER_MEMBERS)
+SELF_EXPLAINING = (Mitigation.OFF_DISK_BACKUP, Mitigation.OTHER_MEMBERS, Mitigation.KEEPALIVE)
 
 
 def cause_groups_grid(result: Survival, plan: Plan | None = None) -> Grid:
@@ -158,6 +160,8 @@ def _build_row(result: Survival, group: CauseGroup, plan: Plan | None) -> tuple[
         cells.append(Cell(", ".join(result.owners_of(impacts)) or "–"))
     steps = [find_step(plan, member) for member in group.causes] if plan else []
     fix = WORDINGS[group.mitigation].fix
+    if group.mitigation is Mitigation.UNKNOWN and group.first.harm is Harm.DOWN_NOW:
+        fix = "see gxsim check"
     if steps and all(steps):
         fix, notes = "patch", []  # the steps name the workloads
     notes += (note._replace(column=EFFECT_COLUMN) for note in dependants)

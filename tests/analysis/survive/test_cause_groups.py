@@ -27,6 +27,7 @@ from tests.support.suites import component, exception, ingress, suite
 
 NODES = [b.node(name, zone=f"zone-{name}") for name in "abc"]
 TARGET = "unavailable(*) < 2m"
+DENY_ALL = b.resource("NetworkPolicy", "shop/deny", spec={"podSelector": {}, "policyTypes": ["Ingress"]})
 
 
 def survive(objects, **options):
@@ -59,6 +60,7 @@ def with_users(edges="abc", **dns):
         (single("db", build=b.stateful_set), "2m", [Mitigation.FAILOVER]),
         (single("db", image="postgres:17"), "2m", [Mitigation.PERSISTENT_VOLUME, Mitigation.FAILOVER]),
         (single("web", nodeSelector={b.HOSTNAME: "a"}), "2m", [Mitigation.MATCHING_NODE]),
+        ([*component("shop/web", "web"), ingress("shop/web", "a.test"), DENY_ALL], "2m", [Mitigation.ALLOW_TRAFFIC]),
         (with_users(), "2m", [Mitigation.DNS_HEALTH_CHECKS]),
         (with_users("a"), "2m", [Mitigation.LOAD_BALANCER]),
         (with_users(checkInterval="10s"), "2m", [Mitigation.FASTER_REROUTING]),
