@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from gxsim.report.common.answer import Answer, Detail, Essential, Fix
-from gxsim.report.common.closing import brief_closing
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix, Standalone
+from gxsim.report.common.closing import Closing, brief_closing, closing_lines
 from gxsim.report.html import closing_html
 from gxsim.report.text.grid import Grid, Heading, row
 from tests.support.answers import screen
@@ -94,3 +94,14 @@ def test_a_notebook_collapses_the_rest():
     for kind in ("fact", "fix", "caveat"):
         assert f"{kind}0" in visible
         assert f"{kind}2" in collapsed
+
+
+def test_caveats_use_the_lines_of_an_otherwise_empty_screen():
+    answer = Answer(headline="Down.", caveats=CROWDED.caveats, document=dict)
+    assert brief_closing(answer).caveats == CROWDED.caveats
+
+
+@pytest.mark.parametrize(("mark", "lines"), [(str, 1), (Standalone, 3)])
+def test_a_command_to_copy_shares_no_line(mark, lines):
+    facts = ["It is safe.", mark("Run: kubectl drain a"), "Targets hold."]
+    assert len(closing_lines(Closing(facts=facts, fixes=(), command="", caveats=(), is_compact=True), 100)) == lines

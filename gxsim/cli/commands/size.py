@@ -113,5 +113,6 @@ def size(
         write_texts({}, folder, sized_case, replaces_run=False)  # Earlier patches do not belong to this plan.
         return []
 
-    show_capacity(result, size_answer(result, options, is_changed=is_changed), sized_case, out, view, write_plan)
+    answer = size_answer(result, options, is_changed=is_changed, writes_patches=out is not None)
+    show_capacity(result, answer, sized_case, out, view, write_plan)
     raise typer.Exit(0 if result.passed else 1)

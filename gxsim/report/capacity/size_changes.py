@@ -35,14 +35,11 @@ def cap_fixes(caps: Sequence[ReplicaCap]) -> Iterator[Fix]:
         yield Fix(f"{fixes[0]}.")
 
 
-def right_sizing_fixes(result: Sizing) -> Iterator[Fix]:
+def right_sizing_fixes(result: Sizing, *, writes_patches: bool) -> Iterator[Fix]:
     """Yield the change of requests that the plan rests on, and how to supply usage."""
     if result.requests:
-        yield Fix(
-            Essential(
-                f"First set the new requests of {counted(len(result.requests), 'workload')}; --out writes patches."
-            )
-        )
+        hint = "" if writes_patches else "; --out writes patches"
+        yield Fix(Essential(f"First set the new requests of {counted(len(result.requests), 'workload')}{hint}."))
     reasons = result.request_decisions.columns["reason"] if result.request_decisions else ()
     if result.lacks_usage or HoldReason.SHORT_USAGE in reasons:
         yield Fix(Essential(ADD_HISTORY))

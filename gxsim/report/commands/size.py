@@ -66,14 +66,17 @@ MAX_LIMITS = 3  # that get a fix
 UNREPLICATED_KINDS = ("Pod", "DaemonSet", "Job", "CronJob")
 
 
-def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool = False) -> Answer:
+def size_answer(
+    result: Sizing, options: Sequence[str] = (), *, is_changed: bool = False, writes_patches: bool = False
+) -> Answer:
     """Report which nodes to add or remove, or why no set of nodes fits all pods.
 
     *options* are the CLI flags of this run, which a suggested ``gxsim size`` repeats. *is_changed* means that replica
-    counts were overridden, so no drain of the current cluster is suggested.
+    counts were overridden, so no drain of the current cluster is suggested. *writes_patches* means that ``--out``
+    is given.
     """
     if not result.plans_nodes:
-        return _requests_answer(result)
+        return _requests_answer(result, writes_patches=writes_patches)
     new_overloads = [] if result.overload or result.is_enough else list_new_overloads(result.verification)
     obstacles = [
         *_obstacles(result),
@@ -105,7 +108,7 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
             *overload_fixes(result.overload),
             *new_overload_fixes(new_overloads),
             *cap_fixes(result.replica_caps),
-            *right_sizing_fixes(result),
+            *right_sizing_fixes(result, writes_patches=writes_patches),
             *verification_fixes(result.verification),
             *_fixes(result),
         ],
@@ -127,7 +130,7 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
     )
 
 
-def _requests_answer(result: Sizing) -> Answer:
+def _requests_answer(result: Sizing, *, writes_patches: bool) -> Answer:
     """Report the new requests of an input without nodes or shapes."""
     if result.lacks_usage:
         outcome = NO_USAGE
@@ -141,7 +144,7 @@ def _requests_answer(result: Sizing) -> Answer:
         headline=sentences[0],
         table=next(requests_grids(result), None),
         facts=sentences[1:],
-        fixes=[*right_sizing_fixes(result)],
+        fixes=[*right_sizing_fixes(result, writes_patches=writes_patches)],
         details=lambda: [*decisions_grids(result)],
         document=lambda: tables_document(
             "SizeResult", result.tables.values(), passed=result.passed, bound=None, mostSaved=None

@@ -43,6 +43,12 @@ class Detail(str):
     __slots__ = ()
 
 
+class Standalone(str):
+    """A fact that never shares a line with another, such as a command to copy."""
+
+    __slots__ = ()
+
+
 def with_prefix(prefix: str, sentence: str) -> str:
     """Put *prefix* before *sentence*, which stays Essential or Detail if it is."""
     return type(sentence)(prefix + sentence)

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from gxsim.report.common.answer import Answer, Detail, Essential, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix, Standalone
 from gxsim.report.common.caveats import ranked_caveats
 from gxsim.report.text.paragraphs import DEFAULT_WIDTH, fold_command, labelled_lines, paragraph_lines
 from gxsim.report.text.printable import printable_line
@@ -65,7 +65,8 @@ def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserv
 
     allowed_lines = MAX_CLOSING_LINES - reserved_lines
     max_lines = max(allowed_lines, count_lines(chosen, is_compact=True))
-    fixes, caveats = fixes[:MAX_FIXES], caveats[: _count_leading_caveats(caveats)]
+    if has_table or facts or fixes or command:  # otherwise the caveats may use all lines
+        fixes, caveats = fixes[:MAX_FIXES], caveats[: _count_leading_caveats(caveats)]
     everything = [*facts, *fixes, command, *caveats]  # tried first, because it may need no pointer
     shortened = [_shorten(fix) for fix in answer.fixes]
     if shortened != list(answer.fixes) and count_lines(chosen.union(everything), is_compact=False) > allowed_lines:
@@ -149,11 +150,14 @@ def _append(lines: list[Line], pointer: str, width: int) -> bool:
 def _pack(sentences: Sequence[str], width: int) -> list[str]:
     """Wrap *sentences*. One continues the line of another only if all of it fits there."""
     lines: list[str] = []
-    for sentence in map(printable_line, sentences):
-        if lines and display_width(f"{lines[-1]} {sentence}") <= width:
+    is_line_open = False
+    for text in sentences:
+        sentence, may_share = printable_line(text), not isinstance(text, Standalone)
+        if lines and is_line_open and may_share and display_width(f"{lines[-1]} {sentence}") <= width:
             lines[-1] += f" {sentence}"
         else:
             lines += wrap_text(sentence, width)
+        is_line_open = may_share
     return lines
 
 

@@ -1,5 +1,6 @@
 """Say which gaps make an answer UNKNOWN, and what to supply."""
 
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -120,8 +121,14 @@ def describe_gap(gap: Gap, beginning: InputSummary) -> GapText:
     objects = listed([ref.with_kind for ref in gap.objects], MAX_OBJECTS)
     names = listed([str(ref) for ref in gap.objects], MAX_OBJECTS)
     problem, remedy = (text.format(objects=objects, names=names, cause=gap.cause) for text in TEXTS[gap.reason])
-    kinds = [kind for note in beginning.notes if note.gap and note.gap.reason is gap.reason for kind in note.missing]
-    return GapText(problem, remedy or export_hint(beginning, kinds))
+    return GapText(problem, remedy or _describe_export([gap], beginning))
+
+
+def _describe_export(gaps: Iterable[Gap], beginning: InputSummary) -> str:
+    """Say how to add all the kinds that *gaps* lack, with one command."""
+    reasons = {gap.reason for gap in gaps if not TEXTS[gap.reason].remedy}
+    kinds = [kind for note in beginning.notes if note.gap and note.gap.reason in reasons for kind in note.missing]
+    return export_hint(beginning, kinds)
 
 
 def explain_gaps(answer: Answer) -> Answer:
@@ -135,7 +142,10 @@ def explain_gaps(answer: Answer) -> Answer:
         # Missing kinds have a caveat of their own.
         specific = [text.problem for gap, text in zip(gaps, texts, strict=True) if TEXTS[gap.reason].remedy]
         return replace(answer, caveats=[*answer.caveats, *specific], explains_gaps=True)
-    remedies = dict.fromkeys(text.remedy for text in texts)
+    export = _describe_export(gaps, answer.beginning)
+    remedies = dict.fromkeys(
+        text.remedy if TEXTS[gap.reason].remedy else export for gap, text in zip(gaps, texts, strict=True)
+    )
     return replace(
         answer,
         status="",
