@@ -12,6 +12,7 @@ from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON
 from gxsim.analysis.drain.outages import API_SERVER, has_any_outage, is_data_lost, summarise_outages
 from gxsim.analysis.drain.upgrade_run import FORCED, LOST_VOLUME
 from gxsim.analysis.outage.channel_stalls import with_channel_stalls
+from gxsim.analysis.outage.connection_errors import find_stale_dns_errors
 from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.effects import DrainOutage, Effect, InterruptedJob, MissingPods, PodObstacle, UnselectedPods
 from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts, race_impacts
@@ -23,14 +24,15 @@ from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
-from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, GROUP, NODE, PATH, SERVICE
+from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, NODE, PATH, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NodeUpgrade, blocked_s
 
-TRAFFIC_KINDS = (PATH, CHANNEL, DNS.kind)
+MODEL_KINDS = (PATH, ENTRY, CHANNEL)
+TRAFFIC_KINDS = (*MODEL_KINDS, DNS.kind)
 # Obstacles with any other cause leave a pod without a running replacement.
 SIDE_EFFECTS = {
     blockers.HOST_PATH: Effect.LEAVES_FILES,
@@ -70,7 +72,7 @@ class Observations:
         if not is_run:  # damage that appears only with extreme start-up or shutdown times is possible, not certain
             pods = [replace(impact, severity=min(impact.verdict, Verdict.UNKNOWN)) for impact in pods]
         outages = (replace(impact, effect=Effect.MAY_GO_DOWN) for impact in other.outages if impact.object not in down)
-        counterparts = {impact.object: impact for impact in other.outages if is_workload_outage(impact)}
+        counterparts = {impact.object: impact for impact in other.outages if _has_own_range(impact)}
         widened = (_widen_downtime(impact, counterparts.get(impact.object)) for impact in self.outages)
         targeted = (impact for impact in other.outages if impact.targeted_s != 0)
         direct = {impact.object: impact for impact in targeted if impact.outage and impact.outage.is_direct}
@@ -78,9 +80,14 @@ class Observations:
         return replace(self, outages=(*widened, *outages), pods=(*self.pods, *pods))
 
 
+def _has_own_range(impact: Impact) -> bool:
+    """Return True if the range of the downtime is kept in *impact*, because no table has a row for it."""
+    return isinstance(impact.payload, UnselectedPods | DrainOutage)
+
+
 def _widen_downtime(impact: Impact, other: Impact | None) -> Impact:
     """Return *impact* with a range of downtime that covers *other*, unless either is permanent."""
-    if other is None or impact.is_permanent or other.is_permanent:
+    if other is None or not _has_own_range(impact) or impact.is_permanent or other.is_permanent:
         return impact
     downtimes_s = (*impact.downtimes_s, *other.downtimes_s)
     targeted_s = max(impact.targeted_s or 0.0, other.targeted_s or 0.0)
@@ -101,7 +108,7 @@ def observe_drains(
     """Collect the impacts of one simulated drain, or of an upgrade with these *turns*."""
     is_upgrade = turns is not None
     start, health, outages = run.start, run.health, run.new_outages
-    kinds = (SERVICE,) if is_upgrade else (SERVICE, *TRAFFIC_KINDS)
+    kinds = (SERVICE, *MODEL_KINDS) if is_upgrade else (SERVICE, *TRAFFIC_KINDS)
     judged = (outage for outage in outages if outage.vertex.kind in kinds)
     end = health.timeline.state
     workloads = {end.pod_key(pod): pod for pod in range(len(end.pod_names))} if obstacles or len(evictions) else {}
@@ -128,6 +135,9 @@ def observe_drains(
     unselected = _workload_outages(start.state, health, [outage for outage in outages if outage.name not in deleted])
     unselected = (_without_blocked_time(impact, health, turns or ()) for impact in unselected)
     down = with_channel_stalls(outage_impacts(judged, health), health, run.from_s, start.seed)
+    if turns:
+        down = [_as_upgrade_outage(impact, health, turns) for impact in down]
+        pods += find_stale_dns_errors(run)
     impacts = (_with_blocked_waits(impact, turns or ()) for impact in (*down, *unselected))
     return Observations(tuple(impacts), tuple(pods), tuple(find_unprobed_starts(health, run.from_s)))
 
@@ -149,6 +159,17 @@ def _without_blocked_time(impact: Impact, health: Health, turns: Sequence[NodeUp
         return impact
     payload = impact.payload_as(UnselectedPods)._replace(blocked_nodes=row["blocked_nodes"])
     return replace(impact, downtime_s=row["away_s"], targeted_s=row["targeted_away_s"], payload=payload)
+
+
+def _as_upgrade_outage(impact: Impact, health: Health, turns: Sequence[NodeUpgrade]) -> Impact:
+    """Count the outage of a path, population or channel like that of a Service: without waits for blocked drains."""
+    if impact.object.kind not in MODEL_KINDS or not impact.is_down or impact.is_permanent:
+        return impact
+    assert impact.outage is not None
+    row = summarise_outages(health.timeline, impact.outage.intervals, turns)
+    if row["blocked_nodes"]:
+        impact = replace(impact, downtime_s=row["away_s"], downtime_range_s=())
+    return replace(impact, targeted_s=max(impact.downtimes_s), payload=_outage_payload(row))
 
 
 def _with_blocked_waits(impact: Impact, turns: Sequence[NodeUpgrade]) -> Impact:
@@ -212,7 +233,8 @@ def find_plan_impacts(
     impacts = [*_service_impacts(observed.outages, services), *_quorum_impacts(quorums)]
     impacts += _without_repeats([*observed.pods, *map(_job_impact, jobs.rows())])
     traffic = (impact for impact in observed.outages if impact.object.kind in TRAFFIC_KINDS)
-    impacts += (impact for impact in traffic if impact.effect is Effect.DOWN)
+    # A Service or quorum stands for the risk to a path or channel, but none does for that to an entry point.
+    impacts += (impact for impact in traffic if impact.effect is Effect.DOWN or impact.object.kind == ENTRY)
     impacts += filter(is_workload_outage, observed.outages)
     impacts += race_impacts(races)
     if course is not Verdict.OK:

@@ -8,7 +8,6 @@ from functools import partial
 from gxsim.analysis.core.arguments import parse_seconds
 from gxsim.analysis.core.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.core.case import Input, resolve_case, with_settled_hpas
-from gxsim.analysis.core.entry_nodes import entry_node_notes
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.input_summary import SingleRun, summarise_input
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
@@ -307,7 +306,6 @@ def _simulate_plan(
         initial, simulated.run.state, placed=evicted, evicts=bool(evicted), drains=True, interrupts=True
     )
     notes = [*_build_notes(order, away_s if is_away_assumed else None), *timings.notes(), *budget.notes]
-    notes += entry_node_notes(start.case.model, [node.name for node in start.state.nodes if node.ready])
     jobs = add_long_running_jobs(
         plan.jobs, order.start, lambda longer: simulate(longer, progress=lambda fraction: None).run
     )

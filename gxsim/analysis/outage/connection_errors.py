@@ -261,6 +261,16 @@ class RunErrors:
         )
 
 
+def find_stale_dns_errors(run: ObservedRun) -> Iterator[Impact]:
+    """Yield the errors of the populations whose DNS caches still point to a node that is down."""
+    model = run.case.model
+    if not any(users.edge and max_cached_s(model, run.state.cluster, users) for users in active_populations(model)):
+        return
+    for impact in RunErrors(run, (), ImpactClassifier(run.case, run.start.state)).find_impacts():
+        if impact.object.kind == ENTRY:
+            yield impact
+
+
 def _rank(impact: Impact) -> tuple[float, float]:
     return impact.downtime_s or 0.0, impact.payload_as(FailedConnections).series.peak
 

@@ -20,7 +20,7 @@ from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
 from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids, long_outage_facts
-from gxsim.report.common.answer import Answer, Detail, Essential, Fix
+from gxsim.report.common.answer import Answer, Detail, Essential, Fix, Standalone
 from gxsim.report.common.document import tables_document
 from gxsim.report.failures.applications import with_assessment
 from gxsim.report.failures.drain import detail_grids
@@ -39,12 +39,12 @@ from gxsim.report.failures.overloads import overload_clause, overload_facts, ove
 from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.unknown_starts import describe_unprobed
-from gxsim.report.failures.user_fixes import load_caveats
+from gxsim.report.failures.user_fixes import load_caveats, with_entry_fixes
 from gxsim.report.failures.user_harms import describe_remaining, describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.wrapping import find_commands
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, SERVICE
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, ENTRY, GROUP, SERVICE
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
 
@@ -191,10 +191,19 @@ def _fixes(plan: Plan, impacts: Sequence[Impact], simulated: Sequence[Fix]) -> l
         *_pin_first(simulated[:safeguards]),
         *_pin_first(obstacle_fixes(impact for impact in impacts if impact.verdict is Verdict.BLOCKED)),
         *quorum_fixes(plan, plan.quorums),
-        *simulated[safeguards:],
+        *_with_user_fixes(simulated[safeguards:], plan, impacts),
         *overload_fixes(impacts),
         *obstacle_fixes(impact for impact in impacts if impact.verdict < Verdict.BLOCKED and not _erases_data(impact)),
     ]
+
+
+def _with_user_fixes(fixes: Sequence[Fix], plan: Plan, impacts: Sequence[Impact]) -> Sequence[Fix]:
+    """Add to *fixes* those for users whose entry node an upgrade reboots or deletes."""
+    if isinstance(plan, DrainPlan) or plan.observed.classifier is None:
+        return fixes
+    if plan.surge and any(impact.object.kind == ENTRY and impact.is_permanent for impact in impacts):
+        return [Fix("Send users to the new nodes before their entry nodes are deleted, or omit --surge."), *fixes]
+    return with_entry_fixes(fixes, impacts, plan.observed.classifier.case)
 
 
 def _pin_first(fixes: Iterable[Fix]) -> list[Fix]:
@@ -284,7 +293,7 @@ def _worst_harm(impacts: Sequence[Impact], where: str, *, may_recover: bool) -> 
     if services := names([SERVICE], Verdict.AT_RISK, Verdict.UNKNOWN):
         return f"may take down {counted(len(services), 'Service')}{where}"
     unselected = {impact.object.kind for impact in impacts if is_workload_outage(impact)}
-    if at_risk := names([CONTROL_PLANE.kind, GROUP, HOST, *unselected], Verdict.AT_RISK):
+    if at_risk := names([CONTROL_PLANE.kind, ENTRY, GROUP, HOST, *unselected], Verdict.AT_RISK):
         return f"may take down {join_names(at_risk, 32)}"
     if workloads := workloads_with(Verdict.WARNING):
         return f"has side effects on {counted(len(workloads), 'workload')}"
@@ -341,7 +350,7 @@ def _drain_facts(plan: DrainPlan, impacts: Sequence[Impact]) -> Iterator[str]:
         yield f"{node} is the only control-plane node; rebooting it stops the API server."
     is_safe = plan.done_runs == plan.runs and not any(impact.verdict > Verdict.WARNING for impact in impacts)
     if is_safe and not plan.verdict.is_error and not len(plan.races) and len(names) == 1:
-        yield f"Run: {plan.commands[0]}"
+        yield Standalone(f"Run: {plan.commands[0]}")
 
 
 def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:

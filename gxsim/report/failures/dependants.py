@@ -62,10 +62,10 @@ def name_dependants(
     worst: dict[str, Judgement] = {}
     paths = defaultdict[Consequence, set[str]](set)
     for judgement in dependants:
-        if judgement.impact.object.kind == PATH:
-            paths[Consequence.of(judgement)].add(judgement.impact.name)
-        else:
+        if judgement.impact.object.kind != PATH:
             worst.setdefault(_name_affected(judge, judgement.impact), judgement)
+        elif not any(judgement.impact.name in path_names for path_names in paths.values()):
+            paths[Consequence.of(judgement)].add(judgement.impact.name)
 
     names, is_taking_down = defaultdict[Consequence, list[str]](list), choose_verbs(dependants) is VERBS
     for consequence, path_names in paths.items():

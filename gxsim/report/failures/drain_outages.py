@@ -46,8 +46,10 @@ from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies.graph import (
+    CHANNEL,
     CONTROL_PLANE,
     DNS,
+    ENTRY,
     GROUP,
     PATH,
     SERVICE,
@@ -252,9 +254,12 @@ def impacts_grid(plan: Plan, impacts: Sequence[Impact]) -> Grid:
     shown = list(filter(_has_row, impacts))
     folding = Folding(plan.judged, shown)
     unfolded = {impact.object for impact in shown if not folding.is_folded(impact)}
+    members = {impact.object for impact in shown if impact.effect is Effect.LOSES_MEMBER}
     for whole in sorted(shown, key=folding.position):
         is_dns_twin = whole.vertex == DNS and whole.dependency in unfolded  # the row of its Service gives the cause
-        if folding.is_folded(whole) or is_dns_twin:
+        # No other row shows that members take a channel down together.
+        is_down_by_members = whole.object.kind == CHANNEL and whole.dependency in members
+        if (folding.is_folded(whole) and not is_down_by_members) or is_dns_twin:
             continue
         impact = whole if is_route(whole) else whole.own_part or whole
         if impact.is_pause:
@@ -282,7 +287,7 @@ def impacts_grid(plan: Plan, impacts: Sequence[Impact]) -> Grid:
 
 
 def _has_row(impact: Impact) -> bool:
-    is_harmless = impact.verdict is Verdict.OK and not impact.is_side_effect
+    is_harmless = impact.verdict is Verdict.OK and not (impact.is_side_effect or impact.object.kind == ENTRY)
     return not (is_harmless or impact.object == CLUSTER or is_race(impact))
 
 

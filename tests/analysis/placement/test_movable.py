@@ -7,6 +7,7 @@ import pytest
 import gxsim
 from gxsim.analysis.drain.upgrade import upgrade
 from gxsim.analysis.placement.movable import find_removable_nodes
+from gxsim.simulation.dependencies.graph import ENTRY
 from tests.support.small_runs import app, node, write
 
 
@@ -40,4 +41,6 @@ def test_whatif_names_the_users_of_a_node_that_goes(files, name):
 
 @pytest.mark.slow
 def test_an_upgrade_names_the_users_of_a_node_that_reboots(files):
-    assert "users whose entry point is c" in said_first(upgrade(files))
+    assert [impact.name for impact in upgrade(files).impacts if impact.is_down and impact.object.kind == ENTRY] == [
+        "all"
+    ]
