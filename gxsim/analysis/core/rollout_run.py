@@ -33,6 +33,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import KindAndName
 from gxsim.model.k8s.cluster import Cluster, Workload
+from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.node import Taint
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.simulator import Simulation
@@ -99,12 +100,12 @@ def _find_incomplete_workloads(state: ClusterState) -> set[int]:
     return {*waiting, *short, *rolling, *_replica_set_rejections(state)} - {NO_OWNER}
 
 
-def _replica_set_rejections(state: ClusterState) -> dict[int, str]:
+def _replica_set_rejections(state: ClusterState) -> dict[int, Denial]:
     """Map the row of each Deployment whose new ReplicaSet a quota rejected to the reason."""
     denials = {event.name: event.denial for event in state.events if event.reason == REPLICA_SET_CREATE_ERROR}
     existing = {(owner.namespace, owner.name) for owner in state.owners if denials and owner.kind == "ReplicaSet"}
     return {
-        row: denial.problem
+        row: denial
         for row, owner in enumerate(state.owners)
         if owner.kind == "Deployment"
         and (denial := denials.get(owner.key))
@@ -125,15 +126,15 @@ def _owners_by_parent(state: ClusterState) -> defaultdict[int, list[int]]:
     return children
 
 
-def _admission_rejections(state: ClusterState) -> dict[int, str]:
+def _admission_rejections(state: ClusterState) -> dict[int, Denial]:
     """Map each owner row that lacks pods because of admission, and its parent, to the reason."""
     denials = {(event.kind, event.name): event.denial for event in state.events if event.reason == "FailedCreate"}
     pod_counts, problems = Counter(state.pod_owner[state.pod_active].tolist()), _replica_set_rejections(state)
     for row, owner in enumerate(state.owners):
         denial = denials.get((owner.kind, owner.key))
         if denial and not owner.deleted and owner.replicas > pod_counts[row]:
-            problems.setdefault(row, denial.problem)
-            problems.setdefault(owner.parent, denial.problem)
+            problems.setdefault(row, denial)
+            problems.setdefault(owner.parent, denial)
     return problems
 
 
@@ -347,9 +348,10 @@ class Rollout:
         return rows
 
     @cached_property
-    def rejections(self) -> dict[int, str]:
+    def rejections(self) -> dict[int, Reason]:
         """The reason that admission rejects the new pods of each owner, by owner row."""
-        return _admission_rejections(self.state)
+        denials = _admission_rejections(self.state)
+        return {row: Reason.rejected(denial.problem, denial) for row, denial in denials.items() if denial.problem}
 
 
 def workload_cell(state: ClusterState, pod: int) -> KindAndName:

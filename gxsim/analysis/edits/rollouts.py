@@ -330,9 +330,10 @@ def _find_missing_pods(placed: Placed) -> dict[KindAndName, MissingPods]:
     ]
     rejected = placed.refused()
     owners = {f"{owner.kind} {owner.key}": index for index, owner in enumerate(state.owners if len(rejected) else ())}
-    for row in rejected.rows():
+    for row in rejected.typed_rows():
         top = state.owners[top_owner(state, owners[f"{row['kind']} {row['workload']}"])]
-        entries.append((KindAndName.of(top.full_key), row["missing"], row["why"], True))
+        rejection = Reason.rejected(row["why"].message, row["why"].denial)
+        entries.append((KindAndName.of(top.full_key), row["missing"], rejection, True))
     for name, pods, why, is_rejected in entries:
         missing[name] = MissingPods(missing.get(name, NONE_MISSING).pods + pods, why, is_rejected)
     return missing

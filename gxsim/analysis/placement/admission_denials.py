@@ -1,5 +1,7 @@
 """Find why admission rejects a workload's new pods, and which field of the input is responsible."""
 
+from collections.abc import Iterable
+
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.kube.apiserver.pod_security_enforcement import NO_OBSERVATIONS, enforced_standard, remaining_violations
 from gxsim.kube.controllers.admission.admission import Admission
@@ -20,6 +22,7 @@ from gxsim.model.k8s.denial import (
 )
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import Key
+from gxsim.util.units import listed
 
 QUOTA = "ResourceQuota", ("spec", "hard")
 LIMITS = "LimitRange", ("spec", "limits")
@@ -75,6 +78,11 @@ def describe_denial(written: SourceLocations, denial: Denial, place: ObjectField
     """
     text = str(explain_denial(denial))
     return text if denial.advice else with_source_location(written, text, place)
+
+
+def describe_quota_fix(quota: str, resources: Iterable[str]) -> str:
+    """Advise raising the exceeded *resources* of *quota*, which is a namespace and name."""
+    return f"Raise {listed(sorted(resources), 3)} in the ResourceQuota {quota}"
 
 
 def with_source_location(written: SourceLocations, reason: str, place: ObjectField) -> str:

@@ -89,8 +89,12 @@ class Placed(CommandResult):
     def waiting_in(self, namespace: str) -> int:
         """Count the Pending or rejected pods in *namespace*, or in all namespaces if it is empty."""
         pending = np.flatnonzero(self.state.pod_active & (self.state.pod_node == PENDING)).tolist()
-        rejected = (row["missing"] for row in self.refused().rows() if is_in_namespace(row["workload"], namespace))
-        return sum(is_in_namespace(self.state.pod_key(pod), namespace) for pod in pending) + sum(rejected)
+        rejected = self.count_rejected(namespace)
+        return sum(is_in_namespace(self.state.pod_key(pod), namespace) for pod in pending) + rejected
+
+    def count_rejected(self, namespace: str = "") -> int:
+        """Count the pods that admission rejects, in *namespace* if one is given."""
+        return sum(row["missing"] for row in self.refused().rows() if is_in_namespace(row["workload"], namespace))
 
     @property
     def unattached(self) -> int:

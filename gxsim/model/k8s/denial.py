@@ -46,6 +46,13 @@ class Denial:
         return f'{self.plural} "{self.name}" is forbidden: {self.problem}' if self.plural else self.problem
 
     @property
+    def summary(self) -> str:
+        """The problem without the amounts of a quota, so that one cause has one text."""
+        if self.exceeded_quota and self.resources:
+            return f"exceeded quota: {self.exceeded_quota} ({', '.join(self.resources)})"
+        return self.problem
+
+    @property
     def exceeded_quota(self) -> str:
         """The name of the exceeded quota, or "" if there is another reason."""
         return self.rule_name if self.rule == QUOTA_EXCEEDED else ""

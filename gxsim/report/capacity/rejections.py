@@ -5,18 +5,16 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from gxsim.analysis.core.input_summary import RejectionMessage
+from gxsim.analysis.placement.admission_denials import describe_quota_fix
 from gxsim.model.k8s.names import namespace_in
 from gxsim.report.common.answer import Fix
-from gxsim.util.units import listed
 
 
 def describe_rejection(why: RejectionMessage) -> str:
     """Return the API server's message without the pod's name and amounts, so that one cause has one text."""
     if why.denial is None:
         return why.message
-    if why.denial.exceeded_quota and why.denial.resources:
-        return f"exceeded quota: {why.denial.exceeded_quota} ({', '.join(why.denial.resources)})"
-    return why.denial.problem or why.message
+    return why.denial.summary or why.message
 
 
 def rejection_fixes(rejected: Iterable[Mapping[str, Any]]) -> Iterator[Fix]:
@@ -29,6 +27,6 @@ def rejection_fixes(rejected: Iterable[Mapping[str, Any]]) -> Iterator[Fix]:
         else:
             has_other_cause = True
     for quota, names in resources.items():
-        yield Fix(f"Raise {listed(sorted(names), 3)} in the ResourceQuota {quota}.")
+        yield Fix(f"{describe_quota_fix(quota, names)}.")
     if has_other_cause:
         yield Fix("Change the rejected pod templates, or the quota or policy that rejects them (-v).")

@@ -142,7 +142,7 @@ def _headline(result: WhatIf, review: DiffResult, difference: Difference, namesp
     *review* holds the findings and *difference* the effects of the change, both already limited to *namespace*.
     """
     subject = f"In {namespace}, the change" if namespace else "The change"
-    harms = [*_outages(result, difference), *_harms(difference, result.more_waiting(namespace))]
+    harms = [*_outages(result, difference), *_harms(result, difference, namespace)]
     clause = race_clause(races_in_namespace(result.races, namespace))
     if clause and not (len(difference.down_services) or len(difference.drain_gaps)):
         harms.append(clause)
@@ -170,11 +170,10 @@ def _outages(result: WhatIf, difference: Difference) -> Iterator[str]:
         yield f"interrupts {counted(interrupted, 'Service')}"
 
 
-def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
-    """Yield verb phrases on what else the change breaks, worst first, such as "leaves 2 pods Pending".
-
-    *more_waiting* is the increase in the number of Pending or rejected pods.
-    """
+def _harms(result: WhatIf, difference: Difference, namespace: str) -> Iterator[str]:
+    """Yield verb phrases on what else the change breaks, worst first, such as "leaves 2 pods Pending"."""
+    more_waiting = result.more_waiting(namespace)
+    more_rejected = result.after.count_rejected(namespace) - result.before.count_rejected(namespace)
     if rejected := len(difference.refused_updates):
         yield f"is rejected for {counted(rejected, 'object')}"
     if any(difference.drain_obstacles.columns["blocks"]):
@@ -184,8 +183,10 @@ def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
         yield f"{verb} {counted(difference.newly_pending, 'pod')} Pending"
     elif unready := len(difference.unready_rollouts):
         yield f"leaves {counted(unready, 'workload')} unready"
-    elif more_waiting > 0:
+    elif more_waiting > max(more_rejected, 0):
         yield f"keeps {counted(more_waiting, 'pod')} from starting"
+    if more_rejected > 0:
+        yield f"has {counted(more_rejected, 'pod')} rejected by admission"
 
 
 def _is_pending_uncertain(difference: Difference) -> bool:

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
 from gxsim.kube.state.usage import Overuse
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint, FitError, Violation
-from gxsim.simulation.reasons import Reason, brief_text
+from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.util.units import listed
 
 RESOURCE_LABELS = {"cpu": "CPU", "ephemeral-storage": "disk", "pods": "pod slots"}
@@ -71,7 +71,9 @@ def short_limits(*limits: Reason | str, all_nodes: bool = False) -> str:
 
 
 def short_refusal(why: Reason | str, *, all_nodes: bool = True) -> str:
-    """Summarise why a pod is Pending, as in ``no node fits (CPU and taints)``."""
+    """Summarise why a pod is Pending or rejected, as in ``no node fits (CPU and taints)``."""
+    if isinstance(why, Reason) and why.code is ReasonCode.REJECTED_BY_QUOTA and why.denial:
+        return why.denial.summary
     if (error := filter_error(why)) is None:
         return brief_text(why)
     return f"no node fits ({error.pod_violation or listed(_labels(error.blocking, all_nodes))})"

@@ -50,6 +50,12 @@ class Reason(TypedCell):
         """Return the reason for a failed scheduling attempt."""
         return cls(ReasonCode.UNSCHEDULABLE, details={"fit_error": fit_error})
 
+    @classmethod
+    def rejected(cls, message: str, denial: Denial | None) -> "Reason":
+        """Return the reason for a pod that admission rejects with *message*."""
+        code = ReasonCode.REJECTED_BY_QUOTA if denial and denial.exceeded_quota else ReasonCode.REJECTED_BY_ADMISSION
+        return cls(code, details={"message": message, "denial": denial})
+
     def also(self, *others: "Reason | None") -> "Reason":
         """Combine this reason with others that hold as well, ignoring None."""
         reasons = (self, *filter(None, others))

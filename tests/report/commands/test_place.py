@@ -64,3 +64,11 @@ def test_rejected_pods_of_a_rollout_are_named_by_their_deployment(tmp_path):
     placed = gxsim.place(apply_changes(cluster(tmp_path, 2, QUOTA), {"apply": [str(new)]}))
     assert list(placed.refused().columns["kind"]) == ["ReplicaSet"]
     assert [next(iter(row.values())) for row in grid_rows(render(placed).table)] == ["api", "api", "web"]
+
+
+def test_whatif_reports_a_full_quota_as_place_does(tmp_path):
+    result = gxsim.whatif(cluster(tmp_path, 2, QUOTA), scale="web=7")
+    changed, placed = render(result), render(result.after)
+    assert "3 pods rejected" in changed.headline
+    assert [fix.text for fix in changed.fixes] == [fix.text for fix in placed.fixes]
+    assert "limited:" not in screen(result)

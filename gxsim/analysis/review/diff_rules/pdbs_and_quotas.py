@@ -1,8 +1,10 @@
 """Report the effects of a change on PDBs, ResourceQuotas, LimitRanges and Service selectors."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import cache
 
+from gxsim.analysis.placement.admission_denials import describe_quota_fix
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.next_pod import (
@@ -143,9 +145,12 @@ def _quota_finding(pair: WorkloadChange, effect: int, denial: Denial, policies: 
     causes = sorted(policies, key=lambda key: (key[2] != denial.exceeded_quota, LIMIT_KINDS.index(key[0])))
     is_error = effect >= STUCK or any(key[2] == denial.exceeded_quota or key[0] == "LimitRange" for key in causes)
     cause, detail = pair.change.edits.first((*causes, pair.key)), str(explain_denial(denial))
-    return pair.finding(
+    finding = pair.finding(
         "quota", ERROR if is_error else WARNING, ("admitted", "refused"), what, detail=detail, path=(), cause=cause
     )
+    if denial.exceeded_quota and denial.resources:
+        return replace(finding, fix=describe_quota_fix(f"{pair.key[1]}/{denial.exceeded_quota}", denial.resources))
+    return finding
 
 
 def _selecting_nothing(side: ClusterView, namespaces: set[str]) -> set[Key]:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.placement.admission_denials import describe_quota_fix
 from gxsim.analysis.remediation.causes import ExceedsMemory, Preempted, Unschedulable
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.analysis.review.base.assumed_cluster import UNLESS_NODE_LOCAL, is_multi_attach_assumed
@@ -78,6 +79,9 @@ def _unready_fix(change: Change, key: Key, why: Reason | str) -> Proposal | str:
         return change.new.propose_fix(ExceedsMemory(owner.workload))
     if owner and (error := _fit_error(why)):
         return change.new.propose_fix(Unschedulable.of_workload(change.new.state, owner.workload, error))
+    denial = why.denial if isinstance(why, Reason) else None
+    if denial and denial.exceeded_quota and denial.resources:
+        return describe_quota_fix(f"{key[1]}/{denial.exceeded_quota}", denial.resources)
     return f"Correct the pod template of {name}, or provide what its pods need"
 
 
