@@ -10,6 +10,7 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage.overloads import judge_overload
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
 from gxsim.analysis.review.base.change import Change, ClusterView
+from gxsim.analysis.review.diff_rules.unready_pods import find_quota_fix
 from gxsim.analysis.review.findings import ERROR, WARNING, Finding, qualified_name
 from gxsim.analysis.utilisation.meter import LoadMeter, has_load
 from gxsim.analysis.utilisation.reasons import describe_shortage, scaling_blocker
@@ -45,7 +46,9 @@ def overload_findings(change: Change) -> Iterator[Finding]:
             severity, text = (WARNING, "overloaded unless its HPA adds pods") if is_uncertain else (ERROR, "overloaded")
             if not shortage.resource.is_cpu:
                 text += f"; limited by {shortage.resource.noun}"
-            fix = change.new.propose_fix(shortage.with_blockers(blockers))
+            fix: Proposal | str = change.new.propose_fix(shortage.with_blockers(blockers))
+            if any(blocker.code is ReasonCode.PODS_DO_NOT_START for blocker in blockers):
+                fix = find_quota_fix(change, key) or fix
             yield _finding(change, shortage, severity, (before, float(saturation[row])), text=text, why=why, fix=fix)
 
 
@@ -80,7 +83,7 @@ def _finding(
     *,
     text: str,
     why: Reason,
-    fix: Proposal,
+    fix: Proposal | str,
 ) -> Finding:
     key, subject = (shortage.object.kind, shortage.object.namespace, shortage.object.name), shortage.subject
     before, after = (f"{saturation:.0%}" if 0 < saturation < math.inf else "" for saturation in saturations)
