@@ -79,12 +79,19 @@ def _describe_findings(result: QuorumAnswer, groups: Sequence[Group]) -> list[st
         sentences.append(_describe_outages(outages, len(groups)))
     elif result.verdict.is_error or not result.impacts:
         sentences.append(_describe_tolerance(groups))
+    if WORST_MOMENT.name in result.tables and not outages and all(group["tolerates_nodes"] >= 0 for group in groups):
+        sentences.insert(0, _describe_kept_quorum(groups))
     if denied := _select(result, Effect.DENIED):
         sentences.append(f"NetworkPolicies deny {counted(len(denied), 'connection')} between members.")
     if areas := [risk for risk in _select(result, Effect.QUORUM_AT_RISK) if not risk.verdict.is_error]:
         sentences.append(describe_quorum_risks(areas))
     sentences += [f"{describe_effect(slow).clause}." for slow in _select(result, Effect.SLOW_WRITES)[:1]]
     return sentences
+
+
+def _describe_kept_quorum(groups: Sequence[Group]) -> str:
+    subject = groups[0]["group"] if len(groups) == 1 else "Every consensus group"
+    return f"{subject} keeps quorum during the Scenario."
 
 
 def _describe_outages(outages: Sequence[Impact], group_count: int) -> str:

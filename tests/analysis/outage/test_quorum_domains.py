@@ -116,6 +116,7 @@ def test_a_scenario_is_judged_at_its_worst_moment(image, stopped, verdict, criti
     result = gxsim.quorum([*objects, scenario])
     (worst,) = result.tables["quorum_worst_moment"].rows()
     assert (worst["time_s"], worst["up"], list(worst["critical_domains"])) == (60, 3 - len(stopped), critical)
+    assert ("keeps quorum" in render(result).headline) == (len(stopped) < 2)
     assert render(result).verdict is verdict
     assert result.tables["consensus_groups"].columns["up"] == [3]
 
