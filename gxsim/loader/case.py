@@ -527,7 +527,8 @@ def _load_model(
                 _require_service_times(model)
             model = with_request_traces(model, document, inputs.digests)
             model, request_notes = normalize_path_shares(model)
-        inputs.notes += [wrong.note(document) for wrong in find_unknown_references(model, known_names(cluster, model))]
+        for wrong in find_unknown_references(model, known_names(cluster, model)):
+            inputs.notes.append(wrong.note(document, inputs.deleted_nodes))
         inputs.notes += [
             *notes_on_unmatched_entries(model, cluster, document),
             *notes_on_shadowed_entries(model, document),

@@ -70,6 +70,7 @@ class InputDocuments:
     named_files: set[str] = field(default_factory=set)
     unrendered: list[Unrendered] = field(default_factory=list)
     releases: list[OwningRelease] = field(default_factory=list)
+    deleted_nodes: set[str] = field(default_factory=set)  # by a Scenario's patches
     has_charts: bool = False
     whole: bool = False
     with_patches: bool = False

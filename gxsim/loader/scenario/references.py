@@ -51,12 +51,12 @@ class UnknownReference(NamedTuple):
         hint = suggest_name(self.name, [self.nearest]) if self.nearest else expected_names(self.known)
         return f"{self.kind} {self.name!r} not found; {hint}"
 
-    def note(self, document: Document) -> Note:
+    def note(self, document: Document, deleted_nodes: Collection[str] = ()) -> Note:
         """Build the note that the name has no effect. It leads the answer if the name looks misspelled.
 
-        Other unknown names share one reason, because the input may be only part of the cluster.
+        Other unknown names and *deleted_nodes* share one reason, because the input may be only part of the cluster.
         """
-        is_near = bool(self.nearest)
+        is_near = bool(self.nearest) and not (self.kind == "node" and self.name in deleted_nodes)
         reason = self.problem if is_near else f"no such {self.kind} in the input"
         source = document.at(("spec", *self.path))
         return Note(category=NO_EFFECT, subject=dotted_path(self.path), reason=reason, source=source, first=is_near)

@@ -48,6 +48,9 @@ class ScenarioFiles:
                 overlays += inputs.add_objects(paths, own_files)
             inputs.remove_files(patch_files)  # they may be inside a manifests folder
             changed = dict(zip(inputs.objects, patch_objects(inputs.objects, patches, inputs.notes), strict=True))
+            for original, patched in changed.items():
+                if patched is None and original.kind == "Node":
+                    inputs.deleted_nodes.add(original.value["metadata"]["name"])
             inputs.objects = [*filter(None, changed.values())]
             overlays = [*filter(None, map(changed.get, overlays))]
         return overlays

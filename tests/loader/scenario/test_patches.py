@@ -290,3 +290,11 @@ def test_no_bundled_file_or_recorded_snapshot_has_a_public_address() -> None:
         address for text in texts for address in re.findall(r"(?<![\w.§])\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\d)", text)
     }
     assert [address for address in found if ipaddress.ip_address(address).is_global] == []
+
+
+def test_a_deleted_node_is_not_taken_for_a_typing_error(tmp_path: Path) -> None:
+    (tmp_path / "delete.yaml").write_text("{apiVersion: v1, kind: Node, metadata: {name: srv1117946}, $patch: delete}")
+    file = tmp_path / "three-nodes.yaml"
+    file.write_text("{apiVersion: gxsim/v1alpha1, kind: Scenario, spec: {base: gx, patches: [delete.yaml]}}")
+    (note,) = (note for note in load_case([str(file)]).notes if note.subject.startswith("nodeUsage"))
+    assert (note.first, note.reason) == (False, "no such node in the input")
