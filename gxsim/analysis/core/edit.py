@@ -54,6 +54,7 @@ class Edit:
     apply: Callable[..., Documents]
     assignment: str = ""
     is_relative: bool = False
+    applies_files: bool = False
     load: str = ""  # the text of an edit that changes the load instead of the documents
 
     @classmethod

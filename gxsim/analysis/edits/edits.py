@@ -80,6 +80,7 @@ def parse_edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None 
             apply=partial(function, str(text)),
             assignment=str(text) if function is _set else "",
             is_relative=function is _grow,
+            applies_files=name == "apply",
             load=str(text) if function is _check_load else "",
         )
         for name, function in functions.items()

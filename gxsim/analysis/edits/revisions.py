@@ -9,6 +9,7 @@ from gxsim.analysis.core.edit import Documents, Edit
 from gxsim.analysis.edits.edits import next_edit, nodes_as_documents, parse_edits
 from gxsim.analysis.edits.load import LoadScope, notes_on_load, parse_load, resolve_load_scope
 from gxsim.analysis.edits.rebuild import Key, build_edited_cluster
+from gxsim.analysis.edits.removal_order import notes_on_removal_order
 from gxsim.analysis.edits.replica_growth import (
     GrowthBasis,
     ReplicaCap,
@@ -64,6 +65,7 @@ class Revision:
     request_load: tuple[LoadScope, float] | None = None  # the same for the Model's request rates
     load_notes: tuple[Note, ...] = ()  # on all changes of load so far
     replica_caps: tuple[ReplicaCap, ...] = ()  # the HPAs that have capped growth in all edits so far
+    has_applied_files: bool = False  # in any edit so far
     known_state: ClusterState | None = field(default=None, repr=False)
 
     @classmethod
@@ -85,7 +87,13 @@ class Revision:
         basis = (self.growth_basis,) if edit.is_relative else ()
         documents = edit.apply(self.documents, *basis)
         revision = replace(
-            self, documents=documents, earlier=self, name=edit.name, load=LoadFactors(), request_load=None
+            self,
+            documents=documents,
+            earlier=self,
+            name=edit.name,
+            load=LoadFactors(),
+            request_load=None,
+            has_applied_files=self.has_applied_files or edit.applies_files,
         )
         if not (edit.load or edit.is_relative):
             return revision
@@ -187,7 +195,18 @@ class Revision:
             pods=(*case.removed.pods, *(pod for pod in bare if pod.phase not in FINISHED)),
         )
         _, notes = remove_nodes_from_model(earlier.case.model, removed_nodes)
-        return replace(placed, case=replace(case, removed=removed, notes=(*case.notes, *notes)))
+        return replace(placed, case=replace(case, removed=removed, notes=(*case.notes, *notes, *self.order_notes)))
+
+    @cached_property
+    def order_notes(self) -> tuple[Note, ...]:
+        """The notes on nodes that this edit removes after earlier edits have put new pods on them."""
+        if self.earlier is None or self.earlier is self.origin:
+            return ()
+        original, before = self.origin.placed.state, self.earlier.placed.state
+        deleted = documents_by_name(self.earlier.documents, "Node").keys() - documents_by_name(self.documents, "Node")
+        if not (removed := deleted.intersection(before.node_index)):
+            return ()
+        return tuple(notes_on_removal_order(original, before, removed, has_applied_files=self.has_applied_files))
 
     @cached_property
     @collector_paused()

@@ -187,6 +187,16 @@ class Placed(CommandResult):
         summary = self.beginning.touching(Action.COUNT, namespace=namespace)
         return summary.touching(Action.SCHEDULE, workload_refs(state, scheduled.tolist()), namespace=namespace)
 
+    def find_changed_workloads(self, original: Case) -> set[str]:
+        """Return ``namespace/name`` of each workload that *original* lacks, or has with other replicas or pods."""
+        before = {workload.full_key: workload for workload in original.cluster.workloads}
+        changed = set()
+        for new in self.case.cluster.workloads:
+            old = before.get(new.full_key)
+            if old is None or old.replicas != new.replicas or not old.template.is_same_revision(new.template):
+                changed.add(f"{new.namespace}/{new.name}")
+        return changed
+
     def unplaced(self, namespace: str = "") -> dict[str, int]:
         """Count the unfinished Jobs and the CronJobs by kind, in *namespace* if given.
 

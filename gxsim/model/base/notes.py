@@ -51,6 +51,7 @@ class NoteCode(Enum):
     MANIFEST_ADDS = auto()  # a manifest adds a workload to a snapshot
     MANIFEST_CHANGES = auto()  # a manifest changes an object of a snapshot
     PARTIAL_KIND = auto()  # the input has the missing kind, but only for some namespaces
+    REMOVED_LAST = auto()  # earlier changes put new pods on a node that is then removed
     REPLACED_MODEL = auto()  # a Model that the user named is dropped in favour of another
     SCALED_UNDER_HPA = auto()  # a workload with an HPA is scaled manually
     TRACED_ERRORS = auto()  # failed requests in the traces count as successes

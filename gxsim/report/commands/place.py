@@ -1,7 +1,7 @@
 """Report where pods run, and why some have no node."""
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from operator import itemgetter
 from typing import Any
 
@@ -26,8 +26,10 @@ Rows = Sequence[Row]
 NAMES_WIDTH = 42
 
 
-def place_answer(placed: Placed, namespace: str = "", *, has_scheduler_config: bool = False) -> Answer:
-    """Report the placement. With a *namespace*, only its pods count."""
+def place_answer(
+    placed: Placed, namespace: str = "", *, has_scheduler_config: bool = False, changed: Container[str] = ()
+) -> Answer:
+    """Report the placement, with the *changed* workloads before the others. With a *namespace*, only its pods count."""
     pods = [pod for pod in placed.pods().typed_rows() if is_in_namespace(pod["pod"], namespace)]
     rejected = [entry for entry in placed.refused().typed_rows() if is_in_namespace(entry["workload"], namespace)]
     pending = [pod["pod"] for pod in pods if not pod["node"]]
@@ -41,7 +43,7 @@ def place_answer(placed: Placed, namespace: str = "", *, has_scheduler_config: b
     return Answer(
         verdict=placed.verdict_in(namespace),
         headline=sentences[0],
-        table=_workloads_grid(pods, _with_top_owners(placed, rejected)),
+        table=_workloads_grid(pods, _with_top_owners(placed, rejected), changed),
         facts=[*sentences[1:], *_fullest_node(placed), *device_facts(devices)],
         fixes=list(_fixes(placed, rejected, namespace)),
         next_command=("explain", pending[0]) if pending else (),
@@ -91,8 +93,8 @@ def _with_top_owners(placed: Placed, rejected: Rows) -> Rows:
     ]
 
 
-def _workloads_grid(pods: Rows, rejected: Rows) -> Grid:
-    """Tabulate Pending and *rejected* pods by their cause, then those with a node by their workload."""
+def _workloads_grid(pods: Rows, rejected: Rows, changed: Container[str]) -> Grid:
+    """Tabulate Pending and *rejected* pods by their cause, then those with a node by workload, *changed* ones first."""
     pending: Counter[tuple[str, str]] = Counter()
     nodes = defaultdict(list)
     for pod in pods:
@@ -110,7 +112,7 @@ def _workloads_grid(pods: Rows, rejected: Rows) -> Grid:
     rows = []
     for (_, cause), counts in unplaced.items():
         rows.append(row(_name_workloads(list(counts), namespace), str(counts.total()), Cell(cause, "bad")))
-    for name, hosts in nodes.items():
+    for name, hosts in sorted(nodes.items(), key=lambda entry: entry[0] not in changed):
         rows.append(row(_name_workloads([name], namespace), str(len(hosts)), join_nodes(sorted(hosts), 46)))
     columns = (Heading(title_with_namespace("Workload", namespace)), Heading("Pods", numeric=True), Heading("Nodes"))
     return Grid(name="placement", title="Workloads", columns=columns, rows=tuple(rows))

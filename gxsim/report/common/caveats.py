@@ -68,7 +68,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
     if ABOUT_START_UPS in answer.about and answer.verdict in (Verdict.OK, Verdict.WARNING):
         on_placement = map(str, on_placement)  # no mere detail: with pods on other nodes, the failure may do harm
     caveats = [
-        *_describe_replaced_models(beginning.notes),
+        *_describe_essential_notes(beginning.notes),
         *input_gaps(beginning, answer.about),
         *note_caveats(ranked[NoteCode.UNSAMPLED_TRACES]),  # the request rate may be far too low
         *map(Essential, note_caveats(ranked[NoteCode.DUPLICATE])),  # one of two versions of an object is skipped
@@ -83,11 +83,13 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
     return [caveat for caveat in dict.fromkeys(caveats) if caveat not in answer.facts]
 
 
-def _describe_replaced_models(notes: Sequence[Note]) -> Iterator[str]:
-    """Yield a sentence on each dropped Model. It is never shortened, because any part of the answer may differ."""
+def _describe_essential_notes(notes: Sequence[Note]) -> Iterator[str]:
+    """Yield a sentence on each dropped Model and late node removal. Any part of the answer may depend on these."""
     for note in notes:
         if note.code is NoteCode.REPLACED_MODEL:
             yield Essential(f"Ignored: {note.subject} ({note.reason}).")
+        elif note.code is NoteCode.REMOVED_LAST:
+            yield Essential(f"{note.subject} {note.reason}.")
 
 
 def describe_planned(beginning: InputSummary) -> Iterator[str]:
@@ -158,7 +160,7 @@ def export_hint(beginning: InputSummary, kinds: Collection[str]) -> str:
 
 def note_caveats(notes: Sequence[Note]) -> Iterator[str]:
     """Yield one sentence per category of the *notes* that belong beside the verdict."""
-    yield from _describe_replaced_models(notes)
+    yield from _describe_essential_notes(notes)
     for note in notes:
         if note.code is NoteCode.UNMATCHED_NAMES:  # never shortened, because it ends with a line to copy
             yield f"Ignored: {note.subject} ({note.reason})."

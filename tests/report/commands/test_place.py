@@ -72,3 +72,27 @@ def test_whatif_reports_a_full_quota_as_place_does(tmp_path):
     assert "3 pods rejected" in changed.headline
     assert [fix.text for fix in changed.fixes] == [fix.text for fix in placed.fixes]
     assert "limited:" not in screen(result)
+
+
+def test_a_new_workload_on_a_removed_node_is_pointed_out(tmp_path):
+    case = cluster(tmp_path, 1, nodes=2)
+    extra = builders.write_yaml(tmp_path / "extra.yaml", [constrained_deployment("api", 2, 3)])
+    removal = {"remove_node": case.cluster.nodes[1].name}
+    assert "is removed last" in screen(gxsim.place(apply_changes(case, {"apply": extra, **removal})))
+    assert "is removed last" in screen(gxsim.whatif(case, apply=extra, **removal))
+    assert "is removed last" not in screen(gxsim.place(apply_changes(case, {"scale": "web=4", **removal})))
+
+
+def test_changed_workloads_come_first(tmp_path):
+    objects = [builders.node("a"), builders.deployment("api", 1), builders.deployment("web", 1)]
+    file = builders.write_yaml(tmp_path / "a.yaml", objects)
+    text = CliRunner().invoke(app, ["place", "-f", str(file), "--scale", "web=2"]).stdout
+    assert text.index("web") < text.index("api")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cordon", [[], ["node/srv1117946:spec.unschedulable=true"]])
+def test_a_cordon_keeps_a_new_pvc_off_a_removed_node(cordon):
+    changes = {"set": cordon, "scale": "backend-mainnet/postgres=4", "remove_node": "srv1117946"}
+    text = screen(gxsim.place(apply_changes(gxsim.load("gx"), changes)))
+    assert ("is removed last" in text, "(anti-affinity)" in text) == (not cordon, bool(cordon))
