@@ -3,6 +3,7 @@
 Both runs are short and get the same requests, so they differ only by the policy.
 """
 
+import math
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple
@@ -21,6 +22,7 @@ from gxsim.traffic.topology.load_balancers import find_load_balancer
 from gxsim.traffic.topology.routes import RouteStop, TrafficPlan, is_external
 from gxsim.traffic.vectorized.tally import ANSWERED
 
+SAFE_UTILISATION = 0.6  # low enough that queueing does not hide the saving
 TRIAL_REQUESTS = 100_000  # gives a median for every path and population with 0.2% of the requests
 MIN_GAIN_SHARE, MIN_GAIN_S = 0.1, 0.005  # of the mean latency of all users, for the change to be worth its risk
 MAX_EXTRA_FAILURE_SHARE = 0.001  # timing alone moves this many requests across a rate limit or a timeout
@@ -91,8 +93,15 @@ def try_local_routing(result: PathsAnswer) -> LocalRoutingTrial:
 def _find_overload(result: PathsAnswer) -> LocalOverload | None:
     step = next(result.tables["saturation"].rows(), None)
     if step and step["saturation_rate"] and step["saturation_rate"] < step["offered_rate"]:
-        return LocalOverload(step["step"], step["saturation_rate"])
+        max_load = result.case.cluster.load.cluster * step["saturation_rate"] / step["offered_rate"]
+        return LocalOverload(step["step"], step["saturation_rate"], _round_down(SAFE_UTILISATION * max_load))
     return None
+
+
+def _round_down(factor: float) -> float:
+    """Round *factor* down to one significant digit."""
+    unit = 10.0 ** math.floor(math.log10(factor))
+    return math.floor(factor / unit) * unit
 
 
 def _find_candidates(plan: TrafficPlan) -> Iterator[str]:

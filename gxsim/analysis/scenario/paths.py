@@ -76,10 +76,14 @@ PLANNED_PATHS = TableSchema(
 
 
 class LocalOverload(NamedTuple):
-    """With local routing, *step* would saturate at this *rate* of all requests, which the load exceeds."""
+    """With local routing, *step* would saturate at this *rate* of all requests, which the load exceeds.
+
+    *safe_load* is a factor for ``--load`` at which the step would have ample headroom.
+    """
 
     step: str
     rate: float
+    safe_load: float
 
 
 class PathConcern(Enum):

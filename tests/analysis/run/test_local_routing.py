@@ -96,6 +96,7 @@ def test_nothing_is_proposed_if_a_pod_runs_out_of_cpu(gx):
     assert result.local_overload.rate == pytest.approx(200 / 1.05, rel=0.01)
     assert (result.assumption.entry, result.assumed_bottleneck_usage.entry) == ("populations", "usage[8]")
     assert "Local routing would overload" in screen(result)
+    assert "--load 0.5x" in screen(result)
 
 
 def test_with_ample_cpu_asia_wins_and_the_americas_lose(gx):
