@@ -7,6 +7,7 @@ from typing import Any
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.documents import Document
+from gxsim.loader.files.fields import Path as KeyPath
 from gxsim.loader.files.fields import describe_unknown_field
 from gxsim.loader.files.files import nearest_file
 from gxsim.loader.files.reader import read_one
@@ -17,6 +18,7 @@ from gxsim.loader.scenario.kinds import API_VERSION, attribute_errors_to, check_
 from gxsim.loader.scenario.strategic_patch import PatchedDocument, apply_patch
 from gxsim.model.base.fields import merge_keys
 from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.k8s.metrics import MEASURED
 from gxsim.model.spec.model import Model
 from gxsim.util.units import counted, listed
 
@@ -136,12 +138,38 @@ def with_assignments(document: Document | None, assignments: Sequence[str], inpu
             raise ScenarioError(Argument("sets", assignment), problem)
         source = Document(None, f"--set {assignment}")
         places = {path: (source, path) for path in paths if value is not REMOVED}
-        document = PatchedDocument(with_field(document, steps, value).value, document, {(): (document, ()), **places})
+        changed = document
+        for path in paths:
+            changed = changed.with_value(_with_assignment_as_source(changed.value, path))
+        document = PatchedDocument(with_field(changed, steps, value).value, document, {(): (document, ()), **places})
         field, _, text = assignment.removeprefix(MODEL_PREFIX).partition("=")
         reason = f"set to {text}" + (f" in {counted(len(paths), 'place')}" if len(paths) > 1 else "")
         inputs.notes.append(Note(category=ASSUMED, subject=f"{field} of the Model", reason=reason))
     _reject_invalid_values(document, assignments)
     return document
+
+
+def _with_assignment_as_source(parent: Any, path: KeyPath, depth: int = 0) -> Any:
+    """Return *parent*, which is *depth* steps down *path*, with the assigned field excepted from each ``source``."""
+    if depth == len(path) or path[-1] == "source" or not isinstance(parent, dict | list):
+        return parent
+    key: Any = path[depth]
+    changed = parent.copy()
+    if isinstance(parent, list) or key in parent:
+        changed[key] = _with_assignment_as_source(parent[key], path, depth + 1)
+    if not isinstance(changed, dict) or _accepts_any_key(path[1:depth]):
+        return changed
+    source, label = changed.get("source"), f"{key} from --set"
+    if isinstance(source, str) and source and label not in source:
+        # In a usage entry, the prefix also selects the request rate at which the values apply.
+        keeps_prefix = path[1] == "usage" and source.startswith(MEASURED)
+        changed["source"] = f"{source}; {label}" if keeps_prefix else f"{label}; the rest: {source}"
+    return changed
+
+
+def _accepts_any_key(path: KeyPath) -> bool:
+    """Return True if *path* leads to a free-form mapping of the Model, such as labels."""
+    return not describe_unknown_field(Model, (*path, ""))
 
 
 def _reject_invalid_values(document: Document, assignments: Sequence[str]) -> None:

@@ -53,6 +53,22 @@ def test_an_assignment_sets_every_matching_entry(selector, expected):
     assert list(daily_growth_mb(case).values()) == expected
 
 
+def test_an_assigned_value_is_not_attributed_to_the_old_source():
+    write_model("model.yaml", growth=[entry | {"source": "measured"} for entry in GROWTH[1:]])
+    sets = ["model:growth[ledger].perDay=[9M, 10M]"]
+    ledger, logs = load("site.yaml", sets=sets).model.growth
+    assert (ledger.source, logs.source) == ("perDay from --set; the rest: measured", "measured")
+    assert load("site.yaml", sets=[*sets, "model:growth[ledger].source=plan"]).model.growth[0].source == "plan"
+
+
+def test_an_assignment_keeps_sources_that_affect_the_simulation():
+    host = {"cpu": "1", "memory": "1Gi", "nodeSelector": {"source": "spot"}}
+    write_model("model.yaml", usage=[USAGE[0] | {"source": "measured"}], hostUsage=[host])
+    model = load("site.yaml", sets=["model:usage[web].memory=2Gi", "model:hostUsage[0].nodeSelector.zone=a"]).model
+    assert model.usage[0].source == "measured; memory from --set"
+    assert model.host_usage[0].node_selector == {"source": "spot", "zone": "a"}
+
+
 def test_null_removes_every_matching_entry():
     assert list(daily_growth_mb(load("site.yaml", sets=["model:growth[ledger]=null"]))) == [("logs", "web")]
 
