@@ -36,7 +36,7 @@ from gxsim.simulation.storage.retention import ShorterRetention
 from gxsim.util.units import human_duration
 
 ASSUMED_GROWTH = "assumed growth"
-NOUNS = {"node": "disk of", "volume": "PVC", "copies": "PVC", "etcd": "quota of"}
+NOUNS = {"node": "disk of", "volume": "PVC", "copies": "backup space of", "etcd": "quota of"}
 
 
 def forecast_answer(result: StorageForecast, first_day: date | None = None) -> Answer:
@@ -198,7 +198,8 @@ def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]
     if limit := result.image_limit:
         when = f"starts {_when(limit.days, start)}" if limit.days else "is due now"
         reclaimable = format_decimal_bytes(limit.unused.bytes)
-        yield f"Image garbage collection on {limit.node} {when} and can free {reclaimable}."
+        level = f"{'at' if limit.days else 'over'} {limit.unused.limit:.0%} full"
+        yield f"Image garbage collection on {limit.node} {when} ({level}) and can free {reclaimable}."
     days = [
         (standby.disk_days[P50] if standby.node else standby.claim_days[P50], standby)
         for standby in result.lost_standbys

@@ -152,3 +152,10 @@ def test_a_retention_that_only_delays_the_full_disk_gives_its_date(tmp_path: Pat
 def test_backups_that_do_not_fill_the_disk_are_kept(backup: str, tmp_path: Path) -> None:
     result = forecast_with_backups(tmp_path, "perDay: [1Gi, 1Gi]", backup)
     assert (result.verdict, result.retentions) == (Verdict.AT_RISK, [])
+
+
+def test_the_space_reserved_for_backups_is_not_called_a_pvc(tmp_path: Path) -> None:
+    result = forecast_with_backups(tmp_path, "perDay: [256Mi, 256Mi]", "reserved: 5Gi, ")
+    names = {row["Size"]: row["Storage"] for row in grid_rows(render(result).table)}
+    assert names["5Gi"].startswith("backup space of")
+    assert names["10Gi"].startswith("PVC")

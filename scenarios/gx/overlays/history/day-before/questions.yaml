@@ -17,7 +17,7 @@
 - day: 2025-11-23
   command: gxsim forecast -f gx/before/2025-11-23-disk
   should: At its average growth of 12 GB a day, the disk reaches the image GC threshold (85%) in 9 days. 76 of 85 images are unused.
-  says: [Image garbage collection on srv1089618 starts in 9 days]
+  says: [Image garbage collection on srv1089618 starts in 9 days (at 85% full)]
   differs: >-
     The record's 12 GB are in the units of df, which is 12.9 GB, and Loki adds 0.3. A Model has the share of unused
     images, not their number. Actual growth turned out to be 4 GB a day.
