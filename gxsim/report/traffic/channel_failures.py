@@ -77,7 +77,8 @@ def _state_outage(impact: Impact, series: LedgerSeries, clock_s: float) -> str:
     count = f"{len(stalls):,} times, at worst " if stalls[1:] else ""
     when = f"{count}for {stall_range(longest)} from {time_of_day(longest.from_s, clock_s)}"
     if stage is Stage.EVENT_PEER:
-        return f"Channel {series.name} keeps ordering, but reads are stale: its event peer stalls {when}."
+        effect = "still puts writes into blocks, but they stay unconfirmed and reads are stale"
+        return f"Channel {series.name} {effect}: its event peer stalls {when}."
     if str(impact.root_object) == series.ledger.outbox:
         return f"Channel {series.name} stalls {when}: ordering stops, and new writes fail."
     return f"Channel {series.name} stalls {when}: ordering stops."
@@ -114,7 +115,7 @@ def _fix_stall(impact: Impact, run: Result, ledger: Ledger) -> str:
 
 def _describe_lag(impact: Impact, run: Result, series: LedgerSeries) -> ChannelText:
     lag = approximate_duration(impact.payload_as(Elapsed).took_s or 0.0)
-    statement = f"Channel {series.name} keeps ordering, but reads are stale: its projector falls {lag} behind."
+    statement = f"Channel {series.name} still commits writes, but reads are stale: its projector falls {lag} behind."
     projection, projector = channel_row(run, "projections", series.name), series.ledger.projector or "the projector"
     if projection["cut"]:
         return ChannelText(statement, f"Root cause: {projection['cut']}.", RECONNECT_FIX)

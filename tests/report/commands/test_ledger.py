@@ -74,6 +74,7 @@ def test_reads_go_stale_while_ordering_continues(workload, stage, verdict):
     assert 300 < result.result.ledgers[0].projector_lag_s.max() < 400
     assert longest["backlog"] == pytest.approx(36 * (longest["to_s"] - longest["from_s"]), rel=0.05)
     assert 0 < longest["catch_up_s"] < 300
+    assert ("still commits writes" if stage == "projector" else "unconfirmed") in render(result).headline
     assert set(result.impacts) <= set(result.result.impacts)
     assert workload.partition("/")[2] in render(result).fixes[0].text
 
