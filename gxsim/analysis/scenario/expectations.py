@@ -546,8 +546,8 @@ def _longest_detection_s(tables: Tables, expectation: Expectation) -> float:
     return max(float("inf") if row["noticed_s"] is None else row["noticed_s"] - row["lost_s"] for row in rows)
 
 
-def _p99_latency_s(tables: Tables, expectation: Expectation) -> float:
-    """Return the worst p99 latency of ``PATH`` or ``PATH/POPULATION``; inf if a queue grows without bound."""
+def _latency_s(column: str, tables: Tables, expectation: Expectation) -> float:
+    """Return the worst latency in *column* of ``PATH`` or ``PATH/POPULATION``; inf if a queue grows without bound."""
     from gxsim.traffic.results.tables import is_endless  # deferred: most runs have no traffic
 
     paths = list(_data_plane_table(tables, "paths", "traffic").rows())
@@ -560,10 +560,12 @@ def _p99_latency_s(tables: Tables, expectation: Expectation) -> float:
         raise LookupError(f"no path/users matches; {suggest_name(expectation.argument, names)}")
     if any(row["answered"] and is_endless(row, "p99") for row in rows):
         return float("inf")
-    p99_s = max((row["observed_p99_s"] for row in rows if row["observed_p99_s"] is not None), default=None)
-    if p99_s is None and any(row["answered"] for row in rows):
+    if any(row[column] is None and row["observed_p99_s"] is not None for row in rows):
+        raise NotMeasurable("a phase has too few requests for a median; raise the rate or the duration, or use p99")
+    latency_s = max((row[column] for row in rows if row[column] is not None), default=None)
+    if latency_s is None and any(row["answered"] for row in rows):
         raise NotMeasurable("a service time on this path is assumed; set it in the Model")
-    return _require_known(p99_s, "no request succeeded, so there is no latency to measure")
+    return _require_known(latency_s, "no request succeeded, so there is no latency to measure")
 
 
 def _max_requested_percent(tables: Tables, expectation: Expectation) -> float:
@@ -704,7 +706,7 @@ def _assumed_run_s(tables: Tables, expectation: Expectation) -> dict[str, float]
 def _data_plane_table(tables: Tables, name: str, plane: str) -> Table:
     """Return a table of the data plane. Raise LookupError if the Scenario did not ask for that *plane*."""
     if name not in tables:
-        raise LookupError(f"needs dataPlane: [{plane}]")
+        raise LookupError(f"needs dataPlane: [{plane}] in the spec of the Scenario")
     return tables[name]
 
 
@@ -893,7 +895,8 @@ MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
     "degraded": _worst_value_measure("services", "service", "degraded_s"),
     "undetected": _worst_value_measure("services", "service", "undetected_s"),
     "fewest": _worst_value_measure("services", "service", "fewest_answering", min),
-    "p99": _p99_latency_s,
+    "p50": partial(_latency_s, "p50_s"),
+    "p99": partial(_latency_s, "observed_p99_s"),
     "detected": _longest_detection_s,
     "without": _longest_missing_pod_s,
     "ready": _count_ready,

@@ -128,7 +128,7 @@ def _read_metric(tables: Mapping[str, Table], name: str, argument: str) -> Metri
         in_time, _ = observe(ChainMap({"paths": paths}, tables), name, argument)  # type: ignore[arg-type]  # only read
         if in_time != value:
             return MetricValue(in_time, ENDLESS_QUEUE)
-    if name == "p99":
+    if name in ("p50", "p99"):
         path = argument if argument in tables["paths"].columns["path"] else argument.rpartition("/")[0]
         if (percent := observe(tables, "answered", path)[0]) is not None and percent < 99:
             remark = remark or f"only {percent:.3g}% of requests are answered"

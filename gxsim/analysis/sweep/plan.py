@@ -159,7 +159,10 @@ def build_plan(
     options = {"-f": paths, "--node-shape": node_shapes, "--set-var": [*map("=".join, (variables or {}).items())]}
     command = command_words(["sweep", document.file if document else "", "--strict" if strict else ""], options)
     loader = PointLoader(
-        study_file=document.file if document else ASSUMED_FILE, node_shapes=(*node_shapes,), strict=strict
+        study_file=document.file if document else ASSUMED_FILE,
+        node_shapes=(*node_shapes,),
+        strict=strict,
+        data_planes=study_file.required_data_planes(document) if document else (),
     )
     baseline = _load_baseline(
         loader, _read_input(document, paths, variables), study_file.fixed_settings(document) if document else ()

@@ -14,6 +14,7 @@ from gxsim.loader.files.reader import read_documents
 from gxsim.loader.scenario.inputs import Input
 from gxsim.loader.scenario.kinds import CLUSTER, collect_header_errors
 from gxsim.model.base.notes import Note
+from gxsim.model.spec.expectation import REQUIRED_DATA_PLANE
 from gxsim.model.spec.study import KIND, Study
 from gxsim.util.memory_files import LIVE_FILE, find_memory_file
 
@@ -77,6 +78,14 @@ def read_metrics(study: Study, document: Document, defaults: Sequence[StudyMetri
             measures[text.strip()] = StudyMetric.parse(text)
     first, *others = measures.values() or defaults
     return [replace(first, is_higher_better=study.goal == "highest") if study.goal else first, *others]
+
+
+def required_data_planes(document: Document) -> tuple[str, ...]:
+    """Return the data planes that the metrics of the Study read. Raises ScenarioError."""
+    study = read_study(document)
+    metrics = read_metrics(study, document, ()) if study.measures else []
+    names = {metric.expectation.measure for metric in metrics}
+    return tuple(dict.fromkeys(plane for name, plane in REQUIRED_DATA_PLANE.items() if name in names))
 
 
 def is_yearly(document: Document) -> bool:

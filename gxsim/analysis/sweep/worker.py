@@ -52,6 +52,7 @@ class PointLoader:
     study_file: str
     node_shapes: tuple[str, ...] = ()
     strict: bool = False
+    data_planes: tuple[str, ...] = ()  # simulated in addition to those of the Scenario
     files: FileBundle = field(default_factory=dict)
     # those of the baseline, so that all points share their random draws
     draw_keys: Mapping[str, Sequence[int]] = field(default_factory=dict)
@@ -65,6 +66,8 @@ class PointLoader:
             reading, [setting for setting in settings if not setting.field.selects_cluster_files], self.study_file
         )
         case = build_case(changed, [*self.node_shapes, *added_node_shapes(settings)], strict=self.strict)
+        data_planes = tuple(dict.fromkeys((*case.scenario.data_plane, *self.data_planes)))
+        case = replace(case, scenario=replace(case.scenario, data_plane=data_planes))
         case = with_file_names(case, reading) if names_files else case
         case = complete_case(case, reading.inputs.variables, strict=self.strict)
         case.check_names(*case.scenario.data_plane)

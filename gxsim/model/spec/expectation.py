@@ -42,6 +42,7 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
     ),
     "undetected": (True, "duration", "highest total time that failed endpoints of a matching Service received traffic"),
     "fewest": (True, "count", "minimum number of working endpoints of a matching Service"),
+    "p50": (True, "duration", "median latency of a path, of path/users or of all paths (all), in the worst phase"),
     "p99": (
         True,
         "duration",
@@ -148,6 +149,11 @@ SYNONYMS = {
     "rto": "unavailable",
     "rpo": "writes_lost",
     "latency": "p99",
+    "median": "p50",
+}
+REQUIRED_DATA_PLANE = {  # by measure
+    **dict.fromkeys(("p50", "p99", "answered", "attempts"), "traffic"),
+    **dict.fromkeys(("stood_still", "outbox", "projector_lag", "commit_p99", "applied_twice"), "ledger"),
 }
 WORDS = ("kept", "lost")
 EXAMPLES = {

@@ -532,3 +532,17 @@ def test_a_study_may_be_a_dict_among_other_dicts():
     cluster = [b.node("a"), b.deployment("shop/web"), b.service("shop/web")]
     documents = [b.document("Study", axes=[axis], measures=["pending"]), b.document("Scenario", horizon="1m")]
     assert [row["grace"] for row in gxsim.sweep([*cluster, *documents], jobs=2, runs=1).ranking] == ["20s", "60s"]
+
+
+@pytest.mark.parametrize(("measure", "planes"), [(CART, ()), ("p99(all) < 1s", ("traffic",))])
+def test_a_study_turns_on_the_data_plane_that_its_metrics_read(measure, planes):
+    scenario(model=str(DOCS / "example" / "model.yaml"))
+    assert build_plan([study(GRACE, measures=[measure])]).case(1).scenario.data_plane == planes
+
+
+@pytest.mark.slow
+def test_the_median_is_that_of_the_slowest_users():
+    scenario(faults=[], model=str(DOCS / "example" / "model.yaml"), horizon="2m")
+    plan = build_plan([study(GRACE, measures=["p50(all)", "p99(all)"])])
+    run, (median, p99), _ = plan.measure_case(plan.case(1))
+    assert median.value == max(row["p50_s"] for row in run["paths"].rows() if row["path"] == "all") < p99.value

@@ -24,7 +24,7 @@ _WITHOUT_FAULTS = (  # measures that are meaningful in a run without faults
     *("pending", "missing", "requests", "tolerates_members", "tolerates_nodes", "commit", "full"),
     *("ready", "not_ready", "not_ready_for", "members"),
     *("succeeded", "failed", "missed", "without_success", "completed_after"),
-    *("p99", "answered", "attempts", "outbox", "projector_lag", "projection_age", "commit_p99"),
+    *("p50", "p99", "answered", "attempts", "outbox", "projector_lag", "projection_age", "commit_p99"),
 )
 _RECOVERY_METRICS = (
     "without",
