@@ -78,9 +78,9 @@ def _describe_findings(result: QuorumAnswer, groups: Sequence[Group]) -> list[st
     if outages := _select(result, Effect.DOWN):
         sentences.append(_describe_outages(outages, len(groups)))
     elif result.verdict.is_error or not result.impacts:
+        if WORST_MOMENT.name in result.tables and groups[0]["tolerates_nodes"] >= 0:
+            sentences.append(_describe_kept_quorum(groups))
         sentences.append(_describe_tolerance(groups))
-    if WORST_MOMENT.name in result.tables and not outages and all(group["tolerates_nodes"] >= 0 for group in groups):
-        sentences.insert(0, _describe_kept_quorum(groups))
     if denied := _select(result, Effect.DENIED):
         sentences.append(f"NetworkPolicies deny {counted(len(denied), 'connection')} between members.")
     if areas := [risk for risk in _select(result, Effect.QUORUM_AT_RISK) if not risk.verdict.is_error]:
