@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from gxsim.analysis.core.verdict import Verdict
 from gxsim.report.common.answer import Answer, Detail, Essential, Fix, Standalone
 from gxsim.report.common.closing import Closing, brief_closing, closing_lines
 from gxsim.report.html import closing_html
@@ -96,8 +97,8 @@ def test_a_notebook_collapses_the_rest():
         assert f"{kind}2" in collapsed
 
 
-def test_caveats_use_the_lines_of_an_otherwise_empty_screen():
-    answer = Answer(headline="Down.", caveats=CROWDED.caveats, document=dict)
+def test_a_single_further_caveat_is_shown_if_nothing_else_explains_an_error():
+    answer = Answer(verdict=Verdict.OUTAGE, headline="Down.", caveats=CROWDED.caveats, document=dict)
     assert brief_closing(answer).caveats == CROWDED.caveats
 
 

@@ -65,8 +65,11 @@ def brief_closing(answer: Answer, command: str = "", namespace: str = "", reserv
 
     allowed_lines = MAX_CLOSING_LINES - reserved_lines
     max_lines = max(allowed_lines, count_lines(chosen, is_compact=True))
-    if has_table or facts or fixes or command:  # otherwise the caveats may use all lines
-        fixes, caveats = fixes[:MAX_FIXES], caveats[: _count_leading_caveats(caveats)]
+    is_bare_error = answer.verdict is not None and answer.verdict.is_error and not (has_table or facts or fixes)
+    caveat_count = _count_leading_caveats(caveats)
+    if is_bare_error and len(caveats) == caveat_count + 1:  # the last one may be all that explains the error
+        caveat_count += 1
+    fixes, caveats = fixes[:MAX_FIXES], caveats[:caveat_count]
     everything = [*facts, *fixes, command, *caveats]  # tried first, because it may need no pointer
     shortened = [_shorten(fix) for fix in answer.fixes]
     if shortened != list(answer.fixes) and count_lines(chosen.union(everything), is_compact=False) > allowed_lines:
