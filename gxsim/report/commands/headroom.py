@@ -151,7 +151,8 @@ def _with_load(counts: Answer, result: Headroom, load: LoadLimits, *, keeps_tabl
     fixes = list(load_fixes(load)) if load.is_tight or load.verdict is Verdict.UNKNOWN else []
     fixes = [*fixes, *outage_fixes(load)] if load.limits[NOW].factor < 1 else [*outage_fixes(load), *fixes]
     # A request that fails early costs less than one that succeeds, so the factors may be too high.
-    on_errors = [note for note in result.beginning.notes if note.code is NoteCode.TRACED_ERRORS]
+    notes = result.beginning.notes if result.beginning else ()
+    on_errors = [note for note in notes if note.code is NoteCode.TRACED_ERRORS]
     return replace(
         counts,
         status="",
