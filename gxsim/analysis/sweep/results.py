@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from gxsim.analysis.core.assumed_load import Assumption
 from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
@@ -22,6 +23,7 @@ from gxsim.analysis.sweep.tables import FAILED_RUNS, NUMBER, POINT_NOTES, POINTS
 from gxsim.analysis.sweep.worker import RunOutcome
 from gxsim.analysis.sweep.yearly_downtime import DowntimeBasis
 from gxsim.model.base.table import Table, TableSchema
+from gxsim.model.spec.expectation import REQUIRED_DATA_PLANE
 from gxsim.util.units import listed
 
 Row = dict[str, Any]
@@ -65,6 +67,15 @@ class Sweep(CommandResult):
     def has_study(self) -> bool:
         """True if a Study defines the axes, and False if the sweep varies gxsim's assumed values."""
         return self.plan.not_varied is None
+
+    @property
+    def assumption(self) -> Assumption | None:
+        """The assumed rate of requests or writes on which the first metric rests, if any."""
+        expectation, assumed = self.plan.measures[0].expectation, self.beginning.assumed
+        data_plane = REQUIRED_DATA_PLANE.get(expectation.measure)
+        if data_plane == "ledger":
+            return assumed.writes.get(expectation.argument)
+        return assumed.requests if data_plane == "traffic" else None
 
     @property
     def verdict(self) -> Verdict | None:

@@ -15,6 +15,7 @@ from gxsim.model.spec.fault import has_random_faults
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL
 from gxsim.report.commands.availability import rates_caveats
 from gxsim.report.common.answer import Answer, Fix
+from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.document import tables_document
 from gxsim.report.sections.measure_values import (
     OPTIMISTIC_MARK,
@@ -45,7 +46,7 @@ def sweep_answer(result: Sweep) -> Answer:
     return Answer(
         verdict=result.verdict,
         status="INCOMPLETE" if len(result.failed_runs) else "",
-        headline=_headline(result),
+        headline=mark_assumed(_headline(result), result.assumption),
         table=_points_grid(result) if result.has_study else _effects_grid(result, 0),
         facts=list(_facts(result)),
         fixes=list(_fixes(result)),

@@ -546,3 +546,11 @@ def test_the_median_is_that_of_the_slowest_users():
     plan = build_plan([study(GRACE, measures=["p50(all)", "p99(all)"])])
     run, (median, p99), _ = plan.measure_case(plan.case(1))
     assert median.value == max(row["p50_s"] for row in run["paths"].rows() if row["path"] == "all") < p99.value
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("measure", "is_assumed"), [(CART, False), ("p50(all)", True)])
+def test_only_a_metric_of_requests_rests_on_their_assumed_rate(measure, is_assumed):
+    scenario(faults=[], model=str(DOCS / "example" / "model.yaml"), horizon="1m")
+    result = gxsim.sweep([study(GRACE, measures=[measure])], jobs=1, runs=1)
+    assert (result.assumption is not None) is is_assumed
