@@ -48,6 +48,15 @@ def test_health_checks_are_no_fix_if_all_requests_fail_anyway(shop):
     assert not any("DNS" in fix.text for fix in answer.fixes)
 
 
+def test_users_who_cannot_cross_a_partition_lead_the_table_of_a_run(shop, tmp_path):
+    third = saved(tmp_path, "third.json", builders.node("c"))
+    sides = {"selector": {"nodes": ["a"]}, "target": {"nodes": ["b", "c"]}}
+    fault = {"kind": "NetworkChaos", "action": "partition", "at": "1m", "duration": "10m", **sides}
+    scenario = own(tmp_path, "Scenario", "cut.json", horizon="15m", faults=[fault])
+    first = grid_rows(render(gxsim.run([*shop, third, scenario]), with_fixes=False).table)[0]
+    assert (first["Affected"], first["Impact"]) == ("users in west", "100% errors ~10m")
+
+
 def test_a_drain_says_what_users_notice(shop):
     answer = render(gxsim.drain(shop, ["a"]), with_fixes=False)
     assert answer.headline == "Draining a stops all requests until uncordon."

@@ -79,13 +79,28 @@ class RunSummary:
     def _outages_of(self, kind: str) -> list[Impact]:
         return [outage for outage in self.outages if outage.object.kind == kind]
 
+    def _order_rows(self) -> list[Impact]:
+        """Return the impacts, with the errors that harm users ahead of the first lesser outage.
+
+        Errors do not raise the verdict, so they would otherwise come last, where a long table is cut off.
+        """
+        errors = next((harm for harm in self.harms if harm.kind is HarmKind.ERRORS), None)
+        if errors is None or not self.outages:
+            return list(self.impacts)
+        worse = {impact for harm in self.harms if harm.rank > errors.rank for impact in harm.impacts}
+        others = [impact for impact in self.impacts if impact not in errors.impacts]
+        position = others.index(self.outages[0])
+        while position < len(others) and others[position] in worse:
+            position += 1
+        return [*others[:position], *errors.impacts, *others[position:]]
+
     def groups(self) -> list[list[Impact]]:
         """Group the impacts that differ only in their object. Request paths may also differ in what they need.
 
         Background pauses form one group. Expectations and scheduling orders have their own lines instead.
         """
         groups = defaultdict[tuple[object, ...], list[Impact]](list)
-        for impact in self.impacts:
+        for impact in self._order_rows():
             if impact.effect is Effect.EXPECTATION_FAILS or is_race(impact):
                 continue
             wording = self.wording(impact)
