@@ -374,8 +374,11 @@ def _still_unready(steps: Sequence[RolloutResult]) -> list[dict[str, Any]]:
     degraded = {*missing, *(workload_cell(state, pod) for pod in unready)}
     rows = {row["workload"]: row for step in steps for row in step.unready if row["workload"] in degraded}
     for name in rows.keys() & missing.keys():
-        if rows[name]["unready"] or not missing[name].is_rejected:  # otherwise the row already says what rejects them
-            rows[name] = {**rows[name], "unready": missing[name].pods, "why": missing[name].why}
+        why = missing[name].why
+        if rows[name]["unready"] or not missing[name].is_rejected:
+            rows[name] = {**rows[name], "unready": missing[name].pods, "why": why}
+        elif isinstance(why, Reason) and why.denial:  # a later step may have changed what rejects them
+            rows[name] = {**rows[name], "why": Reason.rejected(why.denial.problem, why.denial)}
     return list(rows.values())
 
 

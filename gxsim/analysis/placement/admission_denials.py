@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from gxsim.analysis.placement.required_quotas import RequiredQuotas
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.kube.apiserver.pod_security_enforcement import NO_OBSERVATIONS, enforced_standard, remaining_violations
 from gxsim.kube.controllers.admission.admission import Admission
@@ -20,6 +21,7 @@ from gxsim.model.k8s.denial import (
     WEBHOOK,
     Denial,
 )
+from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.rbac import Key
 from gxsim.util.units import listed
@@ -80,9 +82,20 @@ def describe_denial(written: SourceLocations, denial: Denial, place: ObjectField
     return text if denial.advice else with_source_location(written, text, place)
 
 
-def describe_quota_fix(quota: str, resources: Iterable[str]) -> str:
-    """Advise raising the exceeded *resources* of *quota*, which is a namespace and name."""
-    return f"Raise {listed(sorted(resources), 3)} in the ResourceQuota {quota}"
+def describe_quota_fix(quota: str, resources: Iterable[str], required: RequiredQuotas | None = None) -> str:
+    """Advise raising the exceeded *resources* of *quota*, which is a namespace and name.
+
+    If the *required* limits cover them, give all of those in its namespace instead.
+    """
+    names = sorted(set(resources))
+    if not (required and quota in required and required[quota].keys() >= set(names)):
+        return f"Raise {listed(names, len(names))} in the ResourceQuota {quota}"
+    clauses = []
+    for key in sorted(required):
+        if namespace_in(key) == namespace_in(quota):
+            limits = [f"{resource}={amount}" for resource, amount in sorted(required[key].items())]
+            clauses.append(f"the ResourceQuota {key} to at least {listed(limits, len(limits))}")
+    return f"Raise {', and '.join(clauses)}"
 
 
 def with_source_location(written: SourceLocations, reason: str, place: ObjectField) -> str:

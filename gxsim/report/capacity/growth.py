@@ -8,6 +8,7 @@ from datetime import date
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.forecast.growth import AUTOSCALER_CAPS, MONTHS, N_MINUS_1, NOW, GrowthRate, PodGrowthForecast
 from gxsim.analysis.forecast.load_growth import LOAD_MONTHS, LoadForecast
+from gxsim.analysis.placement.admission_denials import describe_quota_fix
 from gxsim.analysis.placement.new_node import NewNodePrediction
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
@@ -186,7 +187,7 @@ def _quota_fixes(growth: PodGrowthForecast) -> Iterator[Fix]:
         if lack.denial and lack.denial.exceeded_quota:
             resources[f"{lack.workload.partition('/')[0]}/{lack.denial.exceeded_quota}"] += lack.denial.resources
     for quota, names in resources.items():
-        yield Fix(f"Raise {listed(list(dict.fromkeys(names)), 3)} in the ResourceQuota {quota}.")
+        yield Fix(f"{describe_quota_fix(quota, names)}.")
 
 
 def _growth_caveats(growth: PodGrowthForecast) -> Iterator[str]:

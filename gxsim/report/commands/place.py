@@ -9,6 +9,7 @@ from gxsim.analysis.core.input_summary import REJECTED_PODS
 from gxsim.analysis.placement.devices import build_device_table
 from gxsim.analysis.placement.job_fit import describe_job_fit
 from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
+from gxsim.analysis.placement.required_quotas import find_required_quotas
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
 from gxsim.report.capacity.devices import device_facts, device_grids
@@ -139,7 +140,7 @@ def _fullest_node(placed: Placed) -> Iterator[str]:
 
 
 def _fixes(placed: Placed, rejected: Rows, namespace: str) -> Iterator[Fix]:
-    yield from rejection_fixes(rejected)
+    yield from rejection_fixes(rejected, find_required_quotas(placed.state))
     if placed.unattached_in(namespace):
         yield Fix("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
     if overfull := list(placed.overfull):

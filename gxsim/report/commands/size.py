@@ -10,6 +10,7 @@ import numpy as np
 from gxsim.analysis.core.assumed_load import Assumption
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.cost import is_spot_at_list_price
+from gxsim.analysis.placement.required_quotas import find_required_quotas
 from gxsim.analysis.size.feasibility import Shortage, enumerate_failures
 from gxsim.analysis.size.limit import RESOURCE, RULE, requested_shares, surviving_nodes
 from gxsim.analysis.size.pool_limits import CLUSTER_NODES
@@ -374,7 +375,8 @@ def _fixes(result: Sizing) -> Iterator[Fix]:
         yield Fix(Essential("Give every --shape its price in one currency, such as price=0.38USD."))
     if result.unattached:
         yield Fix("Run pods that share a ReadWriteOnce volume on one node, or give each its own PVC.")
-    yield from rejection_fixes(result.beginning.refused.typed_rows())
+    required = None if result.state is None else find_required_quotas(result.state)
+    yield from rejection_fixes(result.beginning.refused.typed_rows(), required)
     if jobs := result.interrupted_jobs:
         yield Fix(Essential(f"Wait for running Jobs before you remove nodes: {join_names(jobs, 45)}."))
     if workload := _workload_counting_failed_nodes(result):

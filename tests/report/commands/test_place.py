@@ -1,6 +1,7 @@
 """The report of place."""
 
 import json
+import re
 
 import pytest
 from typer.testing import CliRunner
@@ -54,7 +55,7 @@ def test_the_next_command_accepts_the_change_flags(tmp_path, monkeypatch):
 def test_workloads_that_one_quota_rejects_share_a_row():
     text = screen(gxsim.place("gx/testnet-devnet"))
     assert text.count("exceeded quota: fabric-testnet") == 1
-    assert "Raise persistentvolumeclaims in the ResourceQuota fabric-testnet/fabric-testnet." in text
+    assert "Raise the ResourceQuota fabric-testnet/fabric-testnet to at least persistentvolumeclaims=10." in text
     assert "backend-mainnet/postgres" in text
 
 
@@ -72,6 +73,55 @@ def test_whatif_reports_a_full_quota_as_place_does(tmp_path):
     assert "3 pods rejected" in changed.headline
     assert [fix.text for fix in changed.fixes] == [fix.text for fix in placed.fixes]
     assert "limited:" not in screen(result)
+
+
+def quota(name, hard):
+    return builders.resource("ResourceQuota", name, spec={"hard": hard})
+
+
+def follow_quota_fix(fix):
+    """Return the values of ``--set`` that *fix* advises."""
+    return [
+        f"default/resourcequota/{clause.split()[0]}:spec.hard[{resource}]={amount}"
+        for clause in fix.text.split("ResourceQuota default/")[1:]
+        for resource, amount in re.findall(r"(\S+)=(\w+)", clause)
+    ]
+
+
+def test_following_the_quota_fix_admits_all_pods(tmp_path):
+    case = cluster(tmp_path, 2, quota("q", {"pods": "3", "requests.cpu": "5", "cpu": "8"}), quota("r", {"pods": "7"}))
+    new = builders.write_yaml(tmp_path / "new.yaml", [constrained_deployment(name, 3, 1) for name in ("api", "cart")])
+    result = gxsim.whatif(case, apply=new)
+    (fix,) = render(result).fixes
+    assert [fix.text] == [placed.text for placed in render(result.after).fixes]
+    edits = follow_quota_fix(fix)
+    assert [edit.rpartition("/")[2] for edit in edits] == [
+        "q:spec.hard[pods]=8",
+        "q:spec.hard[requests.cpu]=8",
+        "r:spec.hard[pods]=8",
+    ]
+    assert gxsim.whatif(case, apply=new, set=edits).after.waiting == 0
+
+    partly = gxsim.whatif(case, apply=new, set=edits[0])
+    assert "exceeded quota: q (requests.cpu)" in screen(partly)
+    assert follow_quota_fix(render(partly).fixes[0]) == edits[1:]
+
+
+def test_the_quota_fix_lets_a_rollout_of_larger_pods_finish(tmp_path):
+    case = cluster(tmp_path, 3, quota("q", {"requests.cpu": "4"}))
+    new = builders.write_yaml(tmp_path / "new.yaml", [constrained_deployment("web", 3, 2)])
+    (edit,) = follow_quota_fix(render(gxsim.whatif(case, apply=new)).fixes[0])
+    raised = cluster(tmp_path, 3, quota("q", {"requests.cpu": edit.partition("=")[2]}))
+    after = gxsim.whatif(raised, apply=new).after
+    assert (after.waiting, sum(after.nodes().columns["requests_cpu_milli"])) == (0, 6000)
+
+
+def test_the_quota_fix_counts_the_pvcs_of_rejected_pods(tmp_path):
+    store = builders.stateful_set("db", 4, storage=builders.pvc_spec())
+    case = cluster(tmp_path, 1, store, quota("q", {"pods": "2", "persistentvolumeclaims": "3"}))
+    edits = follow_quota_fix(render(gxsim.place(case)).fixes[0])
+    assert [edit.partition("hard")[2] for edit in edits] == ["[persistentvolumeclaims]=4", "[pods]=5"]
+    assert gxsim.whatif(case, set=edits).after.count_rejected() == 0
 
 
 def test_a_new_workload_on_a_removed_node_is_pointed_out(tmp_path):

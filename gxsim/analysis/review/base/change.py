@@ -21,6 +21,7 @@ from gxsim.analysis.edits.rollouts import build_still_waiting_rows, summarise_ro
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.placement.required_quotas import RequiredQuotas, find_required_quotas
 from gxsim.analysis.remediation.causes import Cause
 from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.remediation.propose import propose_fix
@@ -87,6 +88,11 @@ class ClusterView:
     def classifier(self) -> ImpactClassifier:
         """The entry points and impact classes of this cluster."""
         return ImpactClassifier(self.placed.case, self.state)
+
+    @cached_property
+    def required_quotas(self) -> RequiredQuotas:
+        """The quota limits that would admit all rejected pods."""
+        return find_required_quotas(self.state)
 
     @cached_property
     def sweep(self) -> FailureSweep:

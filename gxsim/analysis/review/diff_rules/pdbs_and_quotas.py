@@ -149,7 +149,8 @@ def _quota_finding(pair: WorkloadChange, effect: int, denial: Denial, policies: 
         "quota", ERROR if is_error else WARNING, ("admitted", "refused"), what, detail=detail, path=(), cause=cause
     )
     if denial.exceeded_quota and denial.resources:
-        return replace(finding, fix=describe_quota_fix(f"{pair.key[1]}/{denial.exceeded_quota}", denial.resources))
+        quota = f"{pair.key[1]}/{denial.exceeded_quota}"
+        return replace(finding, fix=describe_quota_fix(quota, denial.resources, pair.change.new.required_quotas))
     return finding
 
 

@@ -79,18 +79,19 @@ def _unready_fix(change: Change, key: Key, why: Reason | str) -> Proposal | str:
         return change.new.propose_fix(ExceedsMemory(owner.workload))
     if owner and (error := _fit_error(why)):
         return change.new.propose_fix(Unschedulable.of_workload(change.new.state, owner.workload, error))
-    return _quota_fix(key, why) or f"Correct the pod template of {name}, or provide what its pods need"
+    return _quota_fix(change, key, why) or f"Correct the pod template of {name}, or provide what its pods need"
 
 
 def find_quota_fix(change: Change, key: Key) -> str:
     """Return the fix for a full quota that rejects new pods of the workload *key*, or "" if none does."""
-    return next((_quota_fix(key, row["why"]) for row in change.rollout.unready if row["workload"].key == key), "")
+    why = next((row["why"] for row in change.rollout.unready if row["workload"].key == key), "")
+    return _quota_fix(change, key, why)
 
 
-def _quota_fix(key: Key, why: Reason | str) -> str:
+def _quota_fix(change: Change, key: Key, why: Reason | str) -> str:
     denial = why.denial if isinstance(why, Reason) else None
     if denial and denial.exceeded_quota and denial.resources:
-        return describe_quota_fix(f"{key[1]}/{denial.exceeded_quota}", denial.resources)
+        return describe_quota_fix(f"{key[1]}/{denial.exceeded_quota}", denial.resources, change.new.required_quotas)
     return ""
 
 

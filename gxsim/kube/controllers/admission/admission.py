@@ -275,7 +275,7 @@ class Admission:
         if verdict.denial:
             return 0, verdict.denial
         self._update_usage(state, template.namespace, now)
-        request = reduce(add_usage, map(self._claim_demands, claims), dict(verdict.demands))
+        request = reduce(add_usage, map(self.claim_demands, claims), dict(verdict.demands))
         return quota_headroom([*self.quotas[template.namespace].values()], self.used[template.namespace], request)
 
     def mutate(self, state: ClusterState, template: PodTemplate, owner: int) -> PodTemplate:
@@ -322,7 +322,7 @@ class Admission:
     def check_claim(self, state: ClusterState, claim: Claim, *, now: float = 0.0) -> None:
         """Raise AdmissionError if a LimitRange or ResourceQuota would reject the PVC now."""
         denial = limit_range.check_limit_ranges(dict(claim.manifest), self.limit_ranges.get(claim.namespace, ()))
-        verdict = AdmissionVerdict(denial, self._claim_demands(claim))
+        verdict = AdmissionVerdict(denial, self.claim_demands(claim))
         self._admit(state, claim.namespace, verdict, now, plural="persistentvolumeclaims", name=claim.name)
 
     def create_claim(self, state: ClusterState, claim: Claim, *, now: float = 0.0) -> None:
@@ -434,7 +434,11 @@ class Admission:
             )
         return limit_range.check_limit_ranges(pod, limit_ranges)
 
-    def _claim_demands(self, claim: Claim) -> QuotaUsage:
+    def pod_demands(self, stored: PodTemplate) -> QuotaUsage:
+        """Return what a pod with the mutated template *stored* counts against each ResourceQuota, by quota name."""
+        return self._validate_template(stored).demands
+
+    def claim_demands(self, claim: Claim) -> QuotaUsage:
         """Return the resources that the PVC *claim* counts against each ResourceQuota, by quota name."""
         return usage_by_quota(self.quotas.get(claim.namespace, {}).values(), dict(claim.manifest))
 
@@ -461,7 +465,7 @@ class Admission:
             self._release_pod(state, pod)
         self._queue_claim_changes(state)
         for claim, combine in self._new_claims.pop(namespace, ()):
-            self._adjust_usage(namespace, self._claim_demands(claim), combine)
+            self._adjust_usage(namespace, self.claim_demands(claim), combine)
 
     def _queue_pod_changes(self, state: ClusterState) -> None:
         """Queue the pods that changed since the last call for their namespace's next quota update."""

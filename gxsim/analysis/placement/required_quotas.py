@@ -1,0 +1,46 @@
+"""Find the ResourceQuota limits that would admit all rejected pods. A denial tells only what the first one exceeds."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+
+import numpy as np
+
+from gxsim.kube.apiserver.pod_requests import Quantities
+from gxsim.kube.apiserver.quota import add_usage, usage_increase
+from gxsim.kube.controllers.admission.admission import Admission, QuotaUsage
+from gxsim.kube.controllers.workloads.missing_pods import missing_pods
+from gxsim.kube.state import ClusterState, pod_top_owners, top_owner
+
+RequiredQuotas = Mapping[str, Quantities]  # new values for ``spec.hard``, by the namespace and name of the quota
+
+
+def find_required_quotas(state: ClusterState) -> RequiredQuotas:
+    """Return the limits that must rise for all the pods that quotas reject in the initial *state*, and their PVCs."""
+    rejected = {(event.kind, event.name) for event in state.events if event.denial and event.denial.exceeded_quota}
+    if not rejected:
+        return {}
+    admission, requested = Admission(state), defaultdict[str, QuotaUsage](dict)
+    for index, owner in enumerate(state.owners):
+        if (owner.kind, owner.key) in rejected:
+            for usage in _list_added_usage(state, admission, index):
+                requested[owner.namespace] = add_usage(requested[owner.namespace], usage)
+
+    required = defaultdict[str, Quantities](dict)
+    for namespace, request in requested.items():
+        totals = add_usage(admission.quota_usage(state, namespace, 0.0), request)
+        for name, quota in admission.quotas[namespace].items():
+            for resource in request.get(name, {}):
+                if totals[name][resource].value > quota.hard[resource].value:
+                    required[f"{namespace}/{name}"][resource] = totals[name][resource]
+    return dict(required)
+
+
+def _list_added_usage(state: ClusterState, admission: Admission, owner: int) -> Iterator[QuotaUsage]:
+    """Yield the usage of each pod that *owner* lacks, and the growth of those that its rollout has yet to replace."""
+    existing = np.flatnonzero(state.pod_exists & (state.pod_owner == owner)).tolist()
+    usage = admission.pod_demands(admission.mutate(state, state.owners[owner].template, owner))
+    for missing in missing_pods(state, owner, existing):
+        yield usage
+        yield from map(admission.claim_demands, missing.claims)
+    for pod in np.flatnonzero(state.pod_active & (pod_top_owners(state) == top_owner(state, owner))).tolist():
+        yield usage_increase(admission.pod_demands(state.templates[state.pod_template[pod]]), usage)
