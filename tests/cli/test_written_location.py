@@ -24,6 +24,6 @@ def test_the_location_shares_a_line_if_it_fits_and_no_instruction_is_lost(length
 @pytest.mark.parametrize("command", ["lose", "drain"])
 def test_five_lines_follow_the_table(command, tmp_path):
     words = [command, "worker-2", "-f", str(ROOT / "docs/example/shop.yaml"), "--no-advise", "--out", str(tmp_path)]
-    output = CliRunner().invoke(app, words, catch_exceptions=False).output
+    output = CliRunner().invoke(app, words, catch_exceptions=False, env={"COLUMNS": "100"}).output
     assert "Written: " in output
     assert_brief_closing(output)

@@ -128,7 +128,7 @@ def _with_load(counts: Answer, result: Headroom, load: LoadLimits, *, keeps_tabl
         return replace(
             counts,
             facts=[*facts, coverage_fact(load), *unseen_facts(load)],
-            caveats=[*assumed_caveats(load.assumption), *counts.caveats],
+            caveats=[*counts.caveats, *assumed_caveats(load.assumption)],
             details=lambda: [limits, load_grid(load), *counts.details()],
         )
     table, other_table = (counts.table, limits) if keeps_table or not load.rows else (limits, counts.table)

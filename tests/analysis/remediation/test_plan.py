@@ -35,7 +35,7 @@ def run(*words):
 def test_after_applying_the_folder_a_second_plan_has_no_patches(write, tmp_path):
     apps = [obj for index in range(5) for obj in single(f"app{index}", NODES[index % 3]["metadata"]["name"])]
     path, first, second = write(*NODES, *apps, *served(REDIS, "a1")), tmp_path / "first", tmp_path / "second"
-    screen = run("survive", "-f", path, "--out", first)
+    screen = run("survive", "-f", path, "--out", first, "-v")
     names = sorted(file.name.split("_")[2] for file in (first / "patches").iterdir())
     assert names == [f"app{index}" for index in range(5)]
     assert "6 → 1" in screen
@@ -52,7 +52,8 @@ def test_a_plan_with_a_node_leaves_nothing_either(write, tmp_path):
     run("survive", "-f", path, "--out", tmp_path / "out", "--no-score")
     models = [fix.target.name for fix in plan.fixes if fix.kind == FixKind.ADD_NODE]
     nodes = [word for name in models for word in ("--add-node", f"like={name}")]
-    assert "Nothing needs a fix" in run("survive", "-f", path, "--apply", tmp_path / "out/patches", *nodes, "--advise")
+    screen = run("survive", "-f", path, "--apply", tmp_path / "out/patches", *nodes, "--advise", "-v")
+    assert "Nothing needs a fix" in screen
 
 
 def test_a_patch_that_replaces_a_list_can_be_applied(write, tmp_path):
