@@ -40,8 +40,8 @@ def test_after_applying_the_folder_a_second_plan_has_no_patches(write, tmp_path)
     assert names == [f"app{index}" for index in range(5)]
     assert "6 → 1" in screen
     assert "Sentinel" in screen
-    screen = run("survive", "-f", path, "--apply", first / "patches", "--out", second)
-    assert "No safe patch is left; 1 workload needs your decision" in screen
+    screen = run("survive", "-f", path, "--apply", first / "patches", "--out", second, "-v")
+    assert "No safe patch is left; 1 decision remains" in screen
     assert not list(second.glob("patches/*"))
 
 
