@@ -284,7 +284,7 @@ def test_the_nodes_that_size_names_survive_a_failure(subject):
 
 @pytest.mark.slow
 def test_an_applied_plan_keeps_its_promise(subject):
-    printed = CliRunner().invoke(app, ["survive", "-f", "c.json", "--no-score", "--out", "plan"]).stdout
+    printed = CliRunner().invoke(app, ["survive", "-f", "c.json", "--no-score", "--out", "plan", "-v"]).stdout
     if not any(Path("plan/patches").glob("*")):
         pytest.skip("there is nothing to patch")
     plan = json.loads(Path("plan/result.json").read_text())["plan"]

@@ -120,7 +120,7 @@ def _patch_facts(result: Optimised, goal: Row) -> Iterator[str]:
         return
     if patches.patches:
         count = f"{len(patches.patches)} node affinity {plural(len(patches.patches), 'patch', 'patches')}"
-        yield f"With {count} instead of moves: {goal['now']} → {patches.figure} ({METRICS[result.goal]})."
+        yield Essential(f"With {count} instead of moves: {goal['now']} → {patches.figure} ({METRICS[result.goal]}).")
         if patches.confine:
             yield Essential("The patches pin pods to their nodes, even after a node failure.")
     elif goal["best"] >= goal["now"]:
