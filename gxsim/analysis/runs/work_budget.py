@@ -31,6 +31,7 @@ FIX_WORK = DEFAULT_WORK // 3  # set aside for the search for fixes before option
 OVERDRAFT_WORK = 2 * FIX_WORK  # lets the search for fixes simulate what it has found
 VERDICT_FACTOR = 5  # runs that may change the verdict can use this multiple of the limit
 NOTICEABLE_WORK = 8_000  # about two CPU seconds; a verdict that is certain is shown before this much further work
+LARGE_CLUSTER_PODS = 1_000 * LIMIT_FACTOR
 
 
 @dataclass(slots=True)
@@ -95,6 +96,11 @@ def skipped_failure_notes(domains: Iterable[ObjectRef]) -> list[Note]:
     reason = "beyond the work budget, and not proven harmless"
     gap = Gap(refs, GapReason.SKIPPED_FAILURES)
     return [Note(category=UNKNOWN, subject=f"the outcome of {counted(len(refs), 'failure')}", reason=reason, gap=gap)]
+
+
+def is_large_cluster(state: ClusterState) -> bool:
+    """Return True if *state* is so large that the default screen leaves out runs that the verdict does not need."""
+    return int(state.pod_active.sum()) > LARGE_CLUSTER_PODS
 
 
 def count_work(timeline: Timeline) -> int:

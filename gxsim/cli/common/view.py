@@ -67,6 +67,11 @@ class View(NamedTuple):
         """Return True if the output is text for a terminal."""
         return self.output in (Format.table, Format.wide)
 
+    @property
+    def is_default_screen(self) -> bool:
+        """Return True if only the default screen or its verdict is printed. ``--out`` and ``--advise`` ask for more."""
+        return self.output == Format.table and not (self.verbose or self.table)
+
 
 def with_view(
     *, more_formats: tuple[str, ...] = (), formats_help: str = "", has_namespaces: bool = True
