@@ -21,6 +21,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 from gxsim import cli
+from gxsim.commands.inputs.init.report.examples import write_examples
 
 DOCS = Path(__file__).resolve().parent
 ROOT = DOCS.parent
@@ -62,9 +63,7 @@ def with_current_output(page: Path, *, saves_figures: bool = False) -> str:
     Figures are always drawn, but replace the page's images only if it *saves_figures*.
     """
     with tempfile.TemporaryDirectory() as scratch:
-        for name in ("example", "example-study"):
-            shutil.copytree(DOCS / name, Path(scratch, name))
-        folder = Path(scratch, "example")
+        folder = write_examples(Path(scratch)) / "example"
         shutil.copytree(ROOT / RECORDING, folder / RECORDING)
 
         def run_block(block: re.Match[str]) -> str:

@@ -19,80 +19,48 @@ class Entry(NamedTuple):
 
 
 GROUPS = {
-    "Failures": {
-        "survive": Entry(
-            "Find the nodes and zones that are single points of failure", ("--live", "prod.json staging.json")
-        ),
+    "Main commands": {
+        "snapshot": Entry("Save a live cluster to one file", ("cluster.json", "shared.json --anonymise")),
+        "survive": Entry("Fail each node and zone, and rank what to fix", ("--live", "prod.json staging.json")),
         "lose": Entry(
-            "Simulate the failure of a node, zone or workload",
+            "Show what stops if one node, zone or workload fails",
             ("worker-2 --live", "zone/a -f cluster.json --for 1h --out out/zone-a"),
         ),
         "drain": Entry(
             "Rehearse a drain or a rolling node upgrade", ("worker-2 worker-3 --live", "--all -f cluster.json")
         ),
-        "run": Entry("Run a Scenario and check its expectations", ("gx/node-loss", "scenario.yaml --runs 24")),
-        "quorum": Entry("Show how many failures each consensus group tolerates", ("-f cluster.json", "gx/node-loss")),
-        "alerts": Entry(
-            "Show which alerts fire after a failure, and who is notified",
-            ("gx/node-loss", "-f cluster.yaml -f rules.yaml"),
-        ),
-        "availability": Entry(
-            "Estimate the yearly downtime of each Service", ("-f cluster.json", "--live -f model.yaml --out out")
-        ),
-    },
-    "Health and changes": {
-        "check": Entry(
-            "Find outages, single points of failure and pods that cannot restart",
-            ("--context prod", "-f apps --suite suite.yaml --sarif check.sarif"),
-        ),
-        "diff": Entry(
-            "Check whether a change to manifests is safe",
-            ("--base origin/main -f cluster -f apps", "old.yaml new.yaml -o markdown"),
-        ),
-        "whatif": Entry(
-            "Preview a change of replicas, fields or nodes",
-            ("--live --scale deploy/web=6", "-f cluster.json --remove-node worker-2"),
-        ),
-        "advise": Entry(
-            "Rank small changes by their benefit",
-            ("-f cluster.json", "-f cluster.json -f usage.csv --usage --shape r6i.large"),
-        ),
-    },
-    "Capacity and placement": {
         "headroom": Entry(
-            "Show how much more load fits, also with a node down", ("--live", "-f cluster.json --workload shop/web")
+            "Show how full the cluster is, also with a node down", ("--live", "-f cluster.json --workload shop/web")
         ),
         "size": Entry(
-            "Find the cheapest set of nodes that fits the workloads",
+            "Find how many nodes the workloads need, and their cost",
             ("-f apps --shape m6i.xlarge --shape m6i.2xlarge --survive node", "-f cluster.json --growth 30%"),
         ),
         "forecast": Entry(
-            "Estimate when disks, volumes and nodes fill up",
+            "Plan what to buy and when, as load and data grow",
             ("-f cluster.json --growth 5%/month", "-f cluster.json -f model.yaml --horizon 90d"),
+        ),
+        "diff": Entry(
+            "Check whether a change to manifests is safe to merge",
+            ("--base origin/main -f cluster -f apps", "old.yaml new.yaml -o markdown"),
+        ),
+    },
+    "The cluster as it is": {
+        "check": Entry(
+            "Find what is broken now, or could not restart",
+            ("--context prod", "-f apps --suite suite.yaml --sarif check.sarif"),
         ),
         "place": Entry(
             "Show the node of each pod", ("-f cluster.json -n shop", "-f apps --node-shape count=4,cpu=16,memory=64Gi")
         ),
         "explain": Entry(
-            "Explain a pod's placement or a Service's outage",
+            "Explain why a pod is Pending or a Service is down",
             ("shop/web --live", "svc/cart -f scenario.yaml --at 14:05"),
         ),
-        "optimise": Entry(
-            "Find pod moves that improve the placement", ("-f cluster.json", "-f cluster.json --goal load -o csv")
-        ),
-    },
-    "Traffic and access": {
         "graph": Entry(
             "Show the dependencies between workloads", ("--live", "-f cluster.json -o yaml > dependencies.yaml")
         ),
-        "paths": Entry(
-            "Show request errors, latency and bottlenecks",
-            ("-f cluster.json --rate 200", "scenario.yaml --load 2x --sweep"),
-        ),
-        "ledger": Entry(
-            "Show commit latency and stalls of a Hyperledger Fabric ledger",
-            ("gx/node-loss", "gx/node-loss --rate 300"),
-        ),
+        "quorum": Entry("Show how many failures each consensus group tolerates", ("-f cluster.json", "gx/node-loss")),
         "reach": Entry(
             "Check which connections NetworkPolicies allow",
             ("-f cluster.json --from web --to svc/cart --port 80", "-f apps -n shop"),
@@ -102,28 +70,58 @@ GROUPS = {
             ("get secrets -n shop --as deploy/web -f cluster.json", "create pods --subresource exec -f apps"),
         ),
     },
-    "Input": {
-        "snapshot": Entry("Save a live cluster to one file", ("cluster.json", "shared.json --anonymise")),
-        "init": Entry(
-            "Write a starter Model and Scenario",
-            ("-f cluster.json", "-f apps --node-shape count=3,cpu=4,memory=16Gi --out study"),
+    "Changes": {
+        "whatif": Entry(
+            "Preview a rollout that you give as options, such as --scale",
+            ("--live --scale deploy/web=6", "-f cluster.json --remove-node worker-2"),
         ),
-        "scenarios": Entry("List the bundled scenarios", ("", "-o json")),
+        "advise": Entry(
+            "Try small changes to replicas, requests and nodes, and rank them",
+            ("-f cluster.json", "-f cluster.json -f usage.csv --usage --shape r6i.large"),
+        ),
+        "optimise": Entry(
+            "Find pod moves that balance the existing nodes", ("-f cluster.json", "-f cluster.json --goal load -o csv")
+        ),
+        "bench": Entry(
+            "Test placement and objectives against a stored baseline",
+            ("suite.yaml --baseline baseline.json --update", "suite.yaml --baseline baseline.json"),
+        ),
     },
-    "Studies and validation": {
+    "Requests and faults over time": {
+        "paths": Entry(
+            "Predict the latency, errors and bottlenecks of requests",
+            ("-f cluster.json --rate 200", "scenario.yaml --load 2x --sweep"),
+        ),
+        "ledger": Entry(
+            "Predict commit latency and stalls of Hyperledger Fabric", ("gx/node-loss", "gx/node-loss --rate 300")
+        ),
+        "run": Entry(
+            "Run a Scenario of timed faults, and check its expectations", ("gx/node-loss", "scenario.yaml --runs 24")
+        ),
         "sweep": Entry(
             "Run a Scenario over a range of parameters",
             ("study.yaml", "study.yaml --resume --dask tcp://scheduler:8786"),
         ),
-        "bench": Entry(
-            "Compare placement quality with a baseline",
-            ("suite.yaml --baseline baseline.json --update", "suite.yaml --baseline baseline.json"),
+        "availability": Entry(
+            "Estimate the yearly downtime of each Service", ("-f cluster.json", "--live -f model.yaml --out out")
         ),
+        "alerts": Entry(
+            "Show which alerts fire after a failure, and who is notified",
+            ("gx/node-loss", "-f cluster.yaml -f rules.yaml"),
+        ),
+    },
+    "Files and evidence": {
+        "init": Entry(
+            "Write a starter Model, Scenario and Suite, or the manual's examples", ("-f cluster.json", "--examples")
+        ),
+        "scenarios": Entry("List the bundled scenarios", ("", "-o json")),
         "audit": Entry(
-            "Verify documented claims about a cluster", ("gx --only 'ha.*'", "-f cluster.json --claims claims.yaml")
+            "Check the claims of a design document against the cluster",
+            ("gx --only 'ha.*'", "-f cluster.json --claims claims.yaml"),
         ),
         "validate": Entry(
-            "Compare gxsim with recordings of real clusters", ("before.json after.json", "tests/truth/scheduler")
+            "Check gxsim's predictions against recordings of real clusters",
+            ("before.json after.json", "tests/truth/scheduler"),
         ),
     },
 }
@@ -135,7 +133,7 @@ EXIT_CODES = (
     ("2", "Invalid usage or input"),
     ("70", "Internal error"),
 )
-FIRST_STEPS = ("gxsim survive --live", SNAPSHOT, "gxsim lose NODE -f cluster.json")
+FIRST_STEPS = (SNAPSHOT, "gxsim survive -f cluster.json", "gxsim forecast -f cluster.json --growth 5%/month")
 
 # Options that commands share, in the order of the help. The rest is listed under "Options".
 SECTIONS = {
@@ -195,16 +193,22 @@ def write_overview(group: Any, ctx: Any, formatter: Any) -> None:
     formatter.write_text(group.help)
     formatter.write_paragraph()
     group.format_usage(ctx, formatter)
-    width = max(map(len, ENTRIES))
-    for title, entries in GROUPS.items():
-        with formatter.section(title):
-            formatter.write_dl([(name.ljust(width), entry.summary) for name, entry in entries.items()])
-    _write_parameters(group.get_params(ctx), formatter)
-    with formatter.section("Exit codes"):
-        formatter.write_dl(EXIT_CODES)
+    main, *others = GROUPS
+    _write_commands(main, formatter)
     with formatter.section("Get started"):
         for command in FIRST_STEPS:
             formatter.write_text(command)
+    for title in others:
+        _write_commands(title, formatter)
+    _write_parameters(group.get_params(ctx), formatter)
+    with formatter.section("Exit codes"):
+        formatter.write_dl(EXIT_CODES)
+
+
+def _write_commands(title: str, formatter: Any) -> None:
+    width = max(map(len, ENTRIES))
+    with formatter.section(title):
+        formatter.write_dl([(name.ljust(width), entry.summary) for name, entry in GROUPS[title].items()])
 
 
 def example_lines(command: str) -> list[str]:

@@ -83,7 +83,9 @@ def test_an_unknown_namespace_is_refused_with_the_nearest_one(place):
 def test_the_help_lists_every_command_in_its_group():
     text = CliRunner().invoke(app, ["--help"]).stdout.partition("Options:")[0]
     listed = re.findall(r"^(?:([A-Z][\w ]+):$|  ([a-z][a-z-]*)  )", text, re.MULTILINE)
-    assert [group or name for group, name in listed] == [line for group in GROUPS for line in (group, *GROUPS[group])]
+    lines = [group or name for group, name in listed if group != "Get started"]
+    assert lines == [line for group in GROUPS for line in (group, *GROUPS[group])]
+    assert lines[1:9] == ["snapshot", "survive", "lose", "drain", "headroom", "size", "forecast", "diff"]
     assert {module.name.replace("_", "-") for module in pkgutil.iter_modules(commands.__path__)} == PARSED.keys()
 
 

@@ -6,13 +6,17 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.output import Files, Scheduler, Shapes, Strict, Variables, echo, variables_of
+from gxsim.cli.common.output import MoreFiles, Scheduler, Shapes, Strict, Variables, echo, variables_of
+from gxsim.errors import ScenarioError
 
 
 def init(
-    filename: Files,
+    filename: MoreFiles = None,
+    examples: Annotated[
+        bool, typer.Option("--examples", help="Write the manual's examples and notebooks to gxsim-examples/ instead.")
+    ] = False,
     out: Annotated[
-        Path, typer.Option(metavar="FOLDER", help="Folder for the three files and gxsim-schemas/.")
+        Path, typer.Option(metavar="FOLDER", help="Folder to write to, instead of the current one.", show_default=False)
     ] = Path(),
     force: Annotated[bool, typer.Option("--force", help="Overwrite existing files.")] = False,
     node_shape: Shapes = None,
@@ -20,15 +24,25 @@ def init(
     set_var: Variables = None,
     strict: Strict = False,
 ) -> None:
-    """Create a starter Model, Scenario and Suite for a cluster.
+    """Create a starter Model, Scenario and Suite for a cluster, or write out the examples.
 
     The Model has commented examples for what manifests lack, such as usage and growth. The Scenario simulates a node
     failure. The Suite has commented recovery targets. JSON Schemas give editors completion and validation.
     """
+    from gxsim.commands.inputs.init.report.examples import write_examples
     from gxsim.commands.inputs.init.report.scaffold import init as write_starter
     from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT
     from gxsim.report.common.caveats import note_caveats
 
+    if examples and not filename:
+        folder = write_examples(out, force=force)
+        echo(
+            f"Created {folder}/ with example/, example-study/, example-traces/ and notebooks/.",
+            f"Next: cd {shlex.quote(str(folder / 'example'))} && gxsim survive -f shop.yaml",
+        )
+        return
+    if examples or not filename:
+        raise ScenarioError("", "pass either a cluster with -f, or --examples")
     starter = write_starter(
         filename,
         out,

@@ -111,7 +111,7 @@ def init(
             raise ScenarioError(str(path), NEEDS_FILE)
     check_folder(folder / SCHEMAS, folder)
     schemas = {folder / SCHEMAS / name: content for name, content in _stored_schemas().items()}
-    _check_no_overwrite({folder / MODEL: None, folder / SCENARIO: None, **schemas}, force=force)
+    check_no_overwrite({folder / MODEL: None, folder / SCENARIO: None, **schemas}, force=force)
     case = resolve_case(given, node_shapes, variables, scheduler, strict=strict)
     if not case.objects:
         raise ScenarioError(" ".join(map(str, given)), "the input has no objects; pass a snapshot or manifests")
@@ -132,7 +132,7 @@ def init(
     scenario = _content(scenario_lines(subjects, files, ["gxsim", "run", SCENARIO, *options]))
     has_suite = case.suites or os.path.lexists(folder / SUITE)
     suite = {} if has_suite else {folder / SUITE: _content(suite_lines(subjects))}
-    _write({folder / MODEL: model, folder / SCENARIO: scenario, **suite, **schemas}, folder)
+    write_with_folders({folder / MODEL: model, folder / SCENARIO: scenario, **suite, **schemas}, folder)
     settings = (document.file for document in (*case.own_documents, *inputs.needs) if document.kind != "Placement")
     replaced = {os.path.realpath(target) for target in targets}
     return Starter(
@@ -153,7 +153,7 @@ def _stored_schemas() -> dict[str, bytes]:
     return dict(sorted((file.name, file.read_bytes()) for file in files if file.name.endswith(".json")))
 
 
-def _check_no_overwrite(contents: Mapping[Path, bytes | None], *, force: bool) -> None:
+def check_no_overwrite(contents: Mapping[Path, bytes | None], *, force: bool) -> None:
     """Raise ScenarioError if writing *contents* would overwrite something different without *force*."""
     for path, content in contents.items():
         if path.exists() and not path.is_file():
@@ -231,9 +231,11 @@ def _content(lines: Iterable[str]) -> bytes:
     return "".join(f"{line}\n" for line in lines).encode(errors="backslashreplace")
 
 
-def _write(contents: Mapping[Path, bytes], folder: Path) -> None:
+def write_with_folders(contents: Mapping[Path, bytes], folder: Path) -> None:
+    """Write all *contents* or none, and create their folders. Raises ScenarioError for *folder*."""
     try:
-        (folder / SCHEMAS).mkdir(parents=True, exist_ok=True)
+        for path in contents:
+            path.parent.mkdir(parents=True, exist_ok=True)
         write_files({path: [content] for path, content in contents.items()})
     except OSError as error:
         raise ScenarioError(str(folder), f"cannot be written: {error.strerror}") from None
