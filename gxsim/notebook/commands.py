@@ -370,7 +370,7 @@ class ClusterCommands:
         from gxsim.commands.failures.survive.survive import survive
 
         result = survive(
-            self.case,
+            self._revision.checked_start if self._revision.has_nodes else self.case,
             sizes=sizes,
             label=label,
             zones=zones,
@@ -446,10 +446,10 @@ class ClusterCommands:
         options |= {"suite": suite, "max_downtime": max_downtime}
         if timeout_s is not None:
             options["timeout_s"] = timeout_s
-        case = self._case_requiring_nodes
+        start = self._revision_with_nodes.checked_start
         if all:
-            return Reply(upgrade(case, surge=surge, duration_s=duration_s, **options), namespace=namespace)
-        return Reply(drain(case, names, selector=selector, with_range=with_range, **options), namespace=namespace)
+            return Reply(upgrade(start.case, surge=surge, duration_s=duration_s, **options), namespace=namespace)
+        return Reply(drain(start, names, selector=selector, with_range=with_range, **options), namespace=namespace)
 
     @checks_keywords
     def forecast(

@@ -1,4 +1,4 @@
-"""Share derived results between the versions of a cluster, such as the trials of a plan or the sides of a diff.
+"""Share derived results between questions, and between the versions of a cluster, such as the sides of a diff.
 
 Input objects are immutable, and a changed cluster holds the very same objects wherever nothing has changed. A result
 is therefore stored with the object that it is derived from, its *subject*, and is dropped with that object.
@@ -76,6 +76,8 @@ class SharedResults(Generic[Subject, Result]):
         """Return the stored result for *subject* if it is valid. Otherwise *compute* and store it."""
         entry = self._entries.get(subject)
         if entry is None or not entry.is_valid(arguments, tables):
+            del entry
+            self.forget(subject)  # frees the outdated result before its successor takes memory
             for table in tables:
                 table.lookups.clear()
             computed = compute()

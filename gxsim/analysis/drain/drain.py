@@ -41,9 +41,9 @@ from gxsim.analysis.drain.ranges import build_ranges_table, collect_run_metrics
 from gxsim.analysis.gaps.assumed_cluster import notes_on_chosen_nodes, with_nodes_assumed
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import Input, resolve_case, with_settled_hpas
-from gxsim.analysis.inputs.input_summary import SingleRun, summarise_input
+from gxsim.analysis.inputs.input_summary import SingleRun, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.outage.impact_classes import get_classifier
 from gxsim.analysis.outage.quorum_loss import has_pending_voter
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
@@ -51,7 +51,7 @@ from gxsim.analysis.remediation.drain_remedies import DrainRemedy
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.runs.races import find_races, pending_at_end_table
 from gxsim.analysis.runs.reschedule import pods_on_nodes
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.runs.runner import SimulationStart, reuse_start
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.runs.work_budget import FIX_WORK, WorkBudget, count_work
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
@@ -138,6 +138,7 @@ def drain(
     """
     max_drain_s = parse_seconds("timeout_s", timeout_s)
     check_runs(runs)
+    given = case
     case = with_nodes_assumed(resolve_case(case, autoscaling=autoscaling))
     case = with_settled_hpas(case).with_seed(seed)
     if selector:
@@ -153,7 +154,9 @@ def drain(
         build_advice = partial(
             AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, suite=suite, is_drain=True
         )
-        plan = simulate_run(None, build_advice=build_advice, namespace=namespace, is_only_run=runs == 1 and not suite)
+        plan = simulate_run(
+            None, given=given, build_advice=build_advice, namespace=namespace, is_only_run=runs == 1 and not suite
+        )
         by_seed = {plan.seed: _collect_metrics(plan)}
         for other_seed, other in others:
             by_seed[other_seed] = _collect_metrics(other)
@@ -180,6 +183,7 @@ def _simulate_plan(
     nodes: str | Sequence[str],
     timeout_s: float,
     with_range: bool,
+    given: object = None,
     build_advice: Callable[..., AdviceTables] | None = None,
     namespace: str = "",
     is_only_run: bool = False,
@@ -188,10 +192,10 @@ def _simulate_plan(
 
     *with_range* adds the fastest and slowest pod timings. *build_advice* creates the advice tables. It is given for the
     first run only, which also gets the table ``races``. If this *is_only_run* and it decides the verdict on
-    *namespace*, other timings and orders are simulated only within the budget.
+    *namespace*, other timings and orders are simulated only within the budget. For *given*, see ``reuse_start``.
     """
     case = case.with_seed(seed)
-    start = SimulationStart(case)
+    start = reuse_start(case, given)
     state = start.state
     drained_nodes = list(dict.fromkeys(find_node(state, name) for name in as_list(nodes)))
     predicted = {node: predict_obstacles(start, node, tuple(drained_nodes)) for node in drained_nodes}
@@ -230,7 +234,7 @@ def _simulate_plan(
     moved = {row["pod"] for row in pods.rows() if row["successor_node"]}
     placed = [pod for pod in np.flatnonzero(np.isin(state.pod_node, order)).tolist() if state.pod_key(pod) in moved]
     evicts = len(pods) > 0
-    initial = summarise_input(case, state).with_external_controllers(state, workloads_on_nodes(state, order))
+    initial = get_summary(start).with_external_controllers(state, workloads_on_nodes(state, order))
     initial = initial.with_notes(notes_on_chosen_nodes(state, order))
     initial = add_missing_kind_notes(initial, state, placed=placed, evicts=evicts, drains=True, interrupts=evicts)
     evicted = find_evicted_pods(drains.run)
@@ -249,7 +253,7 @@ def _simulate_plan(
     run_work = count_work(drains.run.timeline)
     budget = WorkBudget(spent=run_work)
     if build_advice:
-        plan = replace(plan, observed=replace(plan.observed, classifier=ImpactClassifier(case, state)))
+        plan = replace(plan, observed=replace(plan.observed, classifier=get_classifier(start)))
         fix_budget = budget.reserve(FIX_WORK)
         advice = build_advice(
             start=start, loss=drains.run.spec, health=health, from_s=BEGIN_S, replay=replay, budget=fix_budget

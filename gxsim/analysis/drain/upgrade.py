@@ -39,9 +39,9 @@ from gxsim.analysis.drain.upgrade_run import (
 from gxsim.analysis.gaps.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import Input, resolve_case, with_settled_hpas
-from gxsim.analysis.inputs.input_summary import SingleRun, summarise_input
+from gxsim.analysis.inputs.input_summary import SingleRun, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.outage.impact_classes import get_classifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
@@ -272,10 +272,10 @@ def _simulate_plan(
         return replace(plan, observed=observed, done_runs=int(plan.done), **as_range(duration_s=plan.duration_s))
 
     drained = workloads_on_nodes(start.state, (turn.node for turn in simulated.turns))
-    initial = summarise_input(start.case, start.state).with_external_controllers(start.state, drained)
+    initial = get_summary(start).with_external_controllers(start.state, drained)
     plan = build_plan(simulated, first_run)
     if build_advice:
-        plan = replace(plan, observed=replace(plan.observed, classifier=ImpactClassifier(start.case, start.state)))
+        plan = replace(plan, observed=replace(plan.observed, classifier=get_classifier(start)))
     run_work = count_work(simulated.run.timeline)
     budget = WorkBudget(SWEEP_WORK, spent=run_work)
     fix_budget = budget.reserve(DEFAULT_WORK)  # each trial is a whole upgrade

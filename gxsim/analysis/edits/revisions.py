@@ -202,7 +202,7 @@ class Revision:
         notes = *without_resumed(self.case.notes, self.placed), *unsettled
         return self.case if notes == self.case.notes else replace(self.case, notes=notes)
 
-    @property
+    @cached_property
     def checked_start(self) -> "SimulationStart":
         """The ``start`` of ``checked_case``."""
         from gxsim.analysis.runs.runner import SimulationStart  # imported lazily to keep start-up fast

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -79,7 +79,11 @@ from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, 
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons import Reason
 from gxsim.simulation.results.node_pools import pool_tables
+from gxsim.util.sharing import SharedResults
 from gxsim.util.units import listed
+
+if TYPE_CHECKING:  # commands that simulate nothing do not load the simulator
+    from gxsim.analysis.runs.runner import SimulationStart
 
 
 def missing_storage_class_notes(original: Cluster, state: ClusterState) -> Iterator[Note]:
@@ -391,6 +395,14 @@ class InputSummary:
         """Return a copy whose notes name files as saved output does, relative to the scenario's folder."""
         notes = (portable_note(note, self.file_names) for note in self.notes)
         return replace(self, notes=tuple(dict.fromkeys(notes)))
+
+
+_SUMMARIES = SharedResults["SimulationStart", InputSummary]()
+
+
+def get_summary(start: "SimulationStart") -> InputSummary:
+    """Return the summary of the input that all questions about *start* share."""
+    return _SUMMARIES.get(start, (), lambda: summarise_input(start.case, start.state))
 
 
 def summarise_input(case: Case, state: ClusterState) -> InputSummary:

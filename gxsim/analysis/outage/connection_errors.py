@@ -18,7 +18,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, ErrorCause, FailedConnections, Pauses
 from gxsim.analysis.outage.failure_screen import FailureScreen
 from gxsim.analysis.outage.impact import HOST, Impact
-from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
+from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route, get_classifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.user_harms import MIN_WHOLE_SHARE
 from gxsim.analysis.runs.parallel import Nodes
@@ -280,7 +280,7 @@ def find_stale_dns_errors(run: ObservedRun) -> Iterator[Impact]:
     model = run.case.model
     if not any(users.edge and max_cached_s(model, run.state.cluster, users) for users in active_populations(model)):
         return
-    for impact in RunErrors(run, (), ImpactClassifier(run.case, run.start.state)).find_impacts():
+    for impact in RunErrors(run, (), get_classifier(run.start)).find_impacts():
         if impact.object.kind == ENTRY:
             yield impact
 

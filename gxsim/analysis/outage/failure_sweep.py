@@ -25,7 +25,7 @@ from gxsim.analysis.outage.failure_screen import FailureScreen
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.immediate_failure import record_immediate_failure
 from gxsim.analysis.outage.impact import Impact, sort_impacts
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
@@ -46,11 +46,13 @@ from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.engine.components import ETCD
 from gxsim.util.progress import SIMULATE, step
+from gxsim.util.sharing import SharedResults
 
 Result = TypeVar("Result")
 Executor = Callable[[Sequence[Failure], Callable[[Damage], None]], None]  # reports each outcome, in any order
 MAX_EXHAUSTIVE = 64  # up to this many failures of one kind are simulated even if the screen shows no harm
 MAX_ENUMERATED = 5_000  # sets of nodes that are screened one by one: all pairs of 100 nodes
+_BASELINES = SharedResults[SimulationStart, tuple[Health, Mapping[int, float]]]()
 
 
 class FailureSweep:
@@ -256,17 +258,25 @@ class FailureSweep:
         """The run without a failure."""
         if self.start.case.cluster.has_placeholder_nodes:
             return record_immediate_failure(self.start)
-        return Health(self._baseline_run.timeline, self.start.case.model)
+        health, _ = self._baseline_run
+        return health
 
     @cached_property
-    def _baseline_run(self) -> CompletedRun:
-        return self._complete((), self._end_s(self._warm_up_s))
+    def _baseline_run(self) -> tuple[Health, Mapping[int, float]]:
+        """The baseline and the durations of its routine Jobs, which sweeps with this start and horizon share."""
+        horizon_s = self._end_s(self._warm_up_s)
+
+        def simulate() -> tuple[Health, Mapping[int, float]]:
+            run = self._complete((), horizon_s)
+            return Health(run.timeline, self.start.case.model), run.routine_jobs_s
+
+        return _BASELINES.get(self.start, (horizon_s,), simulate)
 
     @cached_property
     def _routine_jobs_s(self) -> Mapping[int, float]:
         """The durations of the Jobs that the baseline has simulated, and that a failure's run may only count."""
         has_cron_jobs = any(workload.cron for workload in self.start.case.cluster.workloads)
-        return self._baseline_run.routine_jobs_s if has_cron_jobs else {}
+        return self._baseline_run[1] if has_cron_jobs else {}
 
     @cached_property
     def restarts(self) -> RestartChecks:
@@ -293,7 +303,7 @@ class FailureSweep:
     @cached_property
     def classifier(self) -> ImpactClassifier:
         """The entry points and impact classes of the cluster, for ``find_impacts``."""
-        return ImpactClassifier(self.start.case, self.start.state)
+        return get_classifier(self.start)
 
     # ---- choosing failures --------------------------------------------------------------------------------------
 

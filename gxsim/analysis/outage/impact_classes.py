@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.analysis.outage.impact import HOST, LEADING_KINDS, WORKLOAD, Impact, ImpactClass, is_route
 from gxsim.analysis.state.route_backends import BrokenBackend, find_broken_backends
@@ -25,6 +25,10 @@ from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.entry_points import EntryPointFinder
 from gxsim.simulation.dependencies.graph import SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.workloads import BATCH_KINDS
+from gxsim.util.sharing import SharedResults
+
+if TYPE_CHECKING:  # commands that simulate nothing do not load the simulator
+    from gxsim.analysis.runs.runner import SimulationStart
 
 SERVING_KINDS = (ANSWER, READY, ALIVE)  # the dependencies without which requests fail
 
@@ -248,6 +252,14 @@ class ImpactClassifier:
     @cached_property
     def _workloads_by_key(self) -> dict[str, Vertex]:
         return {workload.key: workload for workload in self.graph.workloads}
+
+
+_CLASSIFIERS = SharedResults["SimulationStart", ImpactClassifier]()
+
+
+def get_classifier(start: "SimulationStart") -> ImpactClassifier:
+    """Return the classifier that all questions about *start* share."""
+    return _CLASSIFIERS.get(start, (), lambda: ImpactClassifier(start.case, start.state))
 
 
 def list_hosts(route: RouteBackend) -> list[ObjectRef]:

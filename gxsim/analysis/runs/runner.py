@@ -205,6 +205,14 @@ class SimulationStart:
         return [group for group in self.case.model.consensus_groups if group.control_plane]
 
 
+def reuse_start(case: Case, given: object) -> SimulationStart:
+    """Return the input *given* to a command if it is the start of *case*, or else build one.
+
+    Questions with the same start share what is derived from it, such as the baseline.
+    """
+    return given if isinstance(given, SimulationStart) and given.case is case else SimulationStart(case)
+
+
 def _build_indexes(state: ClusterState) -> None:
     """Build the indexes that every run reads. A copy of *state* then only adds the pods that it creates."""
     build_scheduler_indexes(state)

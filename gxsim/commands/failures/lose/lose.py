@@ -27,7 +27,7 @@ from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
 from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.analysis.runs.races import POD_OUTCOMES, race_objects
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.runs.runner import SimulationStart, reuse_start
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.runs.work_budget import FIX_WORK, WorkBudget, count_work
 from gxsim.analysis.targets.judge import Judge
@@ -58,7 +58,7 @@ DOMAIN_KINDS = ("Zone", "Region")
 
 
 def lose(
-    case: Input | SimulationStart,
+    case: Input,
     targets: str | Sequence[str] = (),
     *,
     selector: str = "",
@@ -131,9 +131,7 @@ def lose(
     if failure_s is not None and failure_s <= 0:
         raise ScenarioError(Argument("duration_s"), "expected a duration above 0, such as 1h")
 
-    start = None
-    if isinstance(case, SimulationStart):  # lets several failures share one initial state
-        start, case = case, case.case
+    given = case
     missing_nodes = MissingNodes.REJECT if changes or at or selector else MissingNodes.PLACEHOLDERS
     case = with_nodes_assumed(resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling))
     case = with_settled_hpas(case).with_seed(seed)
@@ -155,7 +153,7 @@ def lose(
         tolerance=suite.error_tolerance,
     )
     with start_extra_runs(partial(_measure_seed, simulate, fixed_case), case.scenario.seed, runs) as extra_runs:
-        builder = simulate(start if start and start.case is fixed_case else fixed_case)
+        builder = simulate(reuse_start(fixed_case, given))
         failure, result = builder.failure, builder.build()
         assess = partial(
             with_assessment, judge=Judge(suite, builder.classifier), namespace=namespace, duration_s=failure_s
@@ -214,14 +212,16 @@ def _prepare_advice(
     )
 
 
-def _measure_seed(simulate: Callable[[Case], ResultBuilder], case: Case, seed: int) -> tuple[RunMetrics, bool]:
+def _measure_seed(
+    simulate: Callable[[SimulationStart], ResultBuilder], case: Case, seed: int
+) -> tuple[RunMetrics, bool]:
     """Simulate the failure with *seed*. Return the run's metrics and whether it has an outage."""
-    result = simulate(case.with_seed(seed)).build()
+    result = simulate(SimulationStart(case.with_seed(seed))).build()
     return extract_failure_metrics(result), result.is_outage
 
 
 def _simulate_failure(
-    case: Case | SimulationStart,
+    start: SimulationStart,
     *,
     targets: str | Sequence[str],
     duration_s: float | None,
@@ -230,7 +230,6 @@ def _simulate_failure(
     tolerance: ErrorTolerance,
 ) -> ResultBuilder:
     """Resolve the names in *targets* and simulate their failure. Raise ScenarioError if nothing can fail."""
-    start = case if isinstance(case, SimulationStart) else SimulationStart(case)
     case = start.case
     if not start.state.nodes:
         raise ScenarioError("lose", f"the input has no node; save the cluster with {SNAPSHOT}")

@@ -12,7 +12,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
+from gxsim.analysis.inputs.input_summary import InputSummary, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes, has_preempted
 from gxsim.analysis.outage.connection_errors import NO_TARGETS, ErrorTolerance, RunErrors
 from gxsim.analysis.outage.data_recovery import DiskContents
@@ -342,7 +342,7 @@ class ResultBuilder:
 
     def _summarise_input(self) -> InputSummary:
         """Summarise the input, keeping only the notes that matter to this failure."""
-        summary = summarise_input(self.failure.start.case, self.failure.start.state)
+        summary = get_summary(self.failure.start)
         topics = {"", *ABOUT_OUTAGES}
         if self.failure.nodes:
             topics.add(ABOUT_NODE_FAILURE)

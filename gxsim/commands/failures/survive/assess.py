@@ -14,7 +14,7 @@ from gxsim.analysis.base.owner_labels import owners_by_label
 from gxsim.analysis.gaps.assumed_cluster import with_nodes_assumed
 from gxsim.analysis.gaps.external_controllers import workloads_on_nodes
 from gxsim.analysis.inputs.case import with_settled_hpas
-from gxsim.analysis.inputs.input_summary import InputSummary, SingleRun, summarise_input
+from gxsim.analysis.inputs.input_summary import InputSummary, SingleRun, get_summary
 from gxsim.analysis.inputs.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.outage.damage import (
     ONE_NODE,
@@ -44,7 +44,7 @@ from gxsim.analysis.runs.failures import (
     list_failure_domains,
     spot_failures,
 )
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.runs.runner import SimulationStart, reuse_start
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, NOTICEABLE_WORK, SWEEP_WORK, WorkBudget
 from gxsim.analysis.targets import quorum_warnings
 from gxsim.analysis.targets.assessment import Assessment, judge_race, needs_run
@@ -145,13 +145,16 @@ def assess(case: Case, suite: Suite, options: AssessOptions, sweep: FailureSweep
     return AssessedCluster(_simulate_failures(search, judge, options), search)
 
 
-def create_sweep(case: Case, suite: Suite, options: AssessOptions) -> FailureSweep:
-    """Place the pods of *case*, and return the evaluator of its failures. Raises ScenarioError."""
+def create_sweep(case: Case, suite: Suite, options: AssessOptions, given: object = None) -> FailureSweep:
+    """Place the pods of *case*, and return the evaluator of its failures. Raises ScenarioError.
+
+    For *given*, see ``reuse_start``.
+    """
     namespace = options.namespace
     case = with_settled_hpas(with_nodes_assumed(case))
     if options.changes and case.cluster.nodes:
         case = apply_fixes(case, parse_fixes(options.changes, case.cluster, namespace))
-    start = SimulationStart(case)
+    start = reuse_start(case, given)
     if not start.state.nodes:
         raise ScenarioError("survive", "the input has no node; add some, for example ", EXAMPLE)
     check_namespace(case, namespace)
@@ -344,7 +347,7 @@ def _describe_baseline(sweep: FailureSweep, judge: Judge, owner_label: str) -> S
     """Return a result without failures that describes the cluster and what is down in it already."""
     case, state, baseline = sweep.start.case, sweep.start.state, sweep.baseline
     namespace = sweep.namespace
-    summary = summarise_input(case, state).with_node_failures(state, namespace)
+    summary = get_summary(sweep.start).with_node_failures(state, namespace)
     summary = summary.with_notes(judge.suite.notes_on_rollout_targets())
     owners = owners_by_label(case, state, baseline.graph, owner_label)
     everywhere = sweep.find_outages(baseline, include_preexisting=True)

@@ -8,7 +8,7 @@ from gxsim.analysis.base.arguments import parse_seconds
 from gxsim.analysis.inputs.case import Input, resolve_case
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
-from gxsim.commands.failures.survive.assess import HORIZON_S, AssessOptions, assess
+from gxsim.commands.failures.survive.assess import HORIZON_S, AssessOptions, assess, create_sweep
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.score_fixes import ScoreTables
 from gxsim.loader.files.fields import as_list
@@ -122,8 +122,9 @@ def survive(
         on_verdict=on_verdict,
     )
     missing_nodes = MissingNodes.REJECT if changes or label or score or advise else MissingNodes.PLACEHOLDERS
-    case = resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling)
-    survival, search = assess(case, resolve_suite(case, suite, max_downtime), options)
+    loaded = resolve_case(case, missing_nodes=missing_nodes, autoscaling=autoscaling)
+    suite = resolve_suite(loaded, suite, max_downtime)
+    survival, search = assess(loaded, suite, options, create_sweep(loaded, suite, options, case))
     if score is False or survival.lacks_nodes:
         return survival
     scoring = ScoreTables(
