@@ -14,12 +14,15 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo test test-slow test-all check e2e e2e-clients bench bench-parts bench-scheduler docs site screenshots notebooks history validate fit swarm fuzz lock clean
 
-demo: $(RUNTIME)  ## the bundled GX cluster misses its recovery targets (exit code 1), and its redesign meets them
+demo: $(RUNTIME)  ## the bundled GX cluster misses its recovery targets (exit code 1), its redesign meets them, and it gets a plan for growth
 	@echo "gx is a ledger and its API on four K3s nodes. Its targets: under 2m of downtime and 1m of lost writes."
 	$(BIN)/gxsim survive -f gx --suite gx/suite --no-advise --no-score; test $$? = 1
 	@echo
 	@echo "gx/improved has the same nodes, with failover, second replicas and backups off the node."
 	$(BIN)/gxsim survive -f gx/improved --suite gx/suite --no-advise --no-score
+	@echo
+	@echo "This is what gx must change and buy if its workloads grow by 5% a month."
+	$(BIN)/gxsim forecast -f gx --growth 5%/month
 
 test: $(READY)  ## the quick tests, which exercise every command
 	GXSIM_FEW_EXAMPLES=$${GXSIM_FEW_EXAMPLES:-1} $(PYTEST) -m "$(MARKS)"

@@ -29,7 +29,6 @@ def read_examples(page):
         ("capacity", "no load is low enough", r"its assumed load, and nothing without srv1089618"),
         ("capacity", "fills first, but much sooner", r"(?s)srv1089618 is full in 9 months.*srv1089618 is full in 2 m"),
         ("failures", "no request succeeds until it is repaired", r"srv1089618 stops all requests until repair"),
-        ("questions", "A stopped member still counts", r"orderers +4/5"),
         ("ci", "The test passes", r"(?s)\nOK  No regression[^`]*cpu requested[^`]*exit code 0\n"),
         ("ci", "The test fails", r"(?s)\nFAILED [^\n]*quorum of orderers[^`]*exit code 1\n"),
         ("ci", "The pull request is blocked", r"(?s)\nUNSAFE  Objective p99\(all\) < 600ms fails[^`]*exit code 1\n"),
@@ -42,7 +41,7 @@ def test_the_output_supports_the_text(page, claim, evidence):
 
 @pytest.mark.slow
 def test_the_index_of_questions_uses_existing_options():
-    commands = re.findall(r"`gxsim ([^`]+)`", (TUTORIAL / "questions.md").read_text("utf-8"))
+    commands = re.findall(r"`gxsim ([^`]+)`", (ROOT / "docs" / "index.md").read_text("utf-8"))
     assert commands
     for name, *arguments in map(shlex.split, commands):
         usage = CliRunner().invoke(app, [name, "--help"]).stdout
