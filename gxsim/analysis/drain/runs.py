@@ -23,6 +23,7 @@ from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
 from gxsim.analysis.outage.overloads import with_process_gap
+from gxsim.analysis.remediation.advice_tables import skip_trials_if_large
 from gxsim.analysis.runs.races import RACES
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge
@@ -56,6 +57,9 @@ class MaintenancePlan(CommandResult):
     def impacts(self) -> tuple[Impact, ...]:
         """The impacts of the plan, worst first. Services, hosts and Jobs are limited to ``namespace``."""
         return limit_to_namespace(self.cluster_impacts, self.namespace)
+
+    def for_default_screen(self) -> Self:
+        return replace(self, advice=skip_trials_if_large(self.advice))
 
     @property
     def judged(self) -> Assessment | None:

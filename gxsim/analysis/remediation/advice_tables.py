@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
@@ -34,7 +35,7 @@ from gxsim.analysis.remediation.scopes import ASKED, AllFailures, OneRun
 from gxsim.analysis.remediation.trial import Trial
 from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
-from gxsim.analysis.runs.work_budget import WorkBudget, count_work
+from gxsim.analysis.runs.work_budget import WorkBudget, count_work, is_large_cluster
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.suite import Suite
 from gxsim.errors import ScenarioError
@@ -97,7 +98,7 @@ class AdviceTables(Mapping[str, Table]):
         The targets to aim at. Unless the user asked about this run, only those that name its kind of failure count.
     shortens
         Whether fixes that only shorten an outage are advised even if it has no target.
-    charges_fixes
+    charges_fixes, has_trials
         As for ``Planner``.
     is_drain, is_upgrade
         The run drains some nodes, or all nodes in turn. Neither reports a workload without a Service that recovers.
@@ -115,6 +116,7 @@ class AdviceTables(Mapping[str, Table]):
     is_asked: bool = True
     shortens: bool = True
     charges_fixes: bool = False
+    has_trials: bool = True
     namespace: str = ""
     left_out: Collection[str] = ()
     is_zonal: bool = False
@@ -221,7 +223,13 @@ class AdviceTables(Mapping[str, Table]):
         guard = AllFailures(Outcomes(base.start, self.suite)) if self.advise else None
         budget = self._new_budget()
         return Planner(
-            base, scope, budget, guard=guard, shortens=self.shortens, charges_fixes=self.charges_fixes
+            base,
+            scope,
+            budget,
+            guard=guard,
+            shortens=self.shortens,
+            charges_fixes=self.charges_fixes,
+            has_trials=self.has_trials,
         ).plan()
 
     @property
@@ -336,6 +344,19 @@ def advice_row(advice: Advice) -> dict[str, Any]:
 def limit_to_quick_trials(advice: Mapping[str, Table]) -> Mapping[str, Table]:
     """Return the ``advice`` attribute of a result for a reader who is waiting. Large fixes may be only proposed."""
     return replace(advice, charges_fixes=True) if isinstance(advice, AdviceTables) else advice
+
+
+def skip_trials_if_large(tables: Mapping[str, Table]) -> Mapping[str, Table]:
+    """Return the ``advice`` or ``tables`` of a result for the default screen.
+
+    In a large cluster the fixes are only proposed, unless the user has asked for advice.
+    """
+    if isinstance(tables, ChainMap):
+        return ChainMap(*map(skip_trials_if_large, tables.maps))  # type: ignore[arg-type]  # never written to
+    if not isinstance(tables, AdviceTables) or tables.advise is not None:
+        return tables
+    state = tables.start.state if tables.start else tables.health.timeline.state
+    return replace(tables, has_trials=False) if is_large_cluster(state) else tables
 
 
 def advised_plan(advice: Mapping[str, Table]) -> Plan | None:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import cached_property
 from math import inf
 
+from gxsim.analysis.inputs.missing_kinds import has_preempted
 from gxsim.analysis.outage.comparison import DOWNTIME_NOISE_S
 from gxsim.analysis.outage.outages import QUORUM, RunSubjects
 from gxsim.analysis.remediation.apply import ROLLOUT_FIELDS
@@ -270,6 +271,8 @@ class FixDescriber:
             and is_assumed_stateless(self.cluster, workload)
         ):
             yield STATELESS_CONDITION
+        if advice.is_proposed and Remedy.REPLICA in kinds and has_preempted(candidates.run.timeline):
+            yield "check the capacity first, because this failure already preempts pods"
         if advice.awaits_confirmation and Remedy.FASTER_EVICTION in kinds:
             yield CONFIRM_HINT
         is_patch = any(fix.target == target for fix in advice.fixes) and self.has_patches(advice.fixes)

@@ -30,8 +30,9 @@ from gxsim.analysis.remediation.fixes import (
     another_node,
 )
 from gxsim.analysis.remediation.plan import Advice, Plan, Verification
-from gxsim.analysis.remediation.problems import Problem, apply_evidence
+from gxsim.analysis.remediation.problems import Problem, adds_replica, apply_evidence
 from gxsim.analysis.remediation.remedy import Remedy
+from gxsim.analysis.remediation.safety import check_quota
 from gxsim.analysis.remediation.scopes import AllFailures, Scope
 from gxsim.analysis.remediation.trial import Trial
 from gxsim.analysis.runs.work_budget import WORK_PER_FIX, WorkBudget, estimate_work
@@ -144,6 +145,8 @@ class Planner:
         The workloads whose source takes no second replica or spread. They try faster eviction first.
     charges_fixes
         Also count the work that each fix adds to a trial, so that a fix for many workloads may only be proposed.
+    has_trials
+        With False, the fixes for a single failure are all proposed, whatever the budget.
     """
 
     def __init__(
@@ -158,6 +161,7 @@ class Planner:
         most: int | None = None,
         unscalable: Collection[ObjectTarget] = (),
         charges_fixes: bool = False,
+        has_trials: bool = True,
     ):
         self.base, self.scope, self.budget, self.guard = base, scope, budget, guard
         self.shortens, self.simulates_decisions, self.most = shortens, simulates_decisions, most
@@ -165,6 +169,7 @@ class Planner:
         self._trial: Callable[[Fixes], Trial] = lru_cache(maxsize=3)(self._roll_out)
         self._displaced: dict[Fixes, list[str]] = {}  # outlasts the trials, since bisections repeat their first steps
         self._settled: list[_Task] = []  # the tasks that every further trial includes
+        self._has_trials = has_trials
         self._work_per_fix = WORK_PER_FIX if charges_fixes else 0
         self._fix_work = 0  # not in the budget, so that it can end the search but never steers it to other fixes
 
@@ -201,7 +206,7 @@ class Planner:
             return True
         fixes = {fix for task in (*self._settled, *tasks) for fix in task.fixes}
         trial_work = self._rollout_work + self.scope.work + 2 * self._work_per_fix * len(fixes)
-        return self.budget.can_overdraw(self._fix_work + trials * trial_work)
+        return self._has_trials and self.budget.can_overdraw(self._fix_work + trials * trial_work)
 
     @property
     def _rollout_work(self) -> int:
@@ -219,6 +224,11 @@ class Planner:
             for problem in task.problems:
                 advice = problem.advice
                 proposals = [*filter(self.describer.has_patches, problem.routine_fixes()), *problem.faster_eviction()]
+                replicas = list(filter(adds_replica, proposals))
+                workload = self.describer.workloads[task.target] if task.target and replicas else None
+                if workload and (quota := check_quota(self.base.start.state, workload)):
+                    advice.rejected |= dict.fromkeys(replicas, quota)
+                    rejected |= dict.fromkeys(replicas, quota.code)
                 advice.fixes = next((fixes for fixes in proposals if fixes not in rejected), ())
                 if advice.fixes:
                     advice.is_tried, advice.obstacle, advice.after_s = False, None, None

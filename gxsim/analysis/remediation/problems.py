@@ -54,7 +54,7 @@ class Problem:
     def awaits_confirmation(self) -> bool:
         """Return True if only the lack of evidence stands against a second replica."""
         return self.needs_confirmation and any(
-            map(_adds_replica, replace(self, needs_confirmation=False).routine_fixes())
+            map(adds_replica, replace(self, needs_confirmation=False).routine_fixes())
         )
 
     def _guarantee(self, luck: Luck, target: ObjectTarget) -> Fixes:
@@ -148,12 +148,12 @@ class Problem:
     def _filter(self, proposals: Iterable[Fixes]) -> Iterator[Fixes]:
         run = self.candidates.run
         for fixes in proposals:
-            is_unconfirmed = self.needs_confirmation and _adds_replica(fixes)
+            is_unconfirmed = self.needs_confirmation and adds_replica(fixes)
             if fixes and not is_unconfirmed and not check_fixes(run.state, run.health.model, fixes, self.pod):
                 yield fixes
 
 
-def _adds_replica(fixes: Fixes) -> bool:
+def adds_replica(fixes: Fixes) -> bool:
     return any(fix.kind == Remedy.REPLICA for fix in fixes)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from gxsim.analysis.base.result import CommandResult
 from gxsim.analysis.base.verdict import Verdict
@@ -124,6 +124,11 @@ class Result(CommandResult):
     def limit_impacts(self, namespace: str) -> Result:
         """Return a copy whose ``impacts`` and ``verdict`` cover only *namespace* and cluster-wide objects."""
         return replace(self, impacts=filter_impacts(self.impacts, namespace, self.case.model))
+
+    def for_default_screen(self) -> Self:
+        from gxsim.analysis.remediation.advice_tables import skip_trials_if_large  # deferred for a faster start-up
+
+        return replace(self, tables=skip_trials_if_large(self.tables))
 
     def __repr__(self) -> str:
         expectations_met = sum(verdict.holds for verdict in self.verdicts)

@@ -153,6 +153,8 @@ def drain(
     with_fixes = not (view.quiet or view.is_data)
     if view.is_terminal:
         plan = replace(plan, advice=limit_to_quick_trials(plan.advice))
+    if view.is_default_screen:
+        plan = plan.for_default_screen()
     answer = render(plan, namespace=view.namespace, command=command, with_fixes=with_fixes)
     instructions = []
     if out is not None:

@@ -139,6 +139,8 @@ def lose(
     with_fixes = not (view.quiet or view.is_data)
     if view.is_terminal:
         result = replace(result, advice=limit_to_quick_trials(result.advice))
+    if view.is_default_screen:
+        result = result.for_default_screen()
     answer = render(
         result,
         arguments=[*question[1:], *(["--advise"] if advise else [])],

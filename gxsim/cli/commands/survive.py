@@ -175,6 +175,8 @@ def survive(
         from gxsim.commands.failures.survive.written_plan import write_plan
 
         written = write_plan(result, horizon_s=horizon, most=max_losses, jobs=jobs)
+    if view.is_default_screen and not (advise or out):
+        result = result.for_default_screen()
     _show_cluster(
         result, case, view, options=options, command=command, out=out, with_plan=bool(advise or out), written=written
     )

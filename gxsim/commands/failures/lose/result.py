@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Self
 
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.analysis.outage.effects import StoreLoss
 from gxsim.analysis.outage.impact import Impact, impacts_table, worst_verdict
+from gxsim.analysis.remediation.advice_tables import skip_trials_if_large
 from gxsim.analysis.runs.failures import BEGIN_S
 from gxsim.analysis.runs.races import PENDING_AT_END, RACES
 from gxsim.analysis.targets.assessment import Assessment
@@ -291,6 +292,9 @@ class LossAnswer(CommandResult):
     def root_causes(self) -> tuple[RootCause, ...]:
         """The causes of ``impacts``, each with what it takes down, worst first."""
         return self.judged.root_causes if self.judged else ()
+
+    def for_default_screen(self) -> Self:
+        return replace(self, advice=skip_trials_if_large(self.advice))
 
     @property
     def tables(self) -> Mapping[str, Table]:

@@ -4,7 +4,7 @@ import math
 from collections import ChainMap
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, cast
+from typing import Any, Self, cast
 
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
@@ -216,6 +216,7 @@ class Survival(CommandResult):
     down_now: Mapping[str, Impact] = field(default_factory=dict, repr=False)  # the impacts behind ``already_down``
     workloads_down_now: tuple[Impact, ...] = field(default=(), repr=False)  # those without a Service
     drains: JudgedFailure | None = field(default=None, repr=False)  # only if a target asks for them
+    is_on_default_screen: bool = field(default=False, repr=False)  # see ``for_default_screen``
     _explained: dict[Failure, LossAnswer] = field(default_factory=dict, repr=False, compare=False)
     _cause_groups: list[CauseGroup] = field(default_factory=list, init=False, repr=False, compare=False)
 
@@ -241,7 +242,13 @@ class Survival(CommandResult):
             if isinstance(result.advice, AdviceTables):  # a plan holds only fixes that avoid an outage
                 result = replace(result, advice=replace(result.advice, shortens=False))
             self._explained[damage.failure] = result
-        return self._explained[damage.failure]
+        result = self._explained[damage.failure]
+        return result.for_default_screen() if self.is_on_default_screen else result
+
+    def for_default_screen(self) -> Self:
+        displayed = replace(self, is_on_default_screen=True)
+        displayed._cause_groups.extend(self._cause_groups)
+        return displayed
 
     @property
     def judge(self) -> Judge:
