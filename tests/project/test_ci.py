@@ -279,6 +279,11 @@ def test_the_action_caches_its_own_environment_by_its_dependencies(tmp_path: Pat
     assert first == same != other
 
 
+def test_the_guide_shows_a_change_that_its_latency_blocks() -> None:
+    assert "The pull request is blocked" in PAGE
+    assert re.search(r"(?s)\nUNSAFE [^\n]*p99\(all\) < 600ms[^`]*exit code 1\n", PAGE)
+
+
 def test_the_page_names_every_input() -> None:
     assert [name for name in ACTION["inputs"] if f"`{name}`" not in (ROOT / "docs/reference/ci.md").read_text()] == []
 

@@ -31,7 +31,6 @@ def read_examples(page):
         ("failures", "no request succeeds until it is repaired", r"srv1089618 stops all requests until repair"),
         ("ci", "The test passes", r"(?s)\nOK  No regression[^`]*cpu requested[^`]*exit code 0\n"),
         ("ci", "The test fails", r"(?s)\nFAILED [^\n]*quorum of orderers[^`]*exit code 1\n"),
-        ("ci", "The pull request is blocked", r"(?s)\nUNSAFE  Objective p99\(all\) < 600ms fails[^`]*exit code 1\n"),
     ],
 )
 def test_the_output_supports_the_text(page, claim, evidence):
