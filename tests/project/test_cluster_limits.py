@@ -325,6 +325,6 @@ def test_a_limit_that_objects_state_binds(tmp_path: Path, limit: str) -> None:
 
 
 def test_the_page_names_the_limits_that_are_counted() -> None:
-    page = (ROOT / "docs" / "reference" / "cluster-limits.md").read_text()
-    rows = [line.strip("| ").split(" | ") for line in page.splitlines() if line.startswith("| ")][1:]
-    assert {row[0] for row in rows if row[-1] != "–"} == {*BINDING, *PLAYED, *HIDDEN}
+    section = (ROOT / "docs" / "guides" / "inputs.md").read_text().split("## Cluster limits")[1].split("##")[0]
+    limits = {line.removeprefix("- ") for line in section.splitlines() if line.startswith("- ")}
+    assert limits == {*BINDING, *PLAYED, *HIDDEN}

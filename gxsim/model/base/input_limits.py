@@ -1,4 +1,4 @@
-"""The environment variable that scales all input size limits. docs/reference/input-rules.md lists them."""
+"""The environment variable that scales all input size limits. docs/guides/inputs.md lists the main ones."""
 
 import os
 
