@@ -1,7 +1,7 @@
 """Give the range of a capacity that lies far above the load at which the cost of a request was measured.
 
 That cost changes with load, in either direction. In six load tests, the real capacity was 0.78 to 1.51 times the
-estimate, which was at least 2.5 times the measured load (docs/concepts/accuracy.md).
+estimate, which was at least 2.5 times the measured load (tests/truth/README.md).
 """
 
 import math

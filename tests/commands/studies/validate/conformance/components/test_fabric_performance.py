@@ -218,7 +218,7 @@ def test_the_published_rows_agree_as_the_documentation_says(monkeypatch: pytest.
     rows, relations = validate(TABLE)
     assert rows.good
     assert (relations.checks, relations.agreed) == (8, 8)
-    assert f"| All | {rows.checks} | {rows.agreed} |" in (ROOT / "docs/concepts/accuracy.md").read_text()
+    assert f"{rows.agreed} of {rows.checks} benchmarks agree" in (ROOT / "docs/concepts/accuracy.md").read_text()
 
 
 @pytest.mark.slow

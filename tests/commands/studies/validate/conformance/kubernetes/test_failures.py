@@ -19,7 +19,7 @@ from tests.support.sampling import slow_except
 
 NAMES = sorted(PATHS)
 QUICK = {next(names) for _, names in groupby(NAMES, lambda name: name.partition("_")[0])}  # one of each series
-EXPLANATIONS = ROOT / "docs" / "development" / "validation.md"
+EXPLANATIONS = ROOT / "tests" / "truth" / "failures" / "DISAGREEMENTS.md"
 
 
 @cache
