@@ -6,7 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
+import gxsim
 from gxsim.loader.objects.objects import READERS
+from gxsim.model.base.notes import GapReason
 from gxsim.model.k8s.export_command import EXPORTED_KINDS
 from tests.support.paths import ROOT
 
@@ -73,6 +75,16 @@ def test_architecture_names_existing_modules():
     modules = re.findall(r"`([\w/]+\.py)`", (DOCS / "development" / "architecture.md").read_text())
     assert modules
     assert [module for module in modules if not (ROOT / "gxsim" / module).exists()] == []
+
+
+def test_limitations_name_every_reason_for_unknown():
+    rows = re.findall(r"^\| (`.*?) \|", (DOCS / "concepts" / "limitations.md").read_text(), re.MULTILINE)
+    assert set(re.findall(r"`([\w-]+)`", " ".join(rows))) == {reason.value for reason in GapReason}
+
+
+def test_the_python_reference_resolves_references_to_parameters():
+    described = dict(GENERATE.describe_parameters(gxsim.Cluster.lose))
+    assert described["selector"] in [text for _, text in GENERATE.describe_parameters(gxsim.lose)]
 
 
 def test_model_guide_shows_the_whole_example():

@@ -154,7 +154,7 @@ def alerts(
     prometheus_version : {2, 3}, optional
         Major version of Prometheus. Defaults to the version in the input, or else 3.
     node_shapes, variables, strict
-        As for ``run``.
+        As for ``load``.
     autoscaling : bool, default True
         Let node pools add and replace nodes. With False, the cluster has a fixed size.
 

@@ -274,7 +274,7 @@ def test_a_suite_that_cannot_be_read_says_where(tmp_path: Path, spec: str, messa
 
 
 def test_every_figure_of_the_gate_is_documented() -> None:
-    page = (ROOT / "docs/reference/suites.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/documents.md").read_text(encoding="utf-8")
     for figure, (better, _) in METRICS.items():
         assert better == "neither" or f"`{figure}`" in page
 
