@@ -1,4 +1,10 @@
-"""Mark each impact as met, accepted, violated or undecided. Every command that has targets asks ``Judge.judge``."""
+"""Mark each impact as met, accepted, violated or undecided. Every command that has targets asks ``Judge.judge``.
+
+The worse end of a range of downtimes counts, and an outage that outlasts the run never meets a target. A failed node is
+assumed to be noticed as late as its heartbeats allow, and to stay down. A host without a target has that of its
+backend. Background software that recovers by itself meets ``unavailable(*)`` and ``--max-downtime``, except for Argo
+CD's web interface, which people use.
+"""
 
 import math
 from collections.abc import Iterable, Sequence

@@ -2,6 +2,10 @@
 
 The scheduling rules decide this, so it depends neither on the seed nor on the names of the nodes. The downtime without
 that luck is calculated from the timers that a simulation would run through.
+
+Required anti-affinity, a ``DoNotSchedule`` spread constraint and existing volumes can keep pods apart. Soft rules
+cannot, because they are only one of the scheduler's scores. With two nodes or zones, a drain defeats even a hard spread
+constraint unless it has ``minDomains: 2``, because the constraint skips cordoned nodes.
 """
 
 import math

@@ -1,4 +1,8 @@
-"""Propose one narrow, bounded exception for each root cause. Every command does so with ``propose_exceptions``."""
+"""Propose one narrow, bounded exception for each root cause. Every command does so with ``propose_exceptions``.
+
+A proposal lists workloads rather than applications, so that it does not cover a client that joins the release later.
+Its ``maxDowntime`` is today's downtime plus 20%, and at least a minute more.
+"""
 
 import glob
 import math

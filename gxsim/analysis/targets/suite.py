@@ -1,4 +1,8 @@
-"""Merge the suites that apply to an answer, and ``--max-downtime``, into one set of targets and exceptions."""
+"""Merge the suites that apply to an answer, and ``--max-downtime``, into one set of targets and exceptions.
+
+``errorShare`` applies to the targets of its own Suite, and ``--max-downtime`` uses the lowest share of all. The targets
+of a BenchSuite match only Services, count only outages, and never excuse an outage that meets them.
+"""
 
 import math
 import os

@@ -1,6 +1,9 @@
 """Decide which recovery targets rest on workloads that are not simulated. Those targets are undecided.
 
 A backend that the input does not even declare is only a warning, because teams often check one folder on purpose.
+
+A two-part host counts as a Service unless it ends like a common domain. The full list of top-level domains would hide
+namespaces such as ``data`` and ``prod``.
 """
 
 import re

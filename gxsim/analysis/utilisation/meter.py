@@ -1,4 +1,8 @@
-"""The one calculation of demand and supply: for CPU limits, node CPU, memory, workers, pools and ledger stages."""
+"""The one calculation of demand and supply: for CPU limits, node CPU, memory, workers, pools and ledger stages.
+
+The meter builds a traffic plan for one instant and uses the closed form of ``paths``. A step without pods in the input
+passes on its calls, because dropping them would hide load.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Faults that degrade the network, disk, CPU or clock without stopping anything, and the resulting link conditions."""
+"""Faults that degrade the network, disk, CPU or clock without stopping anything, and the resulting link conditions.
+
+Degradations are intervals with targets. A node-by-node matrix per change would take 2 MB at 500 nodes, and could not
+isolate one pod.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -2,6 +2,9 @@
 
 gxsim counts addresses as a node resource. The real scheduler ignores them, so a real pod can be bound to a node with no
 free address and stay in ContainerCreating.
+
+The VPC CNI's limit follows prefix delegation, custom networking, ``MAX_ENI`` and IPv6. Subnets are assumed to have free
+addresses.
 """
 
 from collections import Counter

@@ -1,4 +1,8 @@
-"""Define the Document: one parsed object that knows the file and line of each field."""
+"""Define the Document: one parsed object that knows the file and line of each field.
+
+Objects stay plain values beside the typed ones, because applying manifests and comparing clusters read fields that no
+typed class has. Equal parts are shared, so a document is never changed in place.
+"""
 
 import functools
 import json

@@ -2,6 +2,8 @@
 
 msgspec decodes all other files. It cannot be used here, because it knows neither the units in field names nor the
 alternative spellings, bounds and suggestions that the declarations provide.
+
+msgspec cannot express the units, aliases, bounds and suggestions of those declarations.
 """
 
 import dataclasses

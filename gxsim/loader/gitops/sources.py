@@ -1,4 +1,8 @@
-"""Locate the files of a Git source: in the working tree, in the clone's history or in the cache."""
+"""Locate the files of a Git source: in the working tree, in the clone's history or in the cache.
+
+A source is the user's repository if it has the name of one of the clone's remotes. Any branch then stands for the
+working tree, and a tag or commit is read from the history.
+"""
 
 import os
 import re

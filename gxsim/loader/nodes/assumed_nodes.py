@@ -3,6 +3,9 @@
 The nodes satisfy every node selector and have room for all pods, so that only the manifests' own rules can keep a pod
 from running. They show how the workloads react to failures, and say nothing about capacity. Pods that select a known
 instance type get enough nodes of that size.
+
+Redundant pods run as far apart as their rules allow, or findings would depend on the names and requests of unrelated
+workloads. So do pods that share a ReadWriteOnce PVC, because sharing a node by luck would hide a Multi-Attach error.
 """
 
 from collections import Counter, defaultdict

@@ -1,4 +1,7 @@
-"""The local cache of remote charts, Git sources and files. Only ``fetch_charts`` lets it use the network."""
+"""The local cache of remote charts, Git sources and files. Only ``fetch_charts`` lets it use the network.
+
+An exact version is downloaded once. A range or a branch is downloaded again with each ``--fetch-charts``.
+"""
 
 import base64
 import hashlib

@@ -3,6 +3,8 @@
 kustomize runs on a temporary copy that holds only the referenced files. In that copy every reference is rewritten to
 a local relative path. Remote bases come from the cache or are removed, and so are plugins. The fields are those of
 kustomize api/types.
+
+kustomize's own load restrictor is no substitute. It forbids files that Flux allows, and still fetches remote bases.
 """
 
 import os

@@ -1,4 +1,7 @@
-"""Supply placeholders for what a repository lacks: required chart values, secret files and ``${VARIABLES}``."""
+"""Supply placeholders for what a repository lacks: required chart values, secret files and ``${VARIABLES}``.
+
+A value that is required inside ``range``, or passed in a ``dict``, cannot be replaced and is an error.
+"""
 
 import json
 import os

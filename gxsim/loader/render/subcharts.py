@@ -2,6 +2,9 @@
 
 Local ones (``file://``) are taken from their folders, not from their archives. Remote ones that a chart does not
 include come from the chart cache.
+
+An archive in ``charts/`` takes precedence over the cache. If git ignores that archive, both sides of a diff use it, so
+a version bump is not evaluated.
 """
 
 import os

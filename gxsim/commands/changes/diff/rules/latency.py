@@ -1,4 +1,8 @@
-"""Compare the latency of requests before and after a change: against objectives, or else for a large rise."""
+"""Compare the latency of requests before and after a change: against objectives, or else for a large rise.
+
+Both sides get the same simulated requests, and traces are assumed to describe the old side. An objective that the
+change adds or edits is always simulated.
+"""
 
 from __future__ import annotations
 

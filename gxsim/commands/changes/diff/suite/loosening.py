@@ -1,4 +1,8 @@
-"""Report a change that asks less of the cluster by editing a suite. ``exemptions`` covers edits outside the suite."""
+"""Report a change that asks less of the cluster by editing a suite. ``exemptions`` covers edits outside the suite.
+
+That is a target that is raised, deleted or narrowed, a higher ``errorShare``, an exception that is added, widened or
+extended, and anything that lets more pass in ``bench``.
+"""
 
 import math
 from collections.abc import Callable, Collection, Iterator, Mapping

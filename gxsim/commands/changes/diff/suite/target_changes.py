@@ -1,4 +1,8 @@
-"""Compare the assessments that ``survive`` gives before and after a change, each under its own suite."""
+"""Compare the assessments that ``survive`` gives before and after a change, each under its own suite.
+
+Each assessment takes about as long as ``survive``. The old side is therefore assessed only if the new side misses a
+target, or meets it only by luck.
+"""
 
 import math
 from collections import defaultdict

@@ -1,4 +1,9 @@
-"""Load the old and new side of a change as Cases, from named inputs or from git."""
+"""Load the old and new side of a change as Cases, from named inputs or from git.
+
+A named file that git does not track, such as a snapshot, belongs to both sides. So do the git-ignored files of a chart
+or kustomization. Any other untracked file is new. If the old side does not parse or render, both sides use the files
+that repair it.
+"""
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
