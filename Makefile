@@ -84,7 +84,7 @@ screenshots: $(READY)  ## recreate the pictures of the manual; needs Chromium an
 notebooks: $(READY)  ## execute the notebooks and store their outputs
 	$(BIN)/python notebooks/execute.py
 
-history: $(READY)  ## replay the recorded incidents, and write docs/fabric/incidents.md
+history: $(READY)  ## replay the recorded incidents, and write scenarios/gx/overlays/history/README.md
 	$(BIN)/python docs/incidents.py
 
 lock:  ## update the versions that CI installs, after a change to the dependencies; UPGRADE=1 takes the newest. Needs uv

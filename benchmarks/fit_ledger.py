@@ -1,6 +1,32 @@
 """Fit the cost constants of a Fabric peer to a table of published measurements, and print them as Python source.
 
-docs/fabric/calibration.md describes the method. The fit is deterministic: the same table gives the same constants.
+The fit is deterministic: the same table gives the same constants.
+
+It minimises a pseudo-Huber loss on log ratios, with equal weight per source. A quarter of the rows, chosen by hash, is
+held out. Run it with ``make fit TABLE=results.csv``. ``--agreement`` lists the disagreements and the latency ranges.
+
+The table is not part of this repository. Its sources are hyperledger/caliper-benchmarks, the Hyperledger blog's
+benchmark of 2.5 and its author's runs of 2.4, arXiv 1805.11390 and 1901.00910, SamYuan1990/Probe and
+hyperledger-labs/fabric-machine. It has these columns:
+
+- ``fabric_version``, ``phase`` (all, query or commit) and ``source`` are required.
+- ``organisations``, ``peers``, ``endorsements``, ``state_database``, ``keys_written`` and ``payload_bytes`` default to
+  two organisations with one peer each, a majority, goleveldb and one key.
+- ``max_message_count`` and ``batch_timeout_s`` default to 50 and 250 ms.
+- ``logical_cpus``, ``machines`` and ``disk`` default to 8 CPUs, one machine per peer and an SSD.
+- Without ``in_flight`` and ``submitted_tps``, a row measures capacity.
+- ``achieved_tps``, ``latency_avg_s`` and ``latency_median_s`` are the values to compare.
+
+Only one of the seven published latencies of Fabric 2.4 and 2.5 agrees, and they cannot decide the model's accuracy:
+
+- Four runs are at capacity, where latency is backlog. Over their 120 s, an error of 1% in capacity adds 0.6 s.
+- Two runs contradict their stated blocks of 500. The last block would wait for the BatchTimeout of 2 s, yet their
+  maximum latencies are 0.21 and 0.26 s. Their totals, 306,200 and 183,800, fit blocks of 50.
+- One is a test of the maximum throughput of queries, whose queueing is not simulated.
+
+Caliper's workers send at the same time (fixedRate.js in 0.5.0), and each burst queues. This is simulated if a row's
+note says ``200 workers``, for example. The 2.4 total of 324,150 fits 2,700/s for 120 s, plus one for each of 150
+workers. These conditions were inferred after seeing the results, so they do not count towards the agreement.
 """
 
 import argparse
@@ -258,7 +284,7 @@ def latency_range_lines(measurements: Sequence[Measurement]) -> Iterator[str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("table", type=Path, help="CSV file with the columns that docs/fabric/calibration.md lists")
+    parser.add_argument("table", type=Path, help="CSV file with the columns that this script's docstring lists")
     parser.add_argument("--agreement", action="store_true", help="compare the current constants with the table")
     arguments = parser.parse_args()
     try:

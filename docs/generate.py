@@ -73,9 +73,57 @@ Python, `result.table("NAME")` is a DataFrame. Times are seconds since the start
 JSON) does not exist or is unknown. Capitals in a column name stand for a name from the input. In CSV files, text that a
 spreadsheet would run as a formula starts with `'`.
 """
-MEASURES_INTRO = """# Audit measures
+MEASURES_INTRO = """# Audit claims and measures
 
-[Claims](../fabric/gx-case-study.md) use these measures. Arguments in brackets are optional, and names may contain `*`.
+[`gxsim audit`](../fabric/gx-case-study.md#audit-your-own-documentation) tests each claim with a measure from this page.
+Arguments in brackets are optional, and names may contain `*`.
+
+## Write a claim
+
+In a `Claims` file, `input` names the cluster, relative to the file. Each entry of `claims` has these fields:
+
+| Field | Meaning |
+|---|---|
+| `id` | A name of your choice |
+| `value` | The documented value: an amount, a range `[20, 50]`, words, or a list or mapping of these |
+| `measure` | The measure that gives gxsim's value, in the same shape |
+| `scenario` | A Scenario in which to measure |
+| `followsFrom` | The claims that imply this one |
+| `chosen` | Inputs that you made up. The verdict then depends on them. |
+| `record` | What the recorded cluster says about it |
+| `section`, `says`, `unit`, `derive` | Text for the reader |
+
+A measure is written `NAME(ARGUMENTS)`, optionally followed by `in UNIT` and by `, at most`, `, at least` or `, about`.
+
+| `value` | `measure` |
+|---|---|
+| `60` | `degraded(shop/web) in s, at most` |
+| `{web: 3, cart: 2}` | `pods(shop/{key})`, or a mapping with the same keys |
+| `[80, 443]` | One condition that contains `{item}` |
+| `keeps its quorum` | `{keeps its quorum: quorum(etcd) == kept}` |
+
+## Verdicts
+
+- Counts must be equal, and other amounts within 1%, or 5% with `about`.
+- A range holds if all of it agrees with the claim, and is contradicted if no part of it does.
+- The verdict is *depends* if the value rests on an assumed input, or on a Model value whose `source` contains `chosen`
+  or `assumed`.
+- Two claims contradict each other if they give incompatible values for one measure, or if a contradicted claim follows
+  from one that holds.
+
+## Comparing with a record
+
+Manifests written from a document agree with it even if both are wrong. `record` or `--record` adds a second input: the
+cluster as it really ran. A snapshot counts for every claim. A Scenario with a `base` counts only for claims that have a
+`record` entry.
+
+| `record` entry | Meaning |
+|---|---|
+| `none` | Not recorded |
+| `source` | Where it is recorded |
+| `only` | The keys of `value` that are recorded |
+| `measure`, `scenario` | Replace those of the claim |
+| `asGiven: true` | The source also records the input on which the value depends. |
 """
 VERSIONS_INTRO = """# Versions and distributions
 
@@ -100,11 +148,27 @@ unless they name another repository.
 """
 SNAPSHOT_INTRO = f"""# Snapshot contents
 
-`gxsim snapshot` needs permission to `list` the kinds below. Without gxsim, this command writes nearly the same objects,
-but does not [redact credentials](../guides/inputs.md#credentials). Before Kubernetes 1.21, omit
-`csistoragecapacities`. Where a cluster has them, `gxsim snapshot` also saves DeviceClasses, ResourceSlices,
-ResourceClaims and their templates, and
-[a few fields of HTTPRoutes and of operators' custom resources](../guides/operators.md).
+`gxsim snapshot` needs permission to `list` the kinds at the end of this page. Where a cluster has them, it also saves
+DeviceClasses, ResourceSlices, ResourceClaims and their templates. Of these custom resources, it saves only names,
+labels, owners and a few fields:
+
+| Resource | Fields |
+|---|---|
+| CloudNativePG's Cluster | `failoverDelay`, and the settings of synchronous replication and slots |
+| Zalando's postgresql | `ttl`, `retry_timeout`, `failsafe_mode`, and the same settings |
+| Longhorn's Setting | `node-drain-policy`, `node-down-pod-deletion-policy` and `rwx-volume-fast-failover` |
+| Longhorn's Replica | Volume, node and time of failure |
+| CephBlockPool | Size, `min_size` and failure domain |
+| Routes, Gateway, GatewayClass | Hosts, paths, parents, backends, class and controller |
+| PodGroup | `minMember` |
+| VerticalPodAutoscaler | Target, modes, `minAllowed`, `controlledResources` and the recommended requests |
+
+`--anonymise` keeps the labels and images that the built-in [operator profiles](../guides/operators.md) match. To keep
+those of your own profile, anonymise a saved snapshot with it:
+`gxsim snapshot shared.json --anonymise -f cluster.json -f profile.yaml`.
+
+Without gxsim, this command writes nearly the same objects, but does not
+[redact credentials](../guides/inputs.md#credentials). Before Kubernetes 1.21, omit `csistoragecapacities`.
 
 ```sh
 {EXPORT}

@@ -1,4 +1,4 @@
-# Labels for docs/fabric/incidents.md. Model-labelled, from the operator's records.
+# Labels for scenarios/gx/overlays/history/README.md. Model-labelled, from the operator's records.
 # The records were searched for incidents before any scenario was written, and gave 27: those below, and the scenarios.
 
 # Scenarios that are not among the 27.

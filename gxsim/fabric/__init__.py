@@ -9,6 +9,8 @@ peer* is the peer that clients use as their gateway and from which they learn of
 committed transactions into the application's database. A *route* is a named network path, such as ``deliver/PEER``.
 ``Windows`` are arrays of (start, end) times during which something is available.
 
+The gateway's choice of organisations is random in Fabric, whereas gxsim picks those with the most CPUs.
+
 This package decides:
 
 - Which stage of a channel holds up its writes? ``find_interruptions`` in ``interruptions``.

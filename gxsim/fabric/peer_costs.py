@@ -2,6 +2,15 @@
 
 ``benchmarks/fit_ledger.py`` produces the constants. ``near_spread`` is the 95% quantile of the fit's error in capacity.
 ``far_spread`` is the same quantile for a source that is held out of the fit.
+
+The fit has these weaknesses:
+
+- Most rows come from one machine, and the form of the model was chosen with all sources in view.
+- Latencies at light load, measured on Fabric 1.0 only, are 20 to 33% too low.
+- Throughput for peers with few CPUs rests on one laptop whose CPU count is assumed.
+- For 64 kB values, capacity is uncertain by a factor of 1.7, because those rows shared a machine with the load
+  generator.
+- The CPU use of CouchDB is weakly determined, which matters if it has a low limit.
 """
 
 from dataclasses import dataclass

@@ -15,7 +15,7 @@ from gxsim.model.spec.ledger import COUCHDB
 MIN_CPUS, MAX_CPUS = 6, 40  # the machines have 8 to 40, and a node may reserve some
 OLDEST, NEWEST, NEWEST_WITH_COUCHDB = (1, 1), (2, 5), (2, 1)
 MAX_BYTES, MAX_KEYS, MAX_ENDORSEMENTS = 410_000, 50, 3
-# The published results for Fabric 2.4 and 2.5 cannot confirm simulated latencies (docs/fabric/calibration.md).
+# The published results for Fabric 2.4 and 2.5 cannot confirm simulated latencies (benchmarks/fit_ledger.py).
 UNCONFIRMED_SINCE = (2, 4)
 MAX_LOCAL_ROUND_TRIP_S = 0.01  # assumed; all benchmarks ran in one data centre
 DISTANT, DISTANCE_SPREAD = "distant orderers", 1.5  # assumed factor by which their round trips may be off

@@ -1,5 +1,5 @@
 # The checkable statements of the report on the GX cluster, one entry each. README.md in this folder names the report.
-# Section numbers are the report's. `value` is what it states. docs/guides/audit.md describes the format and the metrics.
+# Section numbers are the report's. `value` is what it states. docs/reference/measures.md describes the format.
 # `about` represents the report's "~".
 # For memory, quotas and volumes, GB is read as Gi, as in the manifests. A TB is 10^12 bytes, as for its disks.
 apiVersion: gxsim/v1alpha1

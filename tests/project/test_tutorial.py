@@ -21,10 +21,9 @@ def read_examples(page):
 @pytest.mark.parametrize(
     ("page", "claim", "evidence"),
     [
-        ("failures", "spread over only three nodes", r"OK  \d+ pods in fabric are placed on 3 nodes"),
         ("failures", "survive any single node failure, and no more", r"orderers +5/5 +2 .* 2 failed nodes"),
         ("failures", "locked out for the whole time", r"users in emea .* ~6h"),
-        ("failures", "The other two expectations fail", r"2 of 3 expectations failed: unavailable\(users:emea\)"),
+        ("failures", "that node holds a majority", r"orderers +5/5 +2 +\d\.\d-\d+ms .* srv1089618"),
         ("capacity", "The ResourceQuota of the namespace runs out", r" 4 +backend-mainnet +limits\.cpu"),
         ("capacity", "no load is low enough", r"its assumed load, and nothing without srv1089618"),
         ("capacity", "fills first, but much sooner", r"(?s)srv1089618 is full in 9 months.*srv1089618 is full in 2 m"),

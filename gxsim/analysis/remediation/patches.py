@@ -1,4 +1,7 @@
-"""Fixes as manifest patches. The simulation applies the same patches that ``--out`` writes."""
+"""Fixes as manifest patches. The simulation applies the same patches that ``--out`` writes.
+
+An autoscaler owns the replica count of its workload, so a fix raises the autoscaler's minimum and leaves ``replicas``.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

@@ -1,4 +1,8 @@
-"""Find the operator action that ends an outage soonest once its nodes are NotReady. Each action is simulated."""
+"""Find the operator action that ends an outage soonest once its nodes are NotReady. Each action is simulated.
+
+The out-of-service taint deletes the pods and detaches their volumes at once, so it is safe only if the node is off.
+After a forced deletion, a network disk still detaches only six minutes later. A restore is the last resort.
+"""
 
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence

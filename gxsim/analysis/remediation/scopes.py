@@ -1,4 +1,9 @@
-"""The failures that test a plan: the one run that a command was asked about, or every node and zone failure."""
+"""The failures that test a plan: the one run that a command was asked about, or every node and zone failure.
+
+``lose``, ``drain`` and ``run`` test their fixes against their own failure, and check the capacity for the fullest
+nodes. With ``--out`` or ``--advise``, ``lose``, ``drain`` and ``survive`` also test each node failure, zone failure and
+drain.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 Controllers create replacement pods concurrently, and the scheduler takes each one as it arrives. When capacity is
 scarce, that order decides which pods stay Pending and which are preempted. Such a run is repeated with other seeds.
+
+``drain``, ``whatif``, ``lose`` and ``run`` compare orders for their own run, and ``diff`` for its rollout. ``survive``
+and ``drain --all`` do so only before they answer that nothing goes down, or where a target depends on preemption.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Arguments take precedence over variables, and variables over mounted files. A snapshot supplies the values of the
 ConfigMaps that it has dropped.
+
+Files inside an image and changes at run time are invisible. A missing ConfigMap or Secret leaves a setting unreadable,
+unless its name or mount path says that it holds credentials, certificates or probes. A snapshot keeps the values as
+numbers in the annotation ``gxsim/saved-store``, and never keeps the text of a file or a value from a Secret.
 """
 
 import math

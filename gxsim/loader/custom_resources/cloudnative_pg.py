@@ -3,6 +3,10 @@
 The instances are simulated as a StatefulSet that the Cluster owns, with the operator's names for pods and PVCs.
 Sources in github.com/cloudnative-pg/cloudnative-pg: pods.go, services.go and poddisruptionbudget.go in pkg/specs,
 api/v1/cluster_defaults.go, and reconcilePodDisruptionBudget in internal/controller/cluster_create.go.
+
+On top of a snapshot, the Cluster adopts its running pods, and keeps the primary when it shrinks. An update replaces the
+primary last and moves its role to another pod, whatever ``primaryUpdateMethod`` says. A new replica is Ready as soon as
+it starts. Poolers are not read.
 """
 
 import json

@@ -197,6 +197,10 @@ class FailureRate:
 
     `gxsim availability` uses every entry and has defaults for missing ones. Data loss estimates use the repair times of
     nodes and disks, and the failure rate of disks.
+
+    By default, a node fails every 180 days and a disk every 50 years, each for 4 to 8 hours. A zone fails every 5 years
+    for 1 to 4 hours. Once a year, a region is cut off for 15 minutes to 2 hours, a pod fails for 2 to 5 minutes, and
+    the control plane for 5 to 30 minutes.
     """
 
     target: str = spec(

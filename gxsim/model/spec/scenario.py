@@ -36,7 +36,8 @@ class Scenario:
     overlays: tuple[str, ...] = spec((), doc="Additional manifests that this scenario enables")
     patches: tuple[str, ...] = spec(
         (),
-        doc="Files and folders of strategic merge patches for objects, the Model and the Placement, applied in order",
+        doc="Files and folders of strategic merge patches for objects, the Model and the Placement, applied in order. "
+        "A list without a merge key is replaced, unless its first item is `{$patch: merge}`",
     )
     model: str = spec("", doc="Model file with the facts that manifests lack")
     placement: str = spec(

@@ -1,6 +1,15 @@
 """The health of every object in the dependency graph during a run.
 
 Every result that asks whether an object worked uses ``Health``, so all commands agree.
+
+These simplifications apply:
+
+- While DNS is down, callers only may go down, because open connections and caches keep working.
+- Pods wait for a dependency without crashing. Real programs often exit, and return up to five minutes later.
+- In a partition, a Service is judged from the side of the control plane, and users from the node where they enter.
+- Slow or lossy links delay requests, but fail no probe.
+- Elections are simulated for the consensus groups of the Model, and not for datastores that are recognised by image.
+- If a rollout changes host names, the whole run uses the dependencies at its end.
 """
 
 from collections.abc import Iterator, Sequence

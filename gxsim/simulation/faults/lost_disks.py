@@ -1,4 +1,8 @@
-"""Faults that destroy a node's disks: it is terminated, reclaimed, or reinstalled empty under its old name."""
+"""Faults that destroy a node's disks: it is terminated, reclaimed, or reinstalled empty under its old name.
+
+After a reinstallation, a pod with a ``local`` PV, or a hostPath of type Directory or File, stays in ContainerCreating
+until ``force-delete`` with ``claims``. A pod with another hostPath or an emptyDir starts empty.
+"""
 
 from dataclasses import dataclass
 

@@ -12,4 +12,8 @@ Start with ``availability``. The analysis has four steps:
 4. ``fault_tree`` solves the tree exactly and checks the result by Monte Carlo.
 
 ``caveats`` lists the assumptions, and detects downtime that the tree does not count.
+
+Two approximations are pessimistic: replicas are considered one at a time, and a replica preempts other pods only if it
+did so in a simulated failure. With scarce capacity or pod affinity, the length of an outage after two simultaneous
+failures can be far off in either direction.
 """

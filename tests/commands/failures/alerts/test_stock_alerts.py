@@ -1,4 +1,4 @@
-"""The kube-prometheus alerts with and without faults. The transcript is docs/reference/stock-alerts.md."""
+"""The kube-prometheus alerts with and without faults. The transcript is stock_alerts.md, beside this file."""
 
 from bisect import bisect
 from fnmatch import fnmatchcase
@@ -16,7 +16,7 @@ from tests.support.paths import ROOT, SHARED
 from tests.support.stock_cluster import EPISODES, begins_s, write
 
 RULES = sorted((SHARED / "truth/promql/kube-prometheus").glob("*.yaml"))
-LIST, MARK = ROOT / "docs/reference/stock-alerts.md", "<!-- written by the test -->\n"
+LIST, MARK = ROOT / "tests/commands/failures/alerts/stock_alerts.md", "<!-- written by the test -->\n"
 TARGET_STAYS = "a stopped process stays a target with `up` 0, so that `absent(up)` is empty"
 REASONS = {  # of alerts that stay silent although their metrics are simulated, or that read a recorded series
     "AlertmanagerClusterCrashlooping": "the back-off of the kubelet allows too few restarts in ten minutes",

@@ -224,7 +224,7 @@ def test_the_page_keeps_text_as_text():
 
 
 def test_the_list_of_the_manual_is_judged():
-    text = (EXAMPLE.parent / "guides" / "audit.md").read_text().partition("```yaml\n")[2].partition("```")[0]
+    text = (ROOT / "docs/fabric/gx-case-study.md").read_text().partition("```yaml\n")[2].partition("```")[0]
     Path("claims.yaml").write_text(text)
     Path("shop.yaml").write_text((EXAMPLE / "shop.yaml").read_text())
     verdicts = gxsim.audit("claims.yaml").claims.columns["verdict"]

@@ -290,7 +290,7 @@ def test_the_page_marks_the_best_point_and_keeps_names_as_text():
 
 
 def test_the_manual_shows_the_example_study():
-    assert (DOCS / "example-study" / "study.yaml").read_text() in (DOCS / "guides" / "sweep.md").read_text()
+    assert (DOCS / "example-study" / "study.yaml").read_text() in (DOCS / "guides" / "scenarios.md").read_text()
     assert len(build_plan([DOCS / "example-study" / "study.yaml"]).design.points) == 12
 
 

@@ -18,7 +18,7 @@ HOW_TO_CORRECT = """\
 #   label: observed  The same, but seen by tracing or a service mesh.
 #   kind: none       Marks a wrong dependency. A deleted entry would be inferred again.
 #   to: nothing      The workload has no dependencies other than those listed.
-# Other kinds: answer, start, ready, alive, degrades, asynchronous, telemetry (docs/concepts/dependencies.md)."""
+# Other kinds: answer, start, ready, alive, degrades, asynchronous, telemetry (docs/concepts/simulation.md)."""
 
 
 def model_lines(answer: GraphAnswer) -> Iterator[str]:

@@ -1,6 +1,6 @@
 # What an operator could have asked the day before each incident, and what the answer should have said.
 # `says` lists phrases in the default output. `differs` explains where the output differs from `should`, and why.
-# tests/project/test_day_before.py runs all commands, and docs/fabric/incidents.md shows them.
+# tests/project/test_day_before.py runs all commands, and ../README.md shows them.
 - day: 2025-11-16
   command: gxsim lose srv1117946 -f gx/before/2025-11-16 --no-advise
   should: "All requests fail, because postgres-0 and its volume are only on this node. postgres-1 is on the same node."

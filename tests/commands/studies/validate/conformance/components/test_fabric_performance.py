@@ -236,7 +236,7 @@ def test_the_quarter_that_is_kept_away_from_the_fit_agrees_by_itself(script: Sim
 def test_read_write_rows_agree_with_the_inferred_conditions(
     script: SimpleNamespace, release: str, note: str, agreed: list[bool]
 ) -> None:
-    """docs/fabric/calibration.md derives the block size and the workers."""
+    """The docstring of benchmarks/fit_ledger.py derives the block size and the workers."""
     rows = [
         structs.replace(measurement.row, max_message_count=50, note=note)
         for measurement in script.read_measurements(TABLE)
