@@ -25,7 +25,15 @@ def size(
             "Also takes zone, max and label:KEY. Repeat it to compare shapes."
         ),
     ] = None,
-    shapes: Annotated[Path | None, typer.Option(metavar="FILE", help="Read node shapes from a CSV file.")] = None,
+    shapes: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE",
+            help="Read node shapes from a CSV file with the columns type, allocatable_cpu_milli and "
+            "allocatable_memory_mib. Optional: price_per_hour, currency, price_date, max_pods, attach_limit, arch, "
+            "gpus, zone and max_nodes.",
+        ),
+    ] = None,
     survive: Annotated[
         list[str] | None, typer.Option(metavar="node|node=2|zone", help="Keep capacity for this failure. Repeatable.")
     ] = None,

@@ -1,7 +1,16 @@
 """Cloud machine types, with their allocatable resources and list prices.
 
-docs/reference/capacity-rules.md lists the sources of ``machine_types.csv``. Prices are on-demand list prices for Linux
-in one region.
+The allocatable resources in ``machine_types.csv`` are those of these platforms:
+
+- AWS: EKS with Amazon Linux (awslabs/amazon-eks-ami). Only AWS has GPU types.
+- Google Cloud: GKE Standard, with pools up to 1.36 (the GKE documentation and kubernetes/autoscaler).
+- Azure: AKS 1.29 or later (MicrosoftDocs/azure-aks-docs).
+- Hetzner: K3s, which reserves nothing (k3s-io/k3s).
+- DigitalOcean: DOKS (its published node sizes).
+
+Prices are on-demand list prices for Linux in one region, without discounts, disks and traffic. They come from
+aws/karpenter-provider-aws, Azure/karpenter-provider-azure, kubernetes/autoscaler, mitja/hcloud-pricetag and
+sergeykuzmich/terraform-digitalocean-variables.
 """
 
 import csv

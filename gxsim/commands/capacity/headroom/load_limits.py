@@ -1,7 +1,11 @@
 """Find the largest load factor that overloads no workload: with all nodes up, a node down and a zone down.
 
 The ``LoadMeter`` says what is overloaded. The search assumes that a cluster which carries a load also carries any lower
-one.
+one. That is not quite true just before an HPA adds a pod, when the survivors of a failure can briefly fall short.
+
+Pending pods are no limit by themselves. A workload without a surviving pod has an outage at any load, so it does not
+lower the factor. On full nodes, the factor depends on which pod gets the last capacity, and the lowest of several
+orders counts.
 """
 
 from bisect import bisect_left

@@ -1,4 +1,8 @@
-"""Find the node and zone failures that stop a request path until repair. No load factor describes those."""
+"""Find the node and zone failures that stop a request path until repair. No load factor describes those.
+
+The factors leave out a failure that stops a path or locks out all users. If only some users lose their entry node, the
+factors count the others. If the calls to the stopped step are only inferred or traced, they include the failure.
+"""
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property

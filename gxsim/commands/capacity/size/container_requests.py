@@ -1,4 +1,9 @@
-"""Compute the requests that each container of a workload should have, from its own usage."""
+"""Compute the requests that each container of a workload should have, from its own usage.
+
+A request is lowered if it is over twice the peak, and raised if it is below the usage. For CPU, the peak is the busiest
+15 minutes, or a level that the usage reaches on two days. If only whole pods were measured, any container may account
+for all of the usage, so no request is lowered below the usage of the pod.
+"""
 
 import math
 from collections.abc import Iterable, Mapping

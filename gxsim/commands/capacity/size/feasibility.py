@@ -1,4 +1,8 @@
-"""Check that the scheduler places every pod, both now and after each failure that must be survived."""
+"""Check that the scheduler places every pod, both now and after each failure that must be survived.
+
+A ``DoNotSchedule`` spread constraint still counts a failed node or zone, unless it has ``nodeTaintsPolicy: Honor``.
+Surviving a failure can then take many more nodes.
+"""
 
 import re
 from collections.abc import Collection, Iterator, Sequence

@@ -1,4 +1,8 @@
-"""Find the nodes that can be removed while every pod still fits, also after a failure."""
+"""Find the nodes that can be removed while every pod still fits, also after a failure.
+
+A node also stays if one of its pods cannot be evicted or recreated, or if its pods would exceed another node's CPU at
+their usage, or its memory at their peak. No node is removed while any node lacks memory at the peak.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
