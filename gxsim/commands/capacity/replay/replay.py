@@ -1,4 +1,9 @@
-"""``gxsim run --replay``: follow a usage series with HPAs, the scheduler and node autoscalers."""
+"""``gxsim run --replay``: follow a usage series with HPAs, the scheduler and node autoscalers.
+
+A replay starts with the snapshot's nodes, and each sample holds until the next. CPU and memory follow the series, but
+HPAs see only the mean of the memory. Nodes cost their on-demand price from launch to removal, and do not expire.
+Removals obey the autoscalers' timers and budgets, but can come later than real ones.
+"""
 
 from __future__ import annotations
 
