@@ -1,4 +1,8 @@
-"""Find the CPU that a pod can use if each of its processes is limited to one core, as in CPython, Ruby and Node.js."""
+"""Find the CPU that a pod can use if each of its processes is limited to one core, as in CPython, Ruby and Node.js.
+
+If their number is unknown, the fewest processes that explain the usage are simulated. An overload that more processes
+would avoid is then UNKNOWN.
+"""
 
 import math
 from collections.abc import Mapping

@@ -1,4 +1,9 @@
-"""Read a pod's runtime, its processes and how many requests it handles at once, mostly from its server's settings."""
+"""Read a pod's runtime, its processes and how many requests it handles at once, mostly from its server's settings.
+
+The count is unknown if nothing sets it, if it is computed at run time, or if it is set in the image or in a ConfigMap
+that the input lacks. It is also unknown for gunicorn without a known worker class, asynchronous uWSGI, Tomcat with
+virtual threads, an Executor or several Connectors, and a Spring profile that may not be active.
+"""
 
 import re
 from collections.abc import Sequence

@@ -1,4 +1,10 @@
-"""Find the workloads and Services behind the names in spans and in the counters of calls."""
+"""Find the workloads and Services behind the names in spans and in the counters of calls.
+
+The first of these that finds anything decides: ``observedNames`` in the Model, a Kubernetes attribute or pod name, the
+service name that a workload configures for its traces, the name of a workload or Service, and then a workload's name or
+app label without case and separators. A client span without a server span stands for its target, whose host is resolved
+as the calling pod would resolve it.
+"""
 
 import re
 from collections import defaultdict

@@ -1,4 +1,9 @@
-"""Work out how much CPU the requests of a Model need at each Service."""
+"""Work out how much CPU the requests of a Model need at each Service.
+
+The CPU time of a visit is the ``cpuTime`` of its call or station, else the service time of a ``cpuBound`` station, else
+the usage of the pods divided by their visits. Without any of these, CPU never delays the visit. If both ``cpuTime`` and
+usage are known, the larger counts, and the difference is other work that follows ``--load``.
+"""
 
 import math
 from collections.abc import Sequence

@@ -1,6 +1,9 @@
 """Measure how traced visits overlap, and take out their waits for workers and CPU, which the simulation adds again.
 
 Each function takes the *rows* of the visits to one Service. Those that remove a wait change ``Visits`` in place.
+
+A root span usually starts after the wait for a worker, so the traces of a busy Service can be faster than its
+simulation unless its proxy is traced too.
 """
 
 import math

@@ -1,4 +1,13 @@
-"""Complete a Model with the paths, stations and request rate that traces show."""
+"""Complete a Model with the paths, stations and request rate that traces show.
+
+A request starts at the first span that a Service serves, which names its path. Its latency therefore leaves out the
+network to users, and any untraced proxy. Traced errors are simulated as successes. The rate is raised for broken traces
+and for sampling, whose share comes from the Model, else the root span, else the workload's sampler.
+
+The client span gives the time of a Service without spans, such as a database. An outside host has no limit, and holds
+the caller's worker. Each call acquires its own pooled connection, so the p99 near saturation is too high for requests
+that keep one for several queries.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
