@@ -208,6 +208,10 @@ CLI_INTRO = """# Commands
 
 `gxsim COMMAND --help` prints the same text. All commands share their
 [verdicts, outputs and exit codes](../guides/answers.md).
+
+With `-n`, names are looked up in that namespace. `run` evaluates only its expectations. `paths`, `quorum` and `ledger`
+show what touches it, and exit with 2 if nothing does. `drain` counts its outages, but blockers from every namespace.
+`whatif`, `diff` and `advise` also name harm to other namespaces, and `headroom` uses its median pod and its quotas.
 """
 PYTHON_INTRO = """# Python API
 

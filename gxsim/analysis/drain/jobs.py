@@ -1,4 +1,9 @@
-"""Find the Jobs that fail permanently because of a drain or an upgrade."""
+"""Find the Jobs that fail permanently because of a drain or an upgrade.
+
+An upgrade can last for days. Once the work budget for Jobs is used, it leaves out the CronJobs whose Jobs are short,
+retry, and have no deadline, failure policy or dependency that affects their pods. Those pods could still prolong
+outages or preempt others, so an upgrade without certain damage is simulated again with every Job.
+"""
 
 import math
 from collections import defaultdict

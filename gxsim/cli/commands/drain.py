@@ -1,4 +1,8 @@
-"""``gxsim drain``: simulate a drain, or an upgrade of all nodes."""
+"""``gxsim drain``: simulate a drain, or an upgrade of all nodes.
+
+Without targets, the exit code says only whether the drain finishes. A cluster with one control-plane node loses quorum
+in every upgrade, and could otherwise never pass.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,4 +1,8 @@
-"""Print an Answer in the format that the user asked for."""
+"""Print an Answer in the format that the user asked for.
+
+An early verdict waits for the progress display, so that a quick answer does not print its headline twice. Only standard
+error depends on the clock.
+"""
 
 import os
 import sys

@@ -1,4 +1,8 @@
-"""Find the scrapes and notifications that NetworkPolicies deny during a run."""
+"""Find the scrapes and notifications that NetworkPolicies deny during a run.
+
+After a failure, only the scrapes that may involve a new pod are resolved. A replacement cannot be assumed to be treated
+like its predecessor, because an ``ipBlock`` or a relabeling rule can depend on its node.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

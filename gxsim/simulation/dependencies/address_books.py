@@ -1,6 +1,9 @@
 """Recognise address books: files that list the Services of an application, and that those Services mount themselves.
 
 Such a file says where each Service is, but not who calls it.
+
+Traces therefore remove its edges, and no others. Stores named after the caller and shared untraced Services stay,
+because database clients are often not traced.
 """
 
 from collections import defaultdict

@@ -11,6 +11,8 @@ A template is filled from the reason's ``object`` and ``details``. Beyond ``str.
 ``{counts:node_counts}``  ``1 Insufficient cpu, 3 Too many pods``
 ``{reason:brief}``        a nested reason in its brief form; likewise ``past``
 ``<is|was>``              present or past tense
+
+Reasons are derived from the state. An Event's message would say what a component last reported, not what is true now.
 """
 
 from enum import Enum, unique

@@ -1,6 +1,9 @@
 """Handle the life cycle of a call: send, arrive, serve, call downstream, respond and possibly retry.
 
 Each handler processes one kind of event. It returns the call that continues, with its next event set, or None.
+
+``answerTimeout`` covers the whole request, because all callers on a path share it and the outermost expires first.
+Waits for dead endpoints do not count, or no retry after a connect timeout of 60 s could succeed.
 """
 
 import math

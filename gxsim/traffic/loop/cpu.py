@@ -3,6 +3,9 @@
 A container that has used its quota is throttled until its next period. A node that is short of cores divides them by
 CPU requests, and the calls in a container share its part equally. Work outside calls is a steady flow that goes first.
 A runtime with one core for each process bounds that part.
+
+That flow is a backlog which the served visits fill. At the offered rate it would starve an overloaded pod completely,
+and would miss retries.
 """
 
 import math

@@ -6,6 +6,9 @@ one. That is not quite true just before an HPA adds a pod, when the survivors of
 Pending pods are no limit by themselves. A workload without a surviving pod has an outage at any load, so it does not
 lower the factor. On full nodes, the factor depends on which pod gets the last capacity, and the lowest of several
 orders counts.
+
+A run confirms only the lowest limit. The others are estimated from a few placements, because placing pods takes most of
+the time.
 """
 
 from bisect import bisect_left

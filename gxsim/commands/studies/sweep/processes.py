@@ -1,4 +1,8 @@
-"""Simulate the runs of a study in local worker processes."""
+"""Simulate the runs of a study in local worker processes.
+
+Workers receive documents and load each Case themselves, because one loading process would limit them all. Each worker
+has its own pool, so a crash identifies its run.
+"""
 
 import gc
 import os

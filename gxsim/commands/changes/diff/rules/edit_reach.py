@@ -3,6 +3,13 @@
 The proof covers edits to applications, which act on other workloads only through the dependency graph and through the
 nodes that their pods occupy. It reads the clusters that ``survive`` assesses, whose placement may differ from that of
 the ``Change``.
+
+A failure is unaffected if all of this holds:
+
+- On neither side does the node run a workload that is edited or moved, or that shares a quota or a PVC with one.
+- The failure harms no such workload on the dependency graph, nor anything that depends on one.
+- Screening is conclusive, and every displaced pod fits, also beside the pods that CronJobs and HPAs may add.
+- No outage waits for a pod whose start depends on its new node, because of a volume, a cached image or a full disk.
 """
 
 from collections import Counter, defaultdict

@@ -1,4 +1,9 @@
-"""Check that a node failure leaves capacity for the pods that CronJobs and HPAs may create while it lasts."""
+"""Check that a node failure leaves capacity for the pods that CronJobs and HPAs may create while it lasts.
+
+An HPA is bounded by its demand: a scale-up counts missing pods as idle, so no failure raises what a constant CPU demand
+needs. ``maxReplicas`` is the bound only if the load varies or memory is above its target, because it would leave no
+failure to skip in a full cluster.
+"""
 
 import math
 
