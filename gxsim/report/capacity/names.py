@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from gxsim.model.k8s.names import namespace_in
-from gxsim.report.text.short_names import fit_names
+from gxsim.report.text.short_names import list_whole_names
 
 MAX_HEADLINE_LENGTH = 88
 
@@ -20,8 +20,8 @@ def title_with_namespace(title: str, namespace: str) -> str:
 
 
 def join_names(names: Sequence[str], max_length: int, namespace: str = "") -> str:
-    """List as many distinct *names* as fit, without *namespace*: ``postgres, redis, 4 others``."""
-    return fit_names([name.removeprefix(f"{namespace}/") for name in dict.fromkeys(names)], max_length)
+    """List as many distinct *names* as fit, without *namespace*: ``postgres, redis and 4 more``."""
+    return list_whole_names([name.removeprefix(f"{namespace}/") for name in dict.fromkeys(names)], max_length)
 
 
 def join_nodes(names: Sequence[str], max_length: int) -> str:
@@ -29,7 +29,7 @@ def join_nodes(names: Sequence[str], max_length: int) -> str:
     names = list(dict.fromkeys(names))
     hosts = [name.partition(".")[0] for name in names]
     are_hosts_usable = len(set(hosts)) == len(names) and not any(host.isdigit() for host in hosts)
-    return fit_names(hosts if are_hosts_usable and len(", ".join(names)) > max_length else names, max_length)
+    return list_whole_names(hosts if are_hosts_usable and len(", ".join(names)) > max_length else names, max_length)
 
 
 def first_that_fits(*sentences: str, max_length: int = MAX_HEADLINE_LENGTH) -> str:

@@ -42,17 +42,14 @@ def shorten_labels(labels: Sequence[str], letters: int) -> list[str]:
 
 
 def _short_name(name: str, letters: int, names: Sequence[str]) -> str:
-    """Keep the end of *name*, and as much of its start as distinguishes it from the other *names*."""
+    """Keep the end of *name*, or its start if only that distinguishes it from the other *names*."""
     if len(name) <= letters:
         return name
     parts = split_name(name)
-    for count in range(len(parts)):
-        head = "".join(parts[:count])
-        space = letters - len(head) - 1
-        if space < 0:
-            break
-        tails = ("".join(parts[first:]) for first in range(count + 1, len(parts)))
-        tail = next((tail for tail in tails if len(tail) <= space), name[len(name) - space :])
-        if not any(other != name and other.startswith(head) and other.endswith(tail) for other in names):
-            return f"{head}…{tail}"
-    return f"…{name[1 - letters :]}"
+    tails = ("".join(parts[first:]) for first in range(1, len(parts)))
+    tail = next((tail for tail in tails if len(tail) < letters), name[1 - letters :])
+    head = name[: letters - 1]
+    others = set(names) - {name}
+    if not any(other.endswith(tail) for other in others):
+        return f"…{tail}"
+    return f"…{name[1 - letters :]}" if any(other.startswith(head) for other in others) else f"{head}…"

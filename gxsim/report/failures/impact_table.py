@@ -19,7 +19,7 @@ from gxsim.report.failures.impact_rows import BACKGROUND_CAUSE, ImpactRow, descr
 from gxsim.report.failures.impacts import TITLES, dependency_name
 from gxsim.report.failures.user_harms import describe_request_share
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
-from gxsim.report.text.short_names import list_first_names, list_whole_names
+from gxsim.report.text.short_names import MAX_ROW_NAMES, list_first_names, list_whole_names
 from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, SERVICE
 
 TEXT_WIDTH = 96  # 100 columns less the gaps
@@ -136,9 +136,9 @@ def _name_group(group: Group, width: int, shared_namespace: str, ambiguous: Coll
     if not others and namespace not in ("", shared_namespace) and by_key.keys().isdisjoint(names):
         prefix = f"{namespace}/" if len(names) == 1 else f"{namespace}: "
     return first_that_fits(
-        prefix + list_whole_names(names, width - len(prefix)),
-        list_whole_names(names, width),
-        list_whole_names(sorted(names, key=len), width),
+        prefix + list_whole_names(names, width - len(prefix), MAX_ROW_NAMES),
+        list_whole_names(names, width, MAX_ROW_NAMES),
+        list_whole_names(sorted(names, key=len), width, MAX_ROW_NAMES),
         max_length=width,
     )
 

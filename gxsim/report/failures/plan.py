@@ -16,7 +16,7 @@ from gxsim.report.common.advice import as_sentence
 from gxsim.report.common.answer import Detail, Essential, Fix
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.report.text.short_names import fit_names
+from gxsim.report.text.short_names import list_whole_names
 from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NAMES_WIDTH = 48
@@ -27,9 +27,9 @@ def change_grid(plan: Plan) -> Grid:
     groups: dict[str, list[str]] = {}
     for step in plan.steps:
         groups.setdefault(describe_step(step), []).append(_short_name(plan, step.target.key))
-    rows = [row(change, str(len(names)), fit_names(names, MAX_NAMES_WIDTH)) for change, names in groups.items()]
+    rows = [row(change, str(len(names)), list_whole_names(names, MAX_NAMES_WIDTH)) for change, names in groups.items()]
     if models := list_models(plan):
-        like = fit_names(list(dict.fromkeys(models)), MAX_NAMES_WIDTH - len("like "))
+        like = list_whole_names(list(dict.fromkeys(models)), MAX_NAMES_WIDTH - len("like "))
         rows.insert(0, row("first add nodes (no patch)", str(len(models)), f"like {like}"))
     columns = tuple(
         Heading(title, numeric=title == "Count", keep_if_constant=True) for title in ("Plan", "Count", "For")
@@ -52,7 +52,7 @@ def plan_facts(plan: Plan) -> Iterator[str]:
     for number, sentence in enumerate(compare_standings(plan)):
         yield Detail(sentence) if number else Essential(sentence)
     if plan.new_nodes:
-        models = fit_names(list(dict.fromkeys(list_models(plan))), MAX_NAMES_WIDTH)
+        models = list_whole_names(list(dict.fromkeys(list_models(plan))), MAX_NAMES_WIDTH)
         yield Essential(f"First add {counted(len(plan.new_nodes), 'node')} like {models}.")
         yield describe_nodes(plan)
     if plan.steps:

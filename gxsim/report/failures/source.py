@@ -31,7 +31,7 @@ from gxsim.report.failures.plan import (
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.report.text.markdown import escape_markdown, table_markdown
 from gxsim.report.text.paragraphs import DEFAULT_WIDTH
-from gxsim.report.text.short_names import fit_names
+from gxsim.report.text.short_names import list_whole_names
 from gxsim.util.units import counted, listed, plural
 
 MAX_FILES_WIDTH = 52  # keeps the sentence on one line
@@ -88,7 +88,7 @@ def source_caveats(change: SourceChange) -> Iterator[str]:
     if change.other_environments:
         yield f"The other environments render as before: {listed(change.other_environments, 3)}."
     elif files := [describe_place(Place(file)) for file in change.referenced_files]:
-        yield f"Check whether other overlays or clusters use {fit_names(files, MAX_FILES_WIDTH)}."
+        yield f"Check whether other overlays or clusters use {list_whole_names(files, MAX_FILES_WIDTH)}."
     if change.verification and (unfixed := change.verification.unfixed):
         names = [*dict.fromkeys(advice.subject.name for advice in unfixed)]
         yield f"With the edited source alone, {listed(names, 3)} can still go down."

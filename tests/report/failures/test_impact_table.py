@@ -20,13 +20,13 @@ def texts(grid):
 
 def test_a_row_names_three_objects_and_the_details_all():
     rows = [down(f"shop/{name}") for name in "abcde"]
-    assert texts(impact_grid(rows, Model())) == [["a, b, c, 2 others", "down ~6m", "single replica"]]
+    assert texts(impact_grid(rows, Model())) == [["a, b, c and 2 more", "down ~6m", "single replica"]]
     assert texts(impact_details(rows))[0][0] == "shop/a, shop/b, shop/c, shop/d, shop/e"
 
 
 def test_a_long_name_stays_whole():
     name = "settlement-" * 9 + "0"
-    assert texts(impact_grid([down(f"shop/{name}"), down(f"shop/{name}1")], Model()))[0][0] == f"{name}, 1 other"
+    assert texts(impact_grid([down(f"shop/{name}"), down(f"shop/{name}1")], Model()))[0][0] == f"{name} and 1 more"
 
 
 def test_permanent_and_unknown_downtimes_have_their_own_rows():

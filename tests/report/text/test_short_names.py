@@ -1,8 +1,8 @@
-"""Names that are fitted into a cell."""
+"""Names that are listed in a cell."""
 
 import pytest
 
-from gxsim.report.text.short_names import fit_names
+from gxsim.report.text.short_names import list_whole_names
 
 
 @pytest.mark.parametrize(
@@ -10,13 +10,10 @@ from gxsim.report.text.short_names import fit_names
     [
         ([], 10, ""),
         (["cart", "web"], 9, "cart, web"),
-        (["cart", "web", "postgres-primary"], 20, "cart, web, 1 other"),
-        (["prometheus-server-0", "a" * 20, "b"], 19, "prom…er-0, 2 others"),
+        (["cart", "web", "postgres-primary"], 20, "cart, web and 1 more"),
+        (["prometheus-server-0", "a" * 20, "b"], 19, "prometheus-server-0 and 2 more"),
+        (["openshift-marketplace/community-operators"], 0, "openshift-marketplace/community-operators"),
     ],
 )
-def test_names_that_do_not_fit_are_counted(names, width, text):
-    assert fit_names(names, width) == text
-
-
-def test_the_namespace_is_dropped_before_a_name_is_cut():
-    assert fit_names(["openshift-marketplace/community-operators"], 30) == "community-operators"
+def test_names_that_do_not_fit_are_counted_and_never_cut(names, width, text):
+    assert list_whole_names(names, width) == text

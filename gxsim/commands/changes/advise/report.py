@@ -20,10 +20,8 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.proposals import WORDINGS, proposal_fix
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, headings, row
-from gxsim.report.text.short_names import shorten
 
 Row = Mapping[str, Any]
-MAX_TARGET_WIDTH = 34
 EFFECTS = {
     OUTAGE: ("reduces downtime", "reduce downtime"),
     HEADROOM: ("adds headroom", "add headroom"),
@@ -43,7 +41,7 @@ def advise_answer(result: Improvements, *, input_options: Sequence[str] = ()) ->
     table = _change_grid(gains, spelt_out=0 if result.worst_remedy else 1)
     if worst := result.worst_remedy:
         fixes.insert(0, proposal_fix(worst.proposal))
-        decision = row(shorten(name_in(worst.proposal.name), MAX_TARGET_WIDTH), WORDINGS[worst.kind].fix, NOT_SIMULATED)
+        decision = row(name_in(worst.proposal.name), WORDINGS[worst.kind].fix, NOT_SIMULATED)
         table = replace(table, rows=(decision, *table.rows))
     return Answer(
         verdict=result.verdict,
@@ -100,12 +98,9 @@ def _outages_without_fix(result: Improvements) -> list[str]:
 
 def _change_grid(gains: Sequence[Row], spelt_out: int) -> Grid:
     """Tabulate *gains* with their conditions, except those of the first so many that are *spelt_out* below."""
-    targets = [shorten(_target(gain), MAX_TARGET_WIDTH) for gain in gains]
-    benefits = [_benefit(gain) for gain in gains]
     changes = (short_instruction(gain["change"]) if gain["goal"] == OUTAGE else gain["change"] for gain in gains)
     rows = tuple(
-        row(target, change, Cell(benefit, "good"))
-        for target, change, benefit in zip(targets, changes, benefits, strict=True)
+        row(_target(gain), change, Cell(_benefit(gain), "good")) for gain, change in zip(gains, changes, strict=True)
     )
     columns = (Heading("Target"), Heading("Change"), Heading("Benefit"))
     notes = {}

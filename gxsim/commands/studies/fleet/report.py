@@ -18,7 +18,7 @@ from gxsim.report.common.gaps import describe_gap
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL
 from gxsim.report.text.formatting import DAY_S, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.report.text.short_names import fit_names
+from gxsim.report.text.short_names import list_whole_names
 
 NAME_AND_IMPACT_WIDTH = 52  # what the other columns and the gaps leave of 100
 MIN_IMPACT_WIDTH = 24
@@ -111,7 +111,7 @@ def _worst_impact(member: FleetMember, width: int) -> Cell:
     if survival.single_points() and not survival.down_before:
         return Cell(describe_impact(survival.single_points()[0], short_names(survival), width), "bad")
     if down := [*survival.down_before, *member.row["failing_before"]]:
-        return Cell(label + fit_names(down, width - len(label)), "bad")
+        return Cell(label + list_whole_names(down, width - len(label)), "bad")
     if inconclusive := survival.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE):
         return Cell(f"unknown for {counted(inconclusive, 'node')}", "warn")
     areas = [

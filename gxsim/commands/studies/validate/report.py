@@ -23,7 +23,7 @@ from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, drop_constant_columns, headings, row
-from gxsim.report.text.short_names import fit_names, shorten
+from gxsim.report.text.short_names import list_whole_names
 
 Row = Mapping[str, Any]
 MISMATCH = "MISMATCH"
@@ -45,7 +45,6 @@ CHANGES = {
 }
 TONES: dict[str, Tone] = {DIFFERS: "bad", NOT_DECIDED: "warn"}
 POD_COLUMNS = (Heading("Pod"), Heading("Predicted", keep_if_constant=True), Heading("Actual", keep_if_constant=True))
-POD_WIDTH, STATE_WIDTH = 40, 28
 WIDE = 140  # a terminal with space for the reasons
 
 
@@ -105,14 +104,14 @@ def _describe_moves(pods: Sequence[Row]) -> str:
 
 def _comparison_caveats(result: Comparison) -> Iterator[str]:
     for file, namespaces in result.left_out.items():
-        yield f"Not compared: {fit_names(sorted(namespaces), 45)} (not in {PurePath(file).name})."
+        yield f"Not compared: {list_whole_names(sorted(namespaces), 45)} (not in {PurePath(file).name})."
     if result.swapped:
         yield f"{PurePath(result.before).name} is older, so it was used as the first snapshot."
     if count := result.pods.columns["verdict"].count(OTHER_CAUSE):
         yield f"Not counted: {counted(count, 'pod')} changed by something else."
     uncordoned = (node_changes.UNCORDONED, node_changes.SCHEDULABLE)
     if nodes := [node["node"] for node in result.nodes.rows() if node["change"] in uncordoned]:
-        yield f"New pods are accepted on {fit_names(nodes, 35)}, as the uncordon time is unknown."
+        yield f"New pods are accepted on {list_whole_names(nodes, 35)}, as the uncordon time is unknown."
     reasons = (pod["why"] for pod in result.pods.rows() if pod["verdict"] == AS_PREDICTED and pod["why"])
     yield from (f"Random: {reason}." for reason in dict.fromkeys(reasons))
 
@@ -152,8 +151,8 @@ def _differences_table(pods: Sequence[Row]) -> Grid:
     rows = []
     for (workload, predicted, actual, why), group in groups.items():
         name = _pod_name(group[0]) if len(group) == 1 else f"{workload} ({len(group)} pods)"
-        actual_cell = Cell(shorten(actual.text, STATE_WIDTH), actual.tone)
-        rows.append(row(shorten(name, POD_WIDTH), shorten(predicted, STATE_WIDTH), actual_cell, why))
+        actual_cell = Cell(actual.text, actual.tone)
+        rows.append(row(name, predicted, actual_cell, why))
     columns = (*POD_COLUMNS, Heading("Why", min_terminal_width=WIDE, keep_if_constant=True))
     return drop_constant_columns(Grid(name=COMPARED_PODS.name, title="Differences", columns=columns, rows=tuple(rows)))
 
@@ -180,7 +179,7 @@ def agreement_answer(result: Agreement) -> Answer:
     if not families:
         headline = "No file is a known kind of recording."
     elif below:
-        headline = f"Agreement is below the required level for {fit_names(below, 44)}."
+        headline = f"Agreement is below the required level for {list_whole_names(below, 44)}."
     else:
         recordings = counted(sum(family.recordings for family in families), "recording")
         headline = f"gxsim reaches the required agreement with {recordings}."
@@ -202,7 +201,7 @@ def agreement_answer(result: Agreement) -> Answer:
         headline=headline,
         table=Grid(name=AGREEMENT.name, title="Agreement with recordings", columns=columns, rows=rows),
         fixes=[Fix("Inspect the failed checks with -v.")] if below else [],
-        caveats=[f"Skipped, as not recognised: {fit_names(unrecognised, 65)}."] if unrecognised else [],
+        caveats=[f"Skipped, as not recognised: {list_whole_names(unrecognised, 65)}."] if unrecognised else [],
         details=lambda: _agreement_details(result),
         document=lambda: tables_document("ValidateResult", result.tables.values(), **result.as_dict()),
     )

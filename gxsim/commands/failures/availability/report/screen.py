@@ -31,7 +31,7 @@ from gxsim.report.common.document import tables_document
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import approximate_duration, approximate_range, percent, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
-from gxsim.report.text.short_names import fit_names, shorten
+from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, SERVICE
 from gxsim.simulation.engine.components import ETCD
 from gxsim.util.units import counted, human_duration, listed
@@ -124,10 +124,10 @@ def _name(subject: Row) -> str:
 def _headline(result: Availability) -> str:
     overall, down = _overall(result), _already_down(result)
     if overall is None:
-        return f"Already down without any failure: {fit_names(down, 50)}."
+        return f"Already down without any failure: {list_whole_names(down, 50)}."
     downtime, availability = format_downtime(overall["down_minutes"]), format_availability(overall["available_percent"])
     if down:
-        subject = shorten(down[0], 36) if len(down) == 1 else _count_subjects(result.failing)
+        subject = down[0] if len(down) == 1 else _count_subjects(result.failing)
         rest = "the rest stays up"
         if overall["down_minutes"]:
             rest = f"the rest is down {downtime} a year ({availability} available)"
@@ -138,7 +138,7 @@ def _headline(result: Availability) -> str:
     if not overall["down_minutes"]:
         return f"No simulated failure causes downtime for {_count_subjects(members)}."
     if len(members) == 1:
-        return f"{shorten(_display_name(members[0]), 40)} is down {downtime} a year ({availability} available)."
+        return f"{_display_name(members[0])} is down {downtime} a year ({availability} available)."
     return f"Expect {downtime} of downtime a year across {_count_subjects(members)} ({availability} available)."
 
 
@@ -168,7 +168,7 @@ def _subjects_table(result: Availability) -> Grid:
     namespace = _main_namespace([*down, *map(_name, subjects)])
 
     def names_cell(names: Iterable[str]) -> str:
-        return fit_names([name.removeprefix(f"{namespace}/") for name in names], NAMES_WIDTH)
+        return list_whole_names([name.removeprefix(f"{namespace}/") for name in names], NAMES_WIDTH)
 
     rows = [row(names_cell(down), Cell("0%", "bad"), "always", "already down")] if down else []
     for (cause, band), group in groups.items():
@@ -196,14 +196,14 @@ def _short_component(title: str) -> str:
 
 
 def _short_cause(cut_set: Row) -> str:
-    """Name the components of *cut_set*, whose joint failure causes an outage, in ``CAUSE_WIDTH`` characters.
+    """Name the components of *cut_set*, whose joint failure causes an outage.
 
-    Several components that do not fit are counted instead, as in "3 simultaneous failures".
+    Several components that exceed ``CAUSE_WIDTH`` are counted instead, as in "3 simultaneous failures".
     """
     cause = _short_component(cut_set["parts"])
     if cut_set["order"] > 1 and len(cause) > CAUSE_WIDTH:
         return f"{cut_set['order']} simultaneous failures"
-    return shorten(cause, CAUSE_WIDTH)
+    return cause
 
 
 def _share(cut_set: Row) -> str:
@@ -222,7 +222,7 @@ def _facts(result: Availability) -> Iterator[str]:
         cause, downtime = _short_cause(cut_set), format_downtime(cut_set["down_minutes"])
         yield f"The control plane is down {downtime} a year because {cause} fails."
     if names := _manual_recoveries(result):
-        yield f"Assumed to be restored by hand after a node failure: {fit_names(names, 46)}."
+        yield f"Assumed to be restored by hand after a node failure: {list_whole_names(names, 46)}."
     overall = _overall(result)
     if overall and overall["may_be_down_minutes"] is not None:
         with_inferred = format_downtime(overall["may_be_down_minutes"])
@@ -267,7 +267,7 @@ def _saving_fixes(result: Availability) -> Iterator[Fix]:
         shares = {part["part"]: part["fussell_vesely"] for part in _overall_rows(result.importance.rows())}
         tied = [_short_component(part) for part, share in shares.items() if share >= (1 - TIE) * shares[fix["part"]]]
         saving = f"saves {format_downtime(fix['faster_gain_minutes'])} a year{' each' if len(tied) > 1 else ''}"
-        yield Fix(f"Halve the repair time of {fit_names(tied, 42)} ({saving}).")
+        yield Fix(f"Halve the repair time of {list_whole_names(tied, 42)} ({saving}).")
 
 
 def _next_command(result: Availability) -> Sequence[str]:
@@ -279,19 +279,19 @@ def _next_command(result: Availability) -> Sequence[str]:
 def _caveats(result: Availability) -> Iterator[str]:
     yield from rates_caveats(result)
     if result.lost_nodes:
-        yield f"Assumed to stay down: {fit_names(result.lost_nodes, 60)}."
+        yield f"Assumed to stay down: {list_whole_names(result.lost_nodes, 60)}."
     lost_data = describe_unknown_restores(result.restores)
     for doubt in result.doubts:
         yield Essential(_sentence(doubt)) if doubt == lost_data else _sentence(doubt)
     if result.not_in_product:
-        yield f"Excluded on request: {fit_names([*map(_display_name, result.not_in_product)], 70)}."
+        yield f"Excluded on request: {list_whole_names([*map(_display_name, result.not_in_product)], 70)}."
     if result.unneeded and _overall(result):
-        yield f"Not counted, as nothing is known to depend on them: {fit_names(result.unneeded, 45)}."
+        yield f"Not counted, as nothing is known to depend on them: {list_whole_names(result.unneeded, 45)}."
     subjects = list(result.availability.rows())
     if names := [_name(subject) for subject in subjects if subject["method"] == BOUNDS]:
-        yield f"Causes and savings are approximate for: {fit_names(names, 55)}."
+        yield f"Causes and savings are approximate for: {list_whole_names(names, 55)}."
     if names := [_name(subject) for subject in subjects if subject["method"] not in (EXACT, BOUNDS)]:
-        yield f"Too large to find the causes for: {fit_names(names, 60)}."
+        yield f"Too large to find the causes for: {list_whole_names(names, 60)}."
 
 
 def _sentence(clause: str) -> str:
@@ -396,7 +396,7 @@ def _recovery_grid(result: Availability) -> Grid:
     for (kind, recovery), group in groupby(result.recovery_times.rows(), key=itemgetter("kind", "back")):
         workloads = list(group)
         durations_s = [workload[end] for workload in workloads for end in ("shortest_s", "longest_s")]
-        names = fit_names([workload["workload"] for workload in workloads], 55)
+        names = list_whole_names([workload["workload"] for workload in workloads], 55)
         rows.append(row(kind, RECOVERY[recovery], approximate_range(durations_s), names))
     return Grid(
         name=RECOVERIES.name,

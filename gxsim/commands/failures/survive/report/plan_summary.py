@@ -25,7 +25,7 @@ from gxsim.report.failures.plan import (
 )
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, RowNote, row
-from gxsim.report.text.short_names import fit_names
+from gxsim.report.text.short_names import list_whole_names
 
 
 def with_plan_summary(
@@ -74,7 +74,7 @@ def _with_other_changes(grid: Grid, result: Survival, plan: Plan) -> Grid:
     shown = [find_step(plan, cause) for cause in result.assessment.open_causes]
     notes = list(grid.notes.get(grid.rows[-1], ()))
     if names := [_short_name(plan, step.target.key) for step in plan.steps if step not in shown]:
-        notes.append(RowNote(f"(the plan also patches {fit_names(names, MAX_NAMES_WIDTH)})"))
+        notes.append(RowNote(f"(the plan also patches {list_whole_names(names, MAX_NAMES_WIDTH)})"))
     return replace(grid, notes={**grid.notes, grid.rows[-1]: tuple(notes)})
 
 

@@ -70,7 +70,7 @@ from gxsim.report.failures.unseen import (
 )
 from gxsim.report.text.formatting import UNTIL_REPAIR, approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.report.text.short_names import fit_names
+from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, SERVICE
 
 ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
@@ -322,7 +322,7 @@ def _facts(result: Survival) -> Iterator[str]:
     missed = {judgement.impact.object for judgement in result.assessment.judgements if judgement.fails}
     down = (impact for damage in result.unsafe() for impact in damage.down)
     if paused := background_names(impact for impact in down if impact.object not in missed):
-        yield f"Only paused (background): {fit_names(paused, MAX_PAUSED_WIDTH)}."
+        yield f"Only paused (background): {list_whole_names(paused, MAX_PAUSED_WIDTH)}."
     planned = result.beginning.services_with(ServiceStatus.PLANNED) if result.beginning else []
     without_pods = [
         name for name in result.failing_before.columns["service"] if name not in (*planned, *result.down_now)
@@ -344,7 +344,7 @@ def _list_undecided_clients(result: Survival) -> Iterator[str]:
     clients = [item for item in assessment.undecided if item not in with_row and not assessment.find_unseen(item)]
     if not (clients and assessment.applications_with(Status.VIOLATED)):
         return
-    names = fit_names(list(map(assessment.judge.applications.label, clients)), MAX_UNDECIDED_WIDTH)
+    names = list_whole_names(list(map(assessment.judge.applications.label, clients)), MAX_UNDECIDED_WIDTH)
     doubts = (item for item in assessment.judgements if item.fails and item.application in clients)
     if all(item.impact.effect is Effect.AT_RISK and not item.unknown_start for item in doubts):
         yield f"Undecided: {names}. Fix the above, or declare needs in a Model."

@@ -29,7 +29,7 @@ from gxsim.report.failures.overloads import overload_clause
 from gxsim.report.sections.node_pools import pool_facts
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, drop_constant_columns, row
-from gxsim.report.text.short_names import list_whole_names
+from gxsim.report.text.short_names import MAX_ROW_NAMES, list_whole_names
 from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, SERVICE
 from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons.causes import format_cause
@@ -90,7 +90,7 @@ def describe_impact(damage: Damage, short_name: ShortNames, width: int) -> str:
     named = _named_outages(damage)
     downtimes_s = [downtime_s for impact in named for downtime_s in impact.downtimes_s]
     suffix = f" ({approximate_range(downtimes_s)})" if downtimes_s and math.inf not in downtimes_s else ""
-    return list_whole_names([short_name.title(impact) for impact in named], width - len(suffix)) + suffix
+    return list_whole_names([*map(short_name.title, named)], width - len(suffix), MAX_ROW_NAMES) + suffix
 
 
 def _named_outages(damage: Damage) -> list[Impact]:

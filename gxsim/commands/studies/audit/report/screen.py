@@ -3,7 +3,7 @@
 import os
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from textwrap import shorten as shorten_words
+from textwrap import shorten
 
 from gxsim.commands.failures.run.report.screen import about_run
 from gxsim.commands.studies.audit.audit import Audit
@@ -15,11 +15,10 @@ from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
-from gxsim.report.text.short_names import shorten
 from gxsim.util.units import counted
 
 TONES: dict[str, Tone] = {CONTRADICTED: "bad", DEPENDS: "warn", HOLDS: "good"}
-ID_WIDTH, VALUE_WIDTH = 28, 26
+VALUE_WIDTH = 26
 MAX_DETAILED = 5  # statements for which -v lists every value
 RECORDS_BELOW = 140  # in a narrower terminal, evidence and commands do not fit as columns
 
@@ -92,7 +91,7 @@ def _claims_table(result: Audit, claims: Sequence[Row]) -> Grid:
         ]
         stated, actual = (_cut(text) for text in summarize_values(deciding))
         actual = f"{actual}*" if prefix else actual
-        rows.append(row(shorten(claim["id"], ID_WIDTH), Cell(verdict, TONES[verdict]), stated, actual))
+        rows.append(row(claim["id"], Cell(verdict, TONES[verdict]), stated, actual))
     is_marked = any(map(_source_prefix, claims))
     columns = (
         *headings(CLAIMS, "id", "verdict", "stated"),
@@ -107,9 +106,9 @@ def _source_prefix(claim: Row) -> str:
 
 
 def _cut(text: str) -> str:
-    """Shorten *text* to ``VALUE_WIDTH`` characters, between words unless that leaves half the width or less."""
-    words = shorten_words(text, VALUE_WIDTH, placeholder="…")
-    return words if len(words) > VALUE_WIDTH // 2 else shorten(text, VALUE_WIDTH)
+    """Shorten *text* to ``VALUE_WIDTH`` characters between words, unless that leaves half the width or less."""
+    words = shorten(text, VALUE_WIDTH, placeholder="…")
+    return words if len(words) > VALUE_WIDTH // 2 else text
 
 
 def _facts(result: Audit, claims: Sequence[Row]) -> Iterator[str]:

@@ -22,7 +22,7 @@ from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
-from gxsim.report.text.short_names import fit_names
+from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.results.ranges import EXPECTATION, MAY_FAIL_FOR, NO_ENDPOINT, UNAVAILABLE, WITHOUT
 from gxsim.util.units import human_duration
 
@@ -67,9 +67,9 @@ def _summarise(metrics: Sequence[Row]) -> tuple[str, str]:
     if overall[WORSE]:
         return "WORSE", _describe_change(overall[WORSE][0])
     if objects[WORSE]:
-        return "", f"No total is significantly worse, but these are: {fit_names(objects[WORSE], 40)}."
+        return "", f"No total is significantly worse, but these are: {list_whole_names(objects[WORSE], 40)}."
     if overall[UNKNOWN]:
-        return "", f"Cannot compare {fit_names([total['object'] for total in overall[UNKNOWN]], 70)}."
+        return "", f"Cannot compare {list_whole_names([total['object'] for total in overall[UNKNOWN]], 70)}."
     if overall[BETTER]:
         return "BETTER", _describe_change(overall[BETTER][0])
     if all(metric["verdict"] == SAME for metric in metrics):
@@ -113,11 +113,11 @@ def _caveats(result: Paired, metrics: Sequence[Row]) -> Iterator[str]:
             yield f"{metric['object']} is met less often; use more runs to rule out noise."
     yield from (f"On the {text}." for text in result.rare_faults)
     if names := [*result.unshared, *result.one_sided]:
-        yield f"Not compared, as only one side has them: {fit_names(names, 55)}."
+        yield f"Not compared, as only one side has them: {list_whole_names(names, 55)}."
     if len(set(result.horizons_s)) > 1:
         yield f"The horizons differ; both sides ran for {human_duration(max(result.horizons_s))}."
     if result.down:
-        yield f"Excluded, as already down on both sides: {fit_names(result.down, 55)}."
+        yield f"Excluded, as already down on both sides: {list_whole_names(result.down, 55)}."
 
 
 def _rank(metric: Row) -> tuple[int, bool, bool, float]:
@@ -142,7 +142,7 @@ def _metrics_grid(title: str, metrics: Iterable[Row]) -> Grid:
     rows = []
     for (verdict, name, *values), objects in groups.items():
         suffix = f": {name}" if name else ""
-        label = fit_names(objects, max(METRIC_WIDTH - len(suffix), 24)) + suffix
+        label = list_whole_names(objects, max(METRIC_WIDTH - len(suffix), 24)) + suffix
         rows.append(row(label, *values, Cell(verdict, TONES.get(verdict, ""))))
     columns = (
         Heading("Metric"),

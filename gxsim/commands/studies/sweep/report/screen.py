@@ -27,7 +27,7 @@ from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.document import tables_document
 from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, heading, headings, row
-from gxsim.report.text.short_names import fit_names, shorten
+from gxsim.report.text.short_names import list_whole_names
 from gxsim.util.units import counted, listed
 
 MAX_ROWS = 1000  # of a table; CSV and JSON have all
@@ -116,9 +116,9 @@ def _facts(result: Sweep) -> Iterator[str]:
     yield _largest_effect(result)
     if not result.has_study:
         if unmet := _unmet(result, [0, *(point["point"] for point in ranking)]):
-            yield f"Not met under every assumption: {fit_names(unmet, 65)}."
+            yield f"Not met under every assumption: {list_whole_names(unmet, 65)}."
     elif unmet := _unmet(result, [ranking[0]["point"]]):
-        yield f"Not met at the best point: {fit_names(unmet, 70)}."
+        yield f"Not met at the best point: {list_whole_names(unmet, 70)}."
     elif tied := sum(point["like_best"] for point in ranking[1:]):
         yield f"{tied} other {plural(tied, 'point is', 'points are')} statistically tied with the best."
 
@@ -209,7 +209,7 @@ def _rates_caveats(result: Sweep) -> Iterator[str]:
     else:
         yield from rates_caveats(plan.long_run)
     if plan.long_run.product and plan.long_run.failing:
-        yield f"Excluded, as down in the baseline: {fit_names(plan.long_run.failing, 60)}."
+        yield f"Excluded, as down in the baseline: {list_whole_names(plan.long_run.failing, 60)}."
 
 
 def _sampling_caveats(result: Sweep) -> Iterator[str]:
@@ -247,7 +247,7 @@ def _points_grid(result: Sweep) -> Grid:
         rows.append(
             row(
                 str(number),
-                *(shorten(format_axis_value(value), 40) for _, value in plan.values(number)),
+                *(format_axis_value(value) for _, value in plan.values(number)),
                 Cell(format_mean(point), "good" if point["like_best"] else ""),
                 format_interval(point) or "–",
                 *(format_mean(measure[number]) for measure in others),
@@ -273,7 +273,11 @@ def _points_grid(result: Sweep) -> Grid:
 def _axis_values(axis: ResolvedAxis) -> str:
     """Format the values of *axis* as "FIRST to LAST" for a range or over four numbers, or else as a list."""
     texts = [format_axis_value(value) for value in axis.values]
-    return f"{texts[0]} to {texts[-1]}" if axis.is_range or (axis.notation and len(texts) > 4) else fit_names(texts, 40)
+    return (
+        f"{texts[0]} to {texts[-1]}"
+        if axis.is_range or (axis.notation and len(texts) > 4)
+        else list_whole_names(texts, 40)
+    )
 
 
 def _effects_grid(result: Sweep, index: int) -> Grid:

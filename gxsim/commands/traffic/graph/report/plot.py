@@ -7,6 +7,7 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from statistics import fmean
+from textwrap import shorten
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 import networkx as nx
@@ -16,8 +17,8 @@ from gxsim.commands.traffic.graph.report.screen import graph_headline
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.spec.dependencies import ALIVE, ASYNCHRONOUS, DEGRADES, READY, START, TELEMETRY
 from gxsim.report.charts.palette import LIGHT
+from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.text.printable import printable_line
-from gxsim.report.text.short_names import shorten
 from gxsim.simulation.dependencies.graph import FROM_OBJECTS, HOST_KINDS, INFERRED, PATH, SERVICE, UNKNOWN, Vertex
 
 if TYPE_CHECKING:
@@ -239,8 +240,9 @@ def _draw_box(axes: Axes, box: Box, place: Point) -> None:
     axes.add_artist(
         Rectangle((x, y - HEIGHT / 2), WIDTH, HEIGHT, facecolor=box.fill, edgecolor=LIGHT["faint"], lw=0.6, zorder=3)
     )
-    axes.text(x + 0.07, y - 0.01, shorten(box.name, MAX_LETTERS), fontsize=8, color=LIGHT["ink"], zorder=4)
-    axes.text(x + 0.07, y + 0.14, shorten(box.detail, MAX_LETTERS + 8), fontsize=6.5, color=LIGHT["ink"], zorder=4)
+    name, detail = shorten_labels([box.name], MAX_LETTERS)[0], shorten(box.detail, MAX_LETTERS + 8, placeholder="…")
+    axes.text(x + 0.07, y - 0.01, name, fontsize=8, color=LIGHT["ink"], zorder=4)
+    axes.text(x + 0.07, y + 0.14, detail, fontsize=6.5, color=LIGHT["ink"], zorder=4)
 
 
 def _legend(axes: Axes, drawing: Drawing) -> None:

@@ -19,7 +19,7 @@ from gxsim.report.failures.impact_rows import (
 )
 from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import Tone
-from gxsim.report.text.short_names import fit_names
+from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.util.kernels.intervals import combine
 
@@ -46,7 +46,7 @@ def tiles(summary: RunSummary, *, is_until_repair: bool = False) -> list[Tile]:
 
 
 def _names(summary: RunSummary, impacts: list[Impact]) -> str:
-    return fit_names(list(dict.fromkeys(map(summary.title, impacts))), NOTE_WIDTH)
+    return list_whole_names(list(dict.fromkeys(map(summary.title, impacts))), NOTE_WIDTH)
 
 
 def _services_down(summary: RunSummary) -> Tile:
@@ -90,7 +90,7 @@ def _detection(summary: RunSummary) -> Tile:
     title, result = "Detected after", summary.result
     failures = [item for item in result.tables["node_losses"].rows() if not is_down_from_start(result, item)]
     if undetected := [item["node"] for item in failures if item["noticed_s"] is None]:
-        return Tile(title, "not detected", f"failure of {fit_names(undetected, NOTE_WIDTH)}", "warn")
+        return Tile(title, "not detected", f"failure of {list_whole_names(undetected, NOTE_WIDTH)}", "warn")
     if failures:
         delay_s, node = max((item["noticed_s"] - item["lost_s"], item["node"]) for item in failures)
         return Tile(title, approximate_duration(delay_s), f"{node} is marked NotReady")
@@ -105,7 +105,7 @@ def _pending(summary: RunSummary) -> Tile:
     """Build the tile that counts the pods that are Pending at the end of the run."""
     title, workloads = "Pods Pending at the end", summary.result.tables["workloads"].rows()
     if pending := {summary.short_name(item["workload"]): item["pending"] for item in workloads if item["pending"]}:
-        return Tile(title, str(sum(pending.values())), fit_names(list(pending), NOTE_WIDTH), "bad")
+        return Tile(title, str(sum(pending.values())), list_whole_names(list(pending), NOTE_WIDTH), "bad")
     if peak := _peak_pending(summary.result):
         return Tile(title, "0", f"up to {peak} earlier, for over a minute", "warn")
     return Tile(title, "0", "every pod has a node", "good")

@@ -313,7 +313,7 @@ def test_a_fault_that_loses_no_node_is_marked_too() -> None:
         (["payments-production/settlement-worker"], ["…production/settlement-worker"]),
         (
             ["blue-payments-production/settlement", "green-payments-production/settlement"],
-            ["blue-…production/settlement", "green-…production/settlement"],
+            ["blue-payments-production/sett…", "green-payments-production/set…"],
         ),
         (["a" * 40 + "1", "a" * 40 + "2"], ["…" + "a" * 28 + "1", "…" + "a" * 28 + "2"]),
     ],
