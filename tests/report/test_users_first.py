@@ -38,7 +38,7 @@ def test_a_lockout_leads_the_headline_the_table_the_fixes_and_the_chart(shop):
     assert answer.headline == "Losing b locks out users in west until repair."
     users, idle = (next(iter(row.values())) for row in grid_rows(answer.table))
     assert (users.startswith("users in west"), idle.startswith("idle0, idle1")) == (True, True)
-    assert "DNS health checks" in answer.fixes[0].text
+    assert "DNS health checks (dns.checkInterval" in answer.fixes[0].text
     assert list_user_rows(result.impacts, result.errors)[0].label == "users in west"
 
 
@@ -53,7 +53,8 @@ def test_users_who_cannot_cross_a_partition_lead_the_table_of_a_run(shop, tmp_pa
     sides = {"selector": {"nodes": ["a"]}, "target": {"nodes": ["b", "c"]}}
     fault = {"kind": "NetworkChaos", "action": "partition", "at": "1m", "duration": "10m", **sides}
     scenario = own(tmp_path, "Scenario", "cut.json", horizon="15m", faults=[fault])
-    first = grid_rows(render(gxsim.run([*shop, third, scenario]), with_fixes=False).table)[0]
+    first, second, *_ = grid_rows(render(gxsim.run([*shop, third, scenario]), with_fixes=False).table)
+    assert tuple(second.values())[:2] == ("users in east", "cut off ~10m")
     assert tuple(first.values())[:2] == ("users in west", "100% errors ~10m")
 
 

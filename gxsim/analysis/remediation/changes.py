@@ -22,15 +22,19 @@ TEMPLATE_FIXES = frozenset({Remedy.FASTER_EVICTION, Remedy.ANY_NODE, Remedy.TOLE
 
 
 class Change(NamedTuple):
-    """A *field* of an *object*, with its *current* and *new* value. Lists and mappings are abbreviated."""
+    """A *field* of an *object*, with its *current* and *new* value. Lists and mappings are abbreviated.
+
+    *wording* describes the change where those values would not.
+    """
 
     object: ObjectRef
     field: str
     current: str
     new: str
+    wording: str = ""
 
     def __str__(self) -> str:
-        return f"{PREFIXES.get(self.object.kind, '')}{self.field} {self.current} → {self.new}"
+        return self.wording or f"{PREFIXES.get(self.object.kind, '')}{self.field} {self.current} → {self.new}"
 
 
 def format_changes(changes: Iterable[Change]) -> str:
@@ -100,30 +104,34 @@ def _changes_of(cluster: Cluster, workload: Workload, fix: Fix) -> Iterator[Chan
                 ref, "tolerationSeconds", f"{current_s:g}" if current_s < inf else "unlimited", str(TOLERATION_S)
             )
         case Remedy.TOLERATE_TAINT:
-            yield Change(ref, f"tolerations[{fix.argument}]", UNSET, "Exists")
+            yield Change(ref, f"tolerations[{fix.argument}]", UNSET, "Exists", f"add a toleration for {fix.argument}")
         case Remedy.ANY_NODE:
             yield from (Change(ref, field, value, UNSET) for field, value in _node_constraints(template))
         case Remedy.PDB:
             patch = pdb_patch(cluster, workload)
             if patch.is_new:
-                yield Change(ObjectRef(PDB, patch.namespace, patch.name), "maxUnavailable", UNSET, "1")
+                new_pdb = ObjectRef(PDB, patch.namespace, patch.name)
+                yield Change(new_pdb, "maxUnavailable", UNSET, "1", "add a PDB with maxUnavailable 1")
             for pdb in cluster.disruption_budgets:
                 if (pdb.namespace, pdb.name) == (patch.namespace, patch.name):
                     yield from allow_one_eviction(pdb)
 
 
-def _spread_values(template: PodTemplate, key: str) -> tuple[str, str]:
-    """Abbreviate the spread constraints of *template* before and after it gets a strict one on *key*."""
+def _spread_values(template: PodTemplate, key: str) -> tuple[str, str, str]:
+    """Abbreviate the spread constraints of *template* before and after it gets a strict one on *key*, and word that."""
     domain, rules = key.rpartition("/")[2], template.topology_spread_constraints
+    subject = f"{SPREAD_FIELD} over {'nodes' if domain == 'hostname' else 'zones'}"
     rule = next((rule for rule in rules if rule.topology_key == key), None)
     if rule is None:
         others = [rule.topology_key.rpartition("/")[2] for rule in rules]
-        return "+".join(others) or UNSET, "+".join([*others, domain])
+        return "+".join(others) or UNSET, "+".join([*others, domain]), f"add {subject}"
     if not (rule.selector and rule.selector.matches(template.labels)):
-        return f"{domain} (selects other pods)", f"{domain} (its own pods)"
+        wording = f"make {SPREAD_FIELD} select its own pods"
+        return f"{domain} (selects other pods)", f"{domain} (its own pods)", wording
     if rule.when_unsatisfiable != "DoNotSchedule":
-        return f"{domain} ({rule.when_unsatisfiable})", f"{domain} (DoNotSchedule)"
-    return f"{domain} (maxSkew {rule.max_skew})", f"{domain} (maxSkew 1)"
+        wording = f"set DoNotSchedule in {subject}"
+        return f"{domain} ({rule.when_unsatisfiable})", f"{domain} (DoNotSchedule)", wording
+    return f"{domain} (maxSkew {rule.max_skew})", f"{domain} (maxSkew 1)", f"set maxSkew 1 in {subject}"
 
 
 def find_toleration_s(template: PodTemplate) -> float:

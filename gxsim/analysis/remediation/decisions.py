@@ -68,7 +68,7 @@ def find_grounds(cluster: Cluster, workload: Workload | None, objections: Iterab
         changes = format_changes(list_changes(cluster, workload, [Fix(Remedy.REPLICA), Fix(Remedy.SPREAD)]))
         return Grounds(objections, f"{condition}raise {objections[0].object}, then change {changes}")
     if ObjectionCode.UNCONFIRMED in codes:
-        return Grounds(objections, f"confirm that it can run twice with {CONFIRM_FLAG} {workload.key}")
+        return Grounds(objections, f"confirm that it can run as two pods with {CONFIRM_FLAG} {workload.key}")
     if software and codes & NEEDS_SETUP:
         return Grounds(objections, _product_remedy(cluster, workload, software))
     return Grounds(objections)

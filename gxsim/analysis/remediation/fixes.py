@@ -37,7 +37,7 @@ class ObjectionCode(Enum):
     RUNS_ONCE = "a second {} would do its work twice"
     HAS_IDENTITY = "the pods of a StatefulSet are not interchangeable"
     SINGLETON = "its Recreate strategy allows only one pod at a time"
-    UNCONFIRMED = "nothing shows that it can run twice"
+    UNCONFIRMED = "nothing shows that it can run as two pods"
     QUOTA_FULL = "a ResourceQuota rejects a second pod"  # its object is what to raise
     CONTROL_PLANE_NODE = "{} is reserved for the control plane"
     ALREADY_SET = "it already has {}"

@@ -33,7 +33,7 @@ class Remedy(Enum):
     PERSISTENT_VOLUME = "Keep the data of {name} on a PVC. A PVC can stay attached to a failed node, so plan a failover"
     MOVE_VOLUME = "Move the volume of {name}"
     # Entry points and clients
-    DNS_HEALTH_CHECKS = "Add DNS health checks, so that users in {name} fail over to another node"
+    DNS_HEALTH_CHECKS = "Add DNS health checks (dns.checkInterval in the Model), so that users in {name} fail over"
     LOAD_BALANCER = "Add a load balancer, so that users in {name} can enter at another node"
     FASTER_REROUTING = "Shorten the health checks or the DNS TTL, so that users in {name} fail over sooner"
     FASTER_CHECKS = "Shorten the load balancer's health checks, and describe them in the Model's edges"
@@ -57,8 +57,8 @@ class Remedy(Enum):
     ALL_MEMBERS_UP = "Spread {name} across nodes, and start with all members up"
     QUOTA_AND_REPLICA = "Raise the quota of {name}, and add a replica"
     CONTROLLER = "Run {name} from a Deployment"
-    REPLICA_IF_SAFE = "Add a replica to {name} if it can run twice"
-    SINGLE_INSTANCE = "Redesign {name} so that it can run twice, or accept its downtime"
+    REPLICA_IF_SAFE = "Add a replica to {name} if it can run as two pods"
+    SINGLE_INSTANCE = "Redesign {name} so that it can run as two pods, or accept its downtime"
     # Nodes
     NODE = "Add a node"
     MATCHING_NODE = "Add a node that {name} may use"

@@ -31,7 +31,7 @@ ConfirmedReplicas = Annotated[
     typer.Option(
         "--confirm-replica",
         metavar="WORKLOAD",
-        help="Confirm that this workload can run twice, so that the fixes give it a second replica. Repeatable.",
+        help="Confirm that this workload can run as two pods, so that the fixes give it a second replica. Repeatable.",
     ),
 ]
 Advise = Annotated[

@@ -14,6 +14,7 @@ from gxsim.analysis.targets.applications import Application, without_users
 from gxsim.analysis.targets.assessment import APPLICATIONS, ApplicationOutcome, Assessment
 from gxsim.analysis.targets.exceptions import EXCEPTIONS, EXPIRED
 from gxsim.analysis.targets.judge import Judgement, Status
+from gxsim.analysis.targets.root_causes import RootCause
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.spec.suite import UNAVAILABLE, Disruption, is_target
 from gxsim.report.common.answer import Answer, Essential
@@ -23,7 +24,7 @@ from gxsim.report.failures.impact_rows import (
     describe_dependency,
     describe_outage_cause,
 )
-from gxsim.report.failures.impacts import dependency_name, entry_point_name
+from gxsim.report.failures.impacts import dependency_name, entry_point_name, full_title
 from gxsim.report.failures.luck import describe_downtime, describe_luck
 from gxsim.report.failures.overloads import describe_lack
 from gxsim.report.failures.stores import describe_open_cause
@@ -293,6 +294,13 @@ def _shorten_component(assessment: Assessment, application: Application, name: s
     return "" if component == application.name else component
 
 
+def describe_root_cause(cause: RootCause, place: str = "") -> str:
+    """Say what is wrong with the object of *cause*, or who needs it if it shows only in its dependants."""
+    if cause.own:
+        return describe_cause(cause.lead, place)
+    return f"{full_title(cause.lead.impact)} {'needs' if cause.lead.impact.is_certain else 'may need'} it"
+
+
 def describe_cause(judgement: Judgement, place: str = "") -> str:
     """Say in a few words why an object is affected for that long. *place* is a phrase such as "on worker-1"."""
     impact, reason = judgement.impact, judgement.impact.reason
@@ -301,7 +309,7 @@ def describe_cause(judgement: Judgement, place: str = "") -> str:
     if judgement.unknown_start and judgement.fails:
         return describe_unknown_start(judgement, judgement.unknown_start)
     if impact.outage and impact.outage.crash_backoff_s and impact.dependency and not is_route(impact):
-        return f"may depend on {dependency_name(impact.dependency)}, and then back off"
+        return f"may crash-loop without {dependency_name(impact.dependency)}"
     if impact.effect is Effect.CONNECTIONS_FAIL:
         return brief_text(reason)
     if judgement.is_extended and impact.is_overload:

@@ -18,6 +18,7 @@ from gxsim.simulation.dependencies.graph import CONTROL_PLANE, ENTRY, GROUP
 from gxsim.simulation.reasons import Reason, brief_text
 
 OUTAGE_EFFECTS = (Effect.DOWN, Effect.MAY_GO_DOWN, Effect.AT_RISK)
+HEADLESS = "-headless"  # the usual suffix of the second Service of a StatefulSet
 BACKGROUND_CAUSE = "background; recovers by itself"
 KIND_CAUSES = {ENTRY: "their entry point fails", CONTROL_PLANE.kind: "no API server or leader"}
 
@@ -106,6 +107,8 @@ def describe_dependency(impact: Impact) -> str:
         return ""
     needed = impact.dependency or impact.root_object
     name = dependency_name(needed)
-    if name == impact.object.name:
+    if needed.name.removesuffix(HEADLESS) == impact.object.name.removesuffix(HEADLESS):
         name = needed.with_kind
+        if needed.namespace == impact.object.namespace:
+            name = f"its {'quorum' if needed.kind == GROUP else 'own ' + needed.kind}"
     return f"{'depends' if impact.is_certain else 'may depend'} on {name}"

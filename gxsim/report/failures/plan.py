@@ -79,20 +79,22 @@ def compare_standings(plan: Plan) -> Iterator[str]:
     if not (plan.before and plan.after):
         return
     before, after = plan.before.without_users(), plan.after.without_users()
-    subject = "miss their target" if before.has_targets else "a node failure disrupts"
-    counts = f"{len(before.failing_applications)} → {len(after.failing_applications)} of {before.applications}"
-    if plan.new_nodes:
-        counts += f", with {counted(len(plan.new_nodes), 'new node')}"
+    failing = len(after.failing_applications)
+    share = f"{failing} of {counted(before.applications, 'application')}"
+    outcome = f"a node failure disrupts {share}"
+    if before.has_targets:
+        outcome = f"{share} {plural(failing, 'misses its', 'miss their')} target"
+    nodes = f" and {counted(len(plan.new_nodes), 'new node')}" if plan.new_nodes else ""
+    text = f"With the plan{nodes}, {outcome} (now {len(before.failing_applications)})."
     were_undecided, undecided = len(before.undecided_applications), len(after.undecided_applications)
-    if undecided < were_undecided:
-        counts += f" (undecided: {were_undecided} → {undecided})"
-    elif undecided:  # a rise is progress if they missed their target before
-        counts += f"; {undecided} {plural(undecided, 'other is', 'others are')} undecided"
+    if undecided or were_undecided:
+        text += f" {undecided} {plural(undecided, 'is', 'are')} undecided (now {were_undecided})."
     if after.failing_applications != plan.after.failing_applications:
-        counts += "; users are still hit"
-    yield f"Applications that {subject}: {counts}."
+        text += " Users still see an outage."
+    yield text
     if before.lucky_applications or after.lucky_applications:
-        yield f"Met only by luck: {len(before.lucky_applications)} → {len(after.lucky_applications)}."
+        lucky = f"{len(after.lucky_applications)} (now {len(before.lucky_applications)})"
+        yield f"Applications that meet their target only by luck: {lucky}."
     if not before.has_targets:
         zones = f", {len(before.unsafe_zones)} → {len(after.unsafe_zones)} zones" if before.zones else ""
         yield f"Single points of failure: {len(before.unsafe_nodes)} → {len(after.unsafe_nodes)} nodes{zones}."
@@ -140,7 +142,7 @@ def replica_decision(plan: Plan) -> Fix:
     names = listed([_short_name(plan, key) for key in keys], 3)
     subject, condition = ("they", "For each that can, add an option such as") if keys[1:] else ("it", "If it can, add")
     return Fix(
-        f"Decide on a second replica for {names}: nothing shows that {subject} can run twice. "
+        f"Decide on a second replica for {names}: nothing shows that {subject} can run as two pods. "
         f"{condition} {CONFIRM_FLAG} {keys[0]}.",
         is_decision=True,
     )

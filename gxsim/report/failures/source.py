@@ -63,13 +63,12 @@ def with_location(instructions: Sequence[str], folder: Path, contents: str) -> l
 def apply_instructions(change: SourceChange, folder: Path) -> Iterator[str]:
     """Yield the steps that apply the files of *change* in the output *folder*."""
     for name, root in diff_roots(change).items():
-        is_here = root == Path.cwd().resolve()
-        diff = str(folder / name)
-        if not (is_here or folder.is_absolute()):  # git resolves it from the root
-            diff = os.path.relpath(Path(diff).resolve(), root)
-        command = ["git", *([] if is_here else ["-C", os.path.relpath(root)]), "apply", diff]
+        diff = shlex.quote(str(folder / name))
+        command = f"git apply {diff}"
+        if root != Path.cwd().resolve():  # git would look for a file argument in the root, but the shell looks here
+            command = f"git -C {shlex.quote(min(str(root), os.path.relpath(root), key=len))} apply < {diff}"
         files = sum(repository_of(file) == root for file in change.texts)
-        yield f"Change {counted(files, 'file')} of the source: {shlex.join(command)}"
+        yield f"Change {counted(files, 'file')} of the source: {command}"
     if charts := [*change.chart_values]:
         first = folder / values_file(charts[0])
         values = f"the files in {first.parent}/" if charts[1:] else str(first)

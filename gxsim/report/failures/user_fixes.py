@@ -37,8 +37,8 @@ def lockout_caveats(harms: Sequence[UserHarm], case: Case, beginning: InputSumma
     users = next(users for users in case.model.populations if users.name == harms[0].impacts[0].name)
     if choose_for_entry(users.name, case) is Remedy.FASTER_REROUTING:
         return []
-    remark = ", at an assumed rate" if beginning and beginning.assumed.requests else ""
-    return [f"The Model sends users in {users.name} only to {users.edge}{remark}."]
+    remark = " Their request rate is assumed." if beginning and beginning.assumed.requests else ""
+    return [f"Users in {users.name} connect only to {users.edge} (populations in the Model).{remark}"]
 
 
 def load_caveats(impacts: Sequence[Impact], harms: Sequence[UserHarm], beginning: InputSummary | None) -> list[str]:

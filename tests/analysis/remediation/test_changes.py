@@ -47,4 +47,6 @@ def app(replicas=1, **pod_spec):
 )
 def test_changes(tmp_path, objects, fix, expected):
     cluster = gxsim.load(k8s.write_yaml(tmp_path / "app.yaml", objects)).cluster
-    assert [change[1:] for change in list_changes(cluster, cluster.workloads[0], parse_fixes(fix, cluster))] == expected
+    assert [
+        change[1:4] for change in list_changes(cluster, cluster.workloads[0], parse_fixes(fix, cluster))
+    ] == expected

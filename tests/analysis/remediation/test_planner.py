@@ -125,7 +125,7 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
 @pytest.mark.slow
 def test_a_spent_budget_still_gives_the_first_fix_and_quiet_tries_nothing(lose, monkeypatch):
     monkeypatch.setattr(WorkBudget, "remaining", 0)
-    assert "Fix: Change cart: topologySpreadConstraints none → hostname" in lose(CART, "node-1")
+    assert "Fix: Change cart: add topologySpreadConstraints over nodes" in lose(CART, "node-1")
     assert "Next: gxsim lose node-1 --advise" in lose(NO_ROOM + deployment("cart", [1]), "node-1")
     monkeypatch.setattr("gxsim.analysis.remediation.advice_tables.Planner", None)
     assert "advise" not in lose(CART, "node-1", "--no-advise")

@@ -222,7 +222,7 @@ def test_a_pool_at_its_limit_gets_a_higher_limit_and_no_node():
     nodes = [node_pools.karpenter_node(name) for name in "ab"]
     objects = [node_pools.node_pool(limits={"cpu": 8}), *node_pools.app("api", "ab")]
     proposal = proposal_of(gxsim.whatif(write("cluster", *objects, nodes=nodes), scale="api=3").review, "not-ready")
-    assert (proposal.remedy, proposal.changes[0][1:]) == (Remedy.POOL_SIZE, ("limit", "8 CPU", "12 CPU"))
+    assert (proposal.remedy, proposal.changes[0][1:4]) == (Remedy.POOL_SIZE, ("limit", "8 CPU", "12 CPU"))
 
 
 def pending_fix(*objects, nodes=NODES):

@@ -42,4 +42,7 @@ def test_a_name_in_two_namespaces_keeps_its_namespace():
 
 def test_a_dependency_of_the_same_name_is_told_apart():
     row = down("shop/db", kind="StatefulSet", dependency=object_ref("shop/db", "Service"))
-    assert row.cause == "depends on Service shop/db"
+    assert row.cause == "depends on its own Service"
+    assert down("shop/db", dependency=object_ref("data/db", "Service")).cause == "depends on Service data/db"
+    quorum = object_ref("shop/db", "ConsensusGroup")
+    assert down("shop/db-headless", dependency=quorum).cause == "depends on its quorum"

@@ -47,7 +47,9 @@ FAMILIES = {
 DESIGN_GROUNDS = {
     Remedy.OFF_DISK_BACKUP: Grounds((Objection(ObjectionCode.BACKUP_ON_DISK),), "store the backup off that disk"),
     Remedy.BACKUP: Grounds((Objection(ObjectionCode.NO_BACKUP, "its data"),), "keep a copy off its node"),
-    Remedy.DNS_HEALTH_CHECKS: Grounds((Objection(ObjectionCode.ONE_ENTRY),), "add health checks to the public DNS"),
+    Remedy.DNS_HEALTH_CHECKS: Grounds(
+        (Objection(ObjectionCode.ONE_ENTRY),), "add DNS health checks (dns.checkInterval in the Model)"
+    ),
     Remedy.LOAD_BALANCER: Grounds((Objection(ObjectionCode.ONE_ENTRY),), "balance the traffic over several nodes"),
 }
 DESIGN_REMEDIES = (*DESIGN_GROUNDS, Remedy.FRESHER_COPY, Remedy.PERSISTENT_VOLUME, Remedy.FASTER_REROUTING)

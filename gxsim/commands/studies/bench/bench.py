@@ -376,7 +376,7 @@ def _check_expectations(case: CaseMeasurement, exceptions: ExceptionTracker) -> 
         ordered, failing = rank_observations(expectation, observed)
         for name, observation in failing or ordered[:1]:
             verdict: MetricVerdict = "broken" if failing else "holds"
-            detail = f"{name}: {observation.text}"
+            detail = f"{observation.text} for {name}"
             if observation.objective and not observation.is_known:
                 verdict = "close" if observation.objective.is_close_call else "undecided"
             if failing and (exception := _find_exception(name, observation, exceptions)):

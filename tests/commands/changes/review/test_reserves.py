@@ -62,7 +62,7 @@ def test_whatif_judges_the_reserve_after_a_node_is_removed():
 
 def test_bench_fails_a_full_pool():
     result = bench(9, "cpu_percent(*) < 70")
-    assert [(failure.now, failure.detail) for failure in result.failures] == [(75, "pool/apps: 75.0%")]
+    assert [(failure.now, failure.detail) for failure in result.failures] == [(75, "75.0% for pool/apps")]
 
 
 @pytest.mark.parametrize(

@@ -48,7 +48,7 @@ TONES: Mapping[int, Tone] = {0: "bad", 1: "bad", 2: "bad", 3: "warn"}  # by band
 BACKGROUND_GROUP = ("background; not counted", len(BANDS))  # as its cause and band
 REDUNDANT = "simultaneous failures"  # the cause for all subjects in the best band that survive any single failure
 NODE_DOMAIN = re.compile(r"\b((?:node|disk of) [a-z0-9-]+)\.[a-z][a-z0-9.-]*")
-NOUNS = {SUBJECT_KINDS[ENTRY]: "entry point"}
+NOUNS = {SUBJECT_KINDS[ENTRY]: "entry point", SUBJECT_KINDS[PATH]: "request path"}
 RECOVERY = {NOT_BY_ITSELF: "manually", AFTER_REPAIR: "after repair", BEFORE_REPAIR: "before repair"}
 RATE_ORIGINS = {"default": "default", "chosen": "assumed", "stated": "configured"}
 
@@ -107,12 +107,14 @@ def _already_down(result: Availability) -> list[str]:
 
 
 def _display_name(key: str) -> str:
-    """Turn a ``KIND NAME`` *key* into a label: the bare name of a Service, ``NAME quorum``, or ``overall``.
+    """Turn a ``KIND NAME`` *key* into a label: the bare name of a Service, ``NAME quorum``, ``NAME requests``.
 
     Keys of other kinds are returned unchanged.
     """
     if key.startswith(f"{GROUP_KIND} "):
         return key.removeprefix(f"{GROUP_KIND} ") + " quorum"
+    if key.startswith(f"{SUBJECT_KINDS[PATH]} "):
+        return key.removeprefix(f"{SUBJECT_KINDS[PATH]} ") + " requests"
     return "overall" if key == PRODUCT else key.removeprefix(f"{SERVICE_KIND} ")
 
 
@@ -128,10 +130,10 @@ def _headline(result: Availability) -> str:
     downtime, availability = format_downtime(overall["down_minutes"]), format_availability(overall["available_percent"])
     if down:
         subject = down[0] if len(down) == 1 else _count_subjects(result.failing)
-        rest = "the rest stays up"
+        rest = "Everything else stays up"
         if overall["down_minutes"]:
-            rest = f"the rest is down {downtime} a year ({availability} available)"
-        return f"{subject} {plural(len(down), 'is', 'are')} already down; {rest}."
+            rest = f"Elsewhere, expect {downtime} of downtime a year ({availability} available)"
+        return f"{subject} {plural(len(down), 'is', 'are')} down now. {rest}."
     kind = SUBJECT_KINDS[PATH] if any(member.kind == SUBJECT_KINDS[PATH] for member in result.product) else SERVICE_KIND
     members = [member.key for member in result.product if member.kind == kind]
     members = members or [member.key for member in result.product]
@@ -143,7 +145,7 @@ def _headline(result: Availability) -> str:
 
 
 def _count_subjects(keys: Collection[str]) -> str:
-    """Count the Services, request paths and other objects in *keys* by kind: ``4 paths and 2 Services``."""
+    """Count the Services, request paths and other objects in *keys* by kind: ``4 request paths and 2 Services``."""
     counts = {kind: sum(key.startswith(f"{kind} ") for key in keys) for kind in SUBJECT_KINDS.values()}
     return listed([counted(count, NOUNS.get(kind, kind)) for kind, count in counts.items() if count], len(counts))
 

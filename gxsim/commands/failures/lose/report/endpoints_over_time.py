@@ -176,5 +176,5 @@ def _build_row(series: ServiceSeries, course: Course) -> BarRow:
         bars.append(Bar(start_s, end_s, key, answering / expected if key is FEWER else 1))
     text = f"{series.answering.min()} of {series.expected.max()} at worst"
     if downtime_s := _downtime_s(series, course):
-        text = "none left" if series.answering[-1] == 0 else f"none for {human_duration(downtime_s)}"
+        text = "stays down" if series.answering[-1] == 0 else f"down for {human_duration(downtime_s)}"
     return BarRow(series.name, bars, text)

@@ -7,13 +7,14 @@ from typing import Any
 
 from gxsim.analysis.outage.effects import CriticalDomain, Effect
 from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.quorum_domains import Voters
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.analysis.scenario.quorum_tables import QUORUM_DOMAINS, WORST_MOMENT
 from gxsim.commands.failures.quorum.quorum import QuorumAnswer
 from gxsim.commands.failures.quorum.report import tables as quorum
 from gxsim.model.base.notes import ABOUT_DELAYS
 from gxsim.model.base.table import Table
-from gxsim.model.k8s.node import REGION_LABELS
+from gxsim.model.k8s.node import REGION_LABELS, Node
 from gxsim.report.capacity.names import join_names
 from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
@@ -21,7 +22,7 @@ from gxsim.report.failures.effects import UNTIL_THE_END, describe_effect
 from gxsim.report.failures.quorum_risks import describe_quorum_risks, name_domains
 from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, row
+from gxsim.report.text.grid import Cell, Grid, Heading, RowNote, row
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.util.units import time_of_day
 
@@ -29,17 +30,24 @@ Group = Mapping[str, Any]
 MIN_REDUNDANT_MEMBERS = 3
 
 
-def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
-    """Report the weakest group first. With *members*, the table lists every combination of failed members."""
-    tables = result.tables
+def quorum_answer(result: QuorumAnswer, *, members: bool = False, changes: Sequence[str] = ()) -> Answer:
+    """Report the weakest group first. With *members*, the table lists every combination of failed members.
+
+    *changes* are the flags that changed the input. With them or a Placement, each row says where its members run.
+    """
+    tables, nodes = result.tables, result.case.cluster.nodes
     initial = _sort_weakest_first(tables["consensus_groups"])
     groups = _sort_weakest_first(tables[WORST_MOMENT.name]) if WORST_MOMENT.name in tables else initial
     by_member = quorum.subsets_grid(tables, "members")
     headline, *facts = _describe_findings(result, groups)
+    if changes:
+        facts.append(f"This is the cluster after {listed(changes)}, with {counted(len(nodes), 'node')}.")
+    located = result.initial_voters if changes or result.beginning.given else ()
+    places = {voters.group: _describe_places(voters, nodes) for voters in located}
     return Answer(
         verdict=result.verdict,
         headline=headline,
-        table=by_member if members and by_member.rows else _summary_grid(result, groups),
+        table=by_member if members and by_member.rows else _summary_grid(result, groups, places),
         facts=[*facts, *_describe_down_members(groups)],
         fixes=list(_fixes(result, initial)),
         next_command=_next_command(result),
@@ -132,7 +140,16 @@ def _describe_down_members(groups: Sequence[Group]) -> Iterator[str]:
         yield f"Down at the worst moment: {join_names(names, 70)}."
 
 
-def _summary_grid(result: QuorumAnswer, groups: Sequence[Group]) -> Grid:
+def _describe_places(voters: Voters, nodes: Sequence[Node]) -> str:
+    """Say where *voters* run, as in "on a (db-0, db-1), b (db-2)"."""
+    by_node = defaultdict(list)
+    for name, node in zip(voters.names, voters.node.tolist(), strict=True):
+        by_node[nodes[node].name if 0 <= node < len(nodes) else "no node"].append(name)
+    places = (node if names == [node] else f"{node} ({', '.join(names)})" for node, names in by_node.items())
+    return f"on {', '.join(places)}"
+
+
+def _summary_grid(result: QuorumAnswer, groups: Sequence[Group], places: Mapping[str, str]) -> Grid:
     """Tabulate *groups* with their timings, or with the time of their worst moment if a fault weakens any."""
     initial = {group["group"]: group for group in result.tables["consensus_groups"].rows()}
     is_weakened = any(group.get("time_s") or group["group"] not in initial for group in groups)
@@ -152,7 +169,9 @@ def _summary_grid(result: QuorumAnswer, groups: Sequence[Group]) -> Grid:
         columns.append(Heading("Commit", numeric=True, min_terminal_width=110))
         columns.append(Heading("Failover", numeric=True, min_terminal_width=104))
     name = WORST_MOMENT.name if is_weakened else "consensus_groups"
-    return Grid(name=name, title="Quorum", columns=(*columns, Heading("Loses quorum with")), rows=tuple(rows))
+    columns.append(Heading("Loses quorum with"))
+    notes = {cells: (RowNote(places[cells[0].text]),) for cells in rows if cells[0].text in places}
+    return Grid(name=name, title="Quorum", columns=tuple(columns), rows=tuple(rows), notes=notes)
 
 
 def _weakness_cell(result: QuorumAnswer, group: Group) -> Cell:

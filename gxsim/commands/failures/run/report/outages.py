@@ -23,6 +23,7 @@ from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.results.health import is_policy
 
 MIN_DOWN_SHARE = 0.95  # users who lose fewer of their connections are shown with that share
+MIN_ERROR_SHARE = 0.01  # below it, the node that is cut off still serves its users from its own pods
 
 
 class OutageWording:
@@ -38,7 +39,8 @@ class OutageWording:
         if outage is None or impact.effect is Effect.LOSES_MEMBER:
             return row
         if impact.is_down and (share := self._find_failed_share(impact, outage)) < MIN_DOWN_SHARE:
-            row = replace(row, effect=row.effect.replace("down", f"{share:.0%} errors", 1))
+            effect = f"{share:.0%} errors" if share >= MIN_ERROR_SHARE else "cut off"
+            row = replace(row, effect=row.effect.replace("down", effect, 1))
         if len(outage.intervals) > 2 and row.downtimes_s:
             row = replace(row, effect=f"{describe_timed_effect([row])} ({len(outage.intervals)} times)", downtimes_s=())
         if impact.dependency or is_route(impact):

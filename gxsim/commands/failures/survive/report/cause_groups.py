@@ -20,7 +20,7 @@ from gxsim.model.spec.suite import Disruption
 from gxsim.report.common.answer import Fix
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.proposals import WORDINGS, proposal_fix
-from gxsim.report.failures.applications import describe_cause, describe_harm
+from gxsim.report.failures.applications import describe_harm, describe_root_cause
 from gxsim.report.failures.connection_errors import describe_share
 from gxsim.report.failures.dependants import describe_dependants, name_object
 from gxsim.report.failures.unseen import describe_unseen, list_undecided
@@ -99,7 +99,7 @@ def with_design_fixes(fixes: Sequence[Fix], result: Survival) -> list[Fix]:
 def _build_row(result: Survival, group: CauseGroup, plan: Plan | None) -> tuple[tuple[Cell, ...], tuple[RowNote, ...]]:
     """Return the cells of *group*, and the lines below them."""
     assessment = result.assessment
-    cause, notes = _describe_causes(assessment, group, plan)
+    cause, notes = _describe_root_causes(assessment, group, plan)
     effect, dependants = _describe_effect(result, group)
     if group.status is Status.UNDECIDED:
         effect = f"undecided: {effect}"
@@ -118,19 +118,21 @@ def _build_row(result: Survival, group: CauseGroup, plan: Plan | None) -> tuple[
     notes += (note._replace(column=EFFECT_COLUMN) for note in dependants)
     notes += _describe_steps([step for step in steps if step])
     if plan and (unconfirmed := list_unconfirmed(plan, group)):
-        condition = "for each that can run twice, add an option like" if unconfirmed[1:] else "if it can run twice, add"
+        condition = "if it can run as two pods, add"
+        if unconfirmed[1:]:
+            condition = "for each that can run as two pods, add an option like"
         notes.append(RowNote(f"{condition} {CONFIRM_FLAG} {unconfirmed[0]}"))
     return row(*cells, fix), tuple(notes)
 
 
-def _describe_causes(assessment: Assessment, group: CauseGroup, plan: Plan | None) -> tuple[str, list[RowNote]]:
+def _describe_root_causes(assessment: Assessment, group: CauseGroup, plan: Plan | None) -> tuple[str, list[RowNote]]:
     """Name the objects of *group* and what is wrong with them. Names that do not fit the cell go below the row."""
     first, reason = group.first, WORDINGS[group.mitigation].cause
     if (first.object.kind == ENTRY and reason) or group.mitigation is Remedy.CONTROL_PLANE:
         return reason, []
     names = list(dict.fromkeys(_name_cause(assessment, cause) for cause in group.causes))
     if not reason or (len(names) == 1 and group.mitigation not in SELF_EXPLAINING):
-        reason = describe_cause(first.lead, name_place(assessment, first) if len(names) == 1 else "")
+        reason = describe_root_cause(first, name_place(assessment, first) if len(names) == 1 else "")
     if len(names) == 1 and first.application.namespace and first.application.name not in names[0]:
         return f"{names[0]} ({first.application.name}): {reason}", []
     if group.is_mixed:
@@ -169,7 +171,7 @@ def _describe_effect(result: Survival, group: CauseGroup) -> tuple[str, Sequence
         return mark_assumed("overload", assumption), ()
     if group.first.object.kind == ENTRY and lead.impact.is_down:
         names = [cause.object.name for cause in group.causes]
-        return "users are locked out", [RowNote(f"those in {list_first_names(names, conjunction='or')}")]
+        return "users are locked out", [RowNote(f"affects users in {list_first_names(names, conjunction='or')}")]
     accepted = [cause for cause in group.causes if cause.lead.status is Status.ACCEPTED]
     notes = [note for cause in accepted for note in list_notes(assessment, cause)]
     harm = _find_worst_harm(assessment, group)

@@ -279,7 +279,7 @@ def _first_steps(
     yield from (fix.text for fix in with_design_fixes((), survival))
     if decisions:
         names = [name_in(decision.name) for decision in decisions]
-        choices.append(f"Decide on {listed(names, 3)}, which no safe patch fixes.")
+        choices.append(f"Decide how to protect {listed(names, 3)}. No patch is safe; see Decisions for the options.")
     first_outages = steps[0].step.outages if steps else ()
     first_step = min(map(written.full.advice.index, first_outages), default=math.inf)
     if decisions and written.full.advice.index(decisions[0].outages[0]) < first_step:

@@ -14,9 +14,9 @@ from gxsim.analysis.targets.root_causes import ROOT_CAUSES, Harm, RootCause
 from gxsim.model.spec.suite import Disruption
 from gxsim.report.failures.applications import (
     application_columns,
-    describe_cause,
     describe_doubt,
     describe_harm,
+    describe_root_cause,
     explain_outcome,
     name_component,
     outcome_cell,
@@ -207,11 +207,11 @@ def _harm_cell(assessment: Assessment, cause: RootCause | None) -> Cell:
 def _explain(causes: Sequence[RootCause], place: str = "") -> str:
     """Give the reason for the worst downtime, and that for a longer one in another kind of failure."""
     main, *others = causes
-    text = describe_cause(main.lead, place)
+    text = describe_root_cause(main, place)
     for other in others:
         is_longer = other.lead.downtime_s == math.inf and main.lead.downtime_s != math.inf
-        further = describe_cause(other.lead)
-        if is_longer and other.harm is Harm.OUTAGE and further != describe_cause(main.lead):
+        further = describe_root_cause(other)
+        if is_longer and other.harm is Harm.OUTAGE and further != describe_root_cause(main):
             return f"{text}; {other.failure}: {further}"
     return text
 

@@ -110,7 +110,10 @@ def _plan_document(written: WrittenPlan) -> dict[str, Any]:
         "new_nodes": len(plan.new_nodes),
         "added_requests": plan.added_requests._asdict(),
         "optional_replicas": [target.key for target in plan.optional_replicas],
-        "changes": [{"kind": item.object.kind, **item._asdict(), "object": str(item.object)} for item in changes],
+        "changes": [
+            {"kind": ref.kind, "object": str(ref), "field": field, "current": current, "new": new}
+            for ref, field, current, new, _ in changes
+        ],
         "decisions": [
             {"object": item.name, "cause": item.grounds.cause, "remedy": item.action} for item in plan.decisions
         ],

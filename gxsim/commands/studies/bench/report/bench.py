@@ -30,14 +30,14 @@ def format_number(value: float | None) -> str:
 def describe_failure(finding: MetricComparison) -> str:
     """Say why *finding* fails the suite."""
     if finding.verdict == "broken":
-        return f"{finding.figure} fails ({finding.detail})"
+        return f"expected {finding.figure}, but found {finding.detail}"
     if finding.verdict in ("undecided", "close"):
         return f"{finding.figure} is undecided ({finding.detail})"
     if finding.verdict == "gone":
         return "in the baseline, but missing from the suite"
     if finding.quorum_at_risk:
         return f"one node failure now loses the quorum of {finding.quorum_at_risk}"
-    return f"{metric_title(finding.figure)}: {format_number(finding.before)} → {format_number(finding.now)}"
+    return f"{metric_title(finding.figure)} went from {format_number(finding.before)} to {format_number(finding.now)}"
 
 
 def failures_table(findings: Sequence[MetricComparison], suite: Path) -> Table:

@@ -45,13 +45,14 @@ def bench_answer(result: BenchResult) -> Answer:
     changes = [finding for finding in findings if finding.verdict != "same"]
     counts = Counter(finding.verdict for finding in findings)
     summary = ", ".join(f"{counts[verdict]} {verdict}" for verdict in WORST_FIRST if counts[verdict])
+    headline = _headline(result, failures)
     return Answer(
         verdict=result.verdict,
         status="FAILED" if result.harm is Verdict.BLOCKED else "",
-        headline=_headline(result, failures),
+        headline=headline,
         table=_changes_grid(changes, result.measured) if changes else _metrics_grid(result.measured),
         facts=[
-            *_describe_broken([*failures, *result.undecided]),
+            *_describe_broken([*failures, *result.undecided], headline),
             *_describe_hidden_pools(result.measured),
             *([Detail(f"Checks: {summary}.")] if summary else []),
             *idle_exceptions(result.exceptions),
@@ -74,17 +75,18 @@ def _headline(result: BenchResult, failures: Sequence[MetricComparison]) -> str:
     if not failures:
         return f"No regression in {cases}."
     worst = failures[0]
-    headline = f"Case {worst.case} fails ({describe_failure(worst)})."
+    headline = f"Case {worst.case} fails: {describe_failure(worst)}."
     if len(headline) <= MAX_HEADLINE_LENGTH or worst.quorum_at_risk:
         return headline
     return f"{counted(len(failures), 'check')} failed, the worst in case {worst.case}."
 
 
-def _describe_broken(failures: Sequence[MetricComparison]) -> Iterator[str]:
-    """Yield a sentence that names the objects which break an expectation."""
-    unmet = (finding for finding in failures if finding.verdict in ("broken", "undecided", "close"))
-    if details := list(dict.fromkeys(finding.detail for finding in unmet)):
-        yield f"Observed for {listed(details, 2)}."
+def _describe_broken(failures: Sequence[MetricComparison], headline: str) -> Iterator[str]:
+    """Yield a sentence on the first unmet expectation and its objects, unless *headline* says it all."""
+    unmet = [finding for finding in failures if finding.verdict in ("broken", "undecided", "close")]
+    details = list(dict.fromkeys(finding.detail for finding in unmet if finding.figure == unmet[0].figure))
+    if not all(detail in headline for detail in details):
+        yield f"Expected {unmet[0].figure}; found {listed(details, 2)}."
 
 
 def _describe_hidden_pools(measured: Sequence[CaseMeasurement]) -> Iterator[str]:

@@ -191,7 +191,7 @@ def test_bench_writes_what_fails_for_code_scanning():
     (issue,) = json.loads(Path("q.json").read_text())
     (finding,) = json.loads(Path("s.json").read_text())["runs"][0]["results"]
     assert (result.exit_code, finding["ruleId"], issue["location"]["path"]) == (1, "expectation", file)
-    assert issue["description"].startswith(f"all: {BOUND} fails (default/web: 5m")
+    assert issue["description"].startswith(f"all: expected {BOUND}, but found 5m")
 
 
 @pytest.mark.slow

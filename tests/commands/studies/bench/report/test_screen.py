@@ -25,7 +25,7 @@ def test_a_broken_expectation_names_its_object(tmp_path):
     service = builders.dump_yaml([builders.service("default/api")])
     suite = write_suite(tmp_path / "suite", api=f"{SUITE_API.replace('replicas: 2', 'replicas: 1')}---\n{service}")
     suite.write_text(suite.read_text().replace("{name: all,", '{name: all, expect: ["unavailable(*) == 0s"],'))
-    assert "Observed for default/api" in screen(gxsim.bench(suite, speed=False))
+    assert " for default/api" in screen(gxsim.bench(suite, speed=False))
 
 
 def test_a_case_without_nodes_is_rejected_with_its_line(tmp_path):
