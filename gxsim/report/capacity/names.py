@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable, Sequence
 
-from gxsim.model.k8s.names import namespace_in
-from gxsim.report.text.short_names import list_whole_names
+from gxsim.model.k8s.names import name_in, namespace_in
+from gxsim.report.text.short_names import list_first_names, list_whole_names
 
 MAX_HEADLINE_LENGTH = 88
 
@@ -20,8 +20,15 @@ def title_with_namespace(title: str, namespace: str) -> str:
 
 
 def join_names(names: Sequence[str], max_length: int, namespace: str = "") -> str:
-    """List as many distinct *names* as fit, without *namespace*: ``postgres, redis and 4 more``."""
-    return list_whole_names([name.removeprefix(f"{namespace}/") for name in dict.fromkeys(names)], max_length)
+    """List as many distinct *names* as fit, without *namespace*: ``postgres, redis and 4 more``.
+
+    If not even the first fits, it is shown without its own namespace.
+    """
+    names = [name.removeprefix(f"{namespace}/") for name in dict.fromkeys(names)]
+    text = list_whole_names(names, max_length)
+    if names and len(text) > max_length and " " not in names[0]:
+        return list_first_names([name_in(names[0]), *names[1:]], 1)
+    return text
 
 
 def join_nodes(names: Sequence[str], max_length: int) -> str:
