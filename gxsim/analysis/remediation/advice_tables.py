@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from gxsim.analysis.inputs.edit import Patch
 from gxsim.analysis.outage.find_impacts import find_impacts
 from gxsim.analysis.outage.impact import IMPACTS, ImpactClass
-from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifier
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.outages import API, WORKLOAD, OutageSubject, RunSubjects
 from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, failure_horizon_s
@@ -176,7 +176,7 @@ class AdviceTables(Mapping[str, Table]):
 
     @cached_property
     def _classifier(self) -> ImpactClassifier:
-        return ImpactClassifier(self.case, self._outages.state)
+        return get_classifier(self.start) if self.start else ImpactClassifier(self.case, self._outages.state)
 
     def _new_budget(self) -> WorkBudget:
         """Return a budget for one table, so that its content does not depend on the order of access."""
