@@ -21,9 +21,11 @@ Changes = Annotated[
     typer.Option(
         "--with",
         metavar="FIX=TARGET",
-        help="Apply a suggested fix first, such as spread=shop/cart. For a workload: replica, standby, spread, "
-        "zone-spread, any-node, budget, toleration. For a node: node, uncordon, up. Also taint=WORKLOAD:KEY, "
-        "volume=POD:NODE, max-replicas=WORKLOAD:COUNT, servers=3 and zone-servers=3. Repeatable.",
+        help="Apply a suggested fix first, such as spread=shop/cart. For a workload: replica, spread, zone-spread, "
+        "toleration (of 30s), standby (a copy with its own volume), any-node (no node selector) or budget (a PDB). "
+        "For a node: node (one more like it), uncordon or up (Ready again). Also taint=WORKLOAD:KEY (tolerate it), "
+        "volume=POD:NODE (move both), max-replicas=WORKLOAD:COUNT, and servers=3 or zone-servers=3 (control-plane "
+        "nodes). Repeatable.",
     ),
 ]
 ConfirmedReplicas = Annotated[
