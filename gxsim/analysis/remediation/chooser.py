@@ -5,6 +5,7 @@ Whether a workload may be scaled, spread or evicted sooner is left to ``propose`
 """
 
 import math
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
@@ -195,14 +196,23 @@ class RemedyChooser:
 
     def _find_too_few_pods(self, cause: RootCause) -> TooFewPods | None:
         """Return the pods that the object of *cause* cannot spare in its worst failure."""
-        state, is_zonal = self._state, cause.failure is Disruption.ZONE
+        is_zonal = cause.failure is Disruption.ZONE
         vertices = [judgement.impact.vertex for judgement in cause.own or cause.dependants]
         if cause.failure is Disruption.DRAIN:  # it evicts every pod, but one at a time
             members = self._points.members.get(vertices[0])
             return TooFewPods(members.pods, members.pods) if members and len(members.pods) == 1 else None
-        has_failed = [(zone_of(node) if is_zonal else node.name) in cause.failed[:1] for node in state.nodes]
-        pods = {pod for pod, node in enumerate(state.pod_node.tolist()) if node != PENDING and has_failed[node]}
+        pods = self._pods_by_domain[is_zonal, next(iter(cause.failed), None)]
         return find_too_few_pods(self._points, vertices, pods, is_zonal=is_zonal)
+
+    @cached_property
+    def _pods_by_domain(self) -> defaultdict[tuple[bool, str | None], set[int]]:
+        """The pods in each zone and on each node, by whether it is a zone and by its name."""
+        pods, nodes = defaultdict[tuple[bool, str | None], set[int]](set), self._state.nodes
+        for pod, node in enumerate(self._state.pod_node.tolist()):
+            if node != PENDING:
+                pods[False, nodes[node].name].add(pod)
+                pods[True, zone_of(nodes[node])].add(pod)
+        return pods
 
 
 def choose_for_data_loss(impact: Impact) -> Remedy:

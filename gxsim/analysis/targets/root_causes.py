@@ -269,13 +269,21 @@ class _Tracer:
         """
         outages = [item for item in judgements if _is_open_outage(item)]
         known = {(item.impact.object, self.find_subject(item.impact.root_object)) for item in outages}
+        positions = defaultdict[Vertex, list[int]](list)
+        for position, outage in enumerate(outages):
+            for vertex in self._list_needed(outage.impact):
+                positions[vertex].append(position)
         for root in outages:
             if not (root.impact.is_down and root.impact.root_object == root.impact.object):
                 continue
             subject = self.find_subject(root.impact.object)
-            reach = self._find_reach(root.impact.vertex)
-            for outage in outages if len(reach) > 1 else ():
-                state, ref = self._find_state(outage.impact, reach), outage.impact.object
+            reach, states = self._find_reach(root.impact.vertex), defaultdict[int, int](int)
+            for vertex, state in reach.items() if len(reach) > 1 else ():
+                for position in positions[vertex]:
+                    states[position] = max(states[position], state)
+            for position, state in sorted(states.items()):
+                outage = outages[position]
+                ref = outage.impact.object
                 suffices = state >= (FAILS if outage.impact.is_certain else MAY_FAIL)
                 if not suffices or (ref, subject) in known or self.find_subject(ref) == subject:
                     continue
@@ -288,16 +296,14 @@ class _Tracer:
             self._reach[vertex] = propagate_failure(self._classifier.graph, [vertex])
         return self._reach[vertex]
 
-    def _find_state(self, impact: Impact, reach: dict[Vertex, int]) -> int:
-        """Return the state of the object of *impact* in *reach*. A host has that of its worst proxy or backend."""
+    def _list_needed(self, impact: Impact) -> list[Vertex]:
+        """List what the object of *impact* is down with: itself, or the proxies and backends of a host."""
         if not is_route(impact):
-            return reach.get(impact.vertex, 0)
+            return [impact.vertex]
         host, _, path = impact.object.name.partition("/")
-        states = [0]
-        for route in self._classifier.routes_by_host.get(replace(impact.object, name=host), ()):
-            if not path or route.path == f"/{path}":
-                states += (reach.get(service, 0) for service in (route.proxy, route.backend) if service)
-        return max(states)
+        routes = self._classifier.routes_by_host.get(replace(impact.object, name=host), ())
+        routes = [route for route in routes if not path or route.path == f"/{path}"]
+        return [service for route in routes for service in (route.proxy, route.backend) if service]
 
 
 def _is_open_outage(judgement: Judgement) -> bool:

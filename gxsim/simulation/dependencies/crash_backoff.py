@@ -5,7 +5,7 @@ for a dependency that a Model declares as ``alive``.
 """
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from gxsim.kube.demand.containers import find_main_container
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
@@ -25,10 +25,14 @@ LIVENESS_PATH = re.compile(r"(?:^|[/_-])(?:livez?|liveness|alive)$", re.IGNORECA
 
 
 class CrashBackoffs:
-    """The CrashLoopBackOff that the outages in *health* from *from_s* on may leave behind in their callers."""
+    """The CrashLoopBackOff that the outages in *health* from *from_s* on may leave behind in their callers.
 
-    def __init__(self, health: Health, from_s: float):
+    *assumed* replaces these outages with one period for each Service that is down.
+    """
+
+    def __init__(self, health: Health, from_s: float, assumed: Mapping[Vertex, HealthInterval] | None = None):
         self._health, self._from_s, self._state = health, from_s, health.timeline.state
+        self._assumed = assumed
         self._timings = PodLifecycles(health.model.kubelet, health.model.pod_timings)
         self._by_workload: dict[Vertex, float] = {}
 
@@ -46,13 +50,18 @@ class CrashBackoffs:
         for edge in health.graph.direct_dependencies(workload):
             if edge.origin != INFERRED or edge.kind != ANSWER or edge.target.kind != SERVICE:
                 continue
-            for down in health.intervals(edge.target, self._from_s):
+            for down in self._list_intervals(edge.target):
                 if down.state == FAILS and down.to_s < health.timeline.horizon_s:
                     is_running = health.timeline.at("pod_running", down.to_s) > 0
                     pods = [pod for pod in health.intrinsic.pods(workload) if is_running[pod]]
                     # The first pod that is Ready again ends the outage.
                     delay_s = max(delay_s, min((self._find_pod_delay_s(pod, down) for pod in pods), default=0.0))
         return delay_s
+
+    def _list_intervals(self, service: Vertex) -> Iterable[HealthInterval]:
+        if self._assumed is None:
+            return self._health.intervals(service, self._from_s)
+        return [self._assumed[service]] if service in self._assumed else []
 
     def _find_pod_delay_s(self, pod: int, down: HealthInterval) -> float:
         """Return how long *pod* may need to serve again after its backend's outage *down*."""

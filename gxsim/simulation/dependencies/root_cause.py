@@ -177,7 +177,7 @@ class RootCauseFinder:
         steps = self.states.target_state(dependency)
         if steps.at(time_s) != FAILS:
             return []
-        cause = self._follow_dependency(dependency, time_s, _dependency_reason(dependency))
+        cause = self._follow_dependency(dependency, time_s, explain_dependency(dependency))
         further = [cause.last] if cause.last else self.chain(cause.vertex or dependency.target, time_s)
         return [CausalStep(dependency.source, FAILS, steps.since_s(time_s), cause.reason, dependency), *further]
 
@@ -257,7 +257,7 @@ class RootCauseFinder:
             failing.sort(key=lambda dependency: self._rank(dependency, time_s))
         for dependency in failing:
             is_capped = vertex in states.caps and states.target_state(dependency).at(time_s) > state
-            reason = _dependency_reason(dependency)
+            reason = explain_dependency(dependency)
             if is_capped:
                 reason = reason.wrap(ReasonCode.SERVED_ON_ONE_SIDE, reason.object)
             yield self._policy_cause(dependency, time_s) or self._follow_dependency(dependency, time_s, reason)
@@ -654,7 +654,7 @@ def _with_fault(reason: Reason, fault: FaultEvent | None) -> Reason:
     return _with_note(reason, fault.action) if fault else reason
 
 
-def _dependency_reason(dependency: Dependency) -> Reason:
+def explain_dependency(dependency: Dependency) -> Reason:
     """Explain why the source of the dependency does not work without its target."""
     target = dependency.target.title
     if is_selector(dependency):

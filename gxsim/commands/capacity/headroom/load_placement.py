@@ -16,6 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.placement.scale_up import ReplicaFactory
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.runs.reschedule import (
@@ -27,7 +28,7 @@ from gxsim.analysis.runs.reschedule import (
 )
 from gxsim.analysis.utilisation.meter import TODAY, LoadMeter
 from gxsim.analysis.utilisation.table import Load, Pods, Utilisation
-from gxsim.commands.capacity.headroom.peak import ReplicaFactory, find_autoscaled_workloads
+from gxsim.commands.capacity.headroom.peak import find_autoscaled_workloads
 from gxsim.kube.controllers.admission.admission import AdmissionError
 from gxsim.kube.controllers.hpa.steady_state import SteadyState, find_steady_states
 from gxsim.kube.demand.supply import NO_ROW, CpuModel

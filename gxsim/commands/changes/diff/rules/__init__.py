@@ -6,7 +6,6 @@ This package decides:
 
 - Which failures may a change worsen? ``ChangeScope`` in ``failure_domains``, with the proof for targets in
   ``edit_reach``.
-- Do later Jobs and HPA scale-ups fit after a failure? ``LaterPods`` in ``later_pods``.
 - Can a change affect a request path? ``can_affect_paths`` in ``latency``.
 - Is a rollout worse than before? ``RolloutClass`` in ``rollout_scale``.
 """

@@ -19,9 +19,9 @@ from functools import cached_property
 import numpy as np
 
 from gxsim.analysis.outage.failure_sweep import FailureSweep
+from gxsim.analysis.placement.later_pods import LaterPods
 from gxsim.analysis.runs.failures import Failure
 from gxsim.analysis.runs.reschedule import Disruption, is_reschedulable
-from gxsim.commands.changes.diff.rules.later_pods import LaterPods
 from gxsim.commands.changes.review.base.change import Change
 from gxsim.commands.changes.review.base.derived_input import read_cluster, read_settings, runs_known_software
 from gxsim.commands.changes.review.findings import Key

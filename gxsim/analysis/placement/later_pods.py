@@ -7,13 +7,14 @@ failure to skip in a full cluster.
 
 import math
 
+from gxsim.analysis.placement.scale_up import ScaleUp
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck, reschedules_with_slack
-from gxsim.commands.capacity.headroom.peak import with_added_pods
 from gxsim.kube.apiserver.cron import min_interval_s
 from gxsim.kube.controllers.hpa.load import ConfiguredLoad, find_targets
 from gxsim.kube.controllers.hpa.metrics import bound_replicas
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
+from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.spec.request_paths import DAY_S
@@ -23,13 +24,14 @@ class LaterPods:
     """The cluster *state* with all CronJobs running at once, and each HPA at the most replicas that it can ask for."""
 
     def __init__(self, state: ClusterState, case: Case):
-        wanted = _count_job_pods(state, case) | _count_scale_ups(state, case)
-        self._profile, self._state = case.profile, with_added_pods(state, wanted, case.profile)
-        self._precheck = None if self._state is None else ReschedulePrecheck(self._state, case.profile)
+        growth = ScaleUp(trial_state(state), case.profile)
+        growth.add(_count_job_pods(state, case) | _count_scale_ups(state, case))
+        self._profile, self._state = case.profile, growth.state
+        self._precheck = None if growth.unplaced else ReschedulePrecheck(self._state, case.profile)
 
     def all_pods_fit(self, nodes: Nodes) -> bool:
         """Return True if all pods fit without preemption after *nodes* fail. False is inconclusive."""
-        if self._state is None or self._precheck is None:
+        if self._precheck is None:
             return False
         return self._precheck.all_pods_fit(nodes) or reschedules_with_slack(self._state, self._profile, nodes)
 
