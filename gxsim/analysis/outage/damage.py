@@ -29,8 +29,12 @@ class EvaluationMethod(StrEnum):
     """How the damage of a failure was determined."""
 
     SIMULATED = "simulated"
+    ESTIMATED = "estimated"  # screened, with the downtimes of similar pods in other runs
     SCREENED = "screened"  # on the dependency graph, which gives the outages but not their duration
     INCONCLUSIVE = "inconclusive"  # screened, but a simulation may find further outages, overloads or Pending pods
+
+
+TIMED_METHODS = (EvaluationMethod.SIMULATED, EvaluationMethod.ESTIMATED)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,7 +55,12 @@ class Damage:
     @property
     def is_proven(self) -> bool:
         """True if the failure was not simulated, but a run would find no further outage, overload or lost data."""
-        return self.method is EvaluationMethod.SCREENED
+        return self.method in (EvaluationMethod.ESTIMATED, EvaluationMethod.SCREENED)
+
+    @property
+    def is_timed(self) -> bool:
+        """True if the outages have a simulated or an estimated downtime."""
+        return self.method in TIMED_METHODS
 
     @property
     def is_unknown(self) -> bool:

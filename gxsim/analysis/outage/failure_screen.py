@@ -174,7 +174,11 @@ class FailureScreen:
 
     def may_lose_work(self, nodes: Nodes) -> bool:
         """Return True if a failure that looks harmless may end a Job or a one-off task, or leave files behind."""
-        return not (self.impact(nodes).down or self._nodes_with_work.isdisjoint(nodes))
+        return not self.impact(nodes).down and self.has_work(nodes)
+
+    def has_work(self, nodes: Nodes) -> bool:
+        """Return True if a pod on *nodes* would fail its Job or one-off task, or leave files behind."""
+        return not self._nodes_with_work.isdisjoint(nodes)
 
     def may_deny_connections(self, nodes: Nodes) -> bool:
         """Return True if NetworkPolicies may treat a replacement pod differently, because it has its node's address."""
@@ -199,6 +203,15 @@ class FailureScreen:
             pod for pod in pods_on_nodes(state, nodes) if not is_reschedulable(state, pod, nodes, Disruption.FAILURE)
         }
         return {vertex for vertex in self.impact(nodes).down if pods_of(vertex) and stuck.issuperset(pods_of(vertex))}
+
+    def find_failed_groups(self, nodes: Nodes) -> set[Vertex]:
+        """Return the objects that lose more pods than they can spare, or nothing if *nodes* also break something else.
+
+        That is a call to certain pods, unreplicated data, or a load balancer's nodes.
+        """
+        failed = self._failed_replicas(nodes)
+        vertices = [group.subject for group in failed if isinstance(group.subject, Vertex) and not group.is_data]
+        return set(vertices) if len(vertices) == len(failed) else set()
 
     def find_awaited_pods(self, nodes: Nodes) -> set[int]:
         """Return the pods on *nodes* whose replacement ends an outage."""

@@ -167,9 +167,13 @@ class FailureSweep:
     def prove(self, failure: Failure) -> Damage:
         """Like ``predict``, but mark the outcome as proven if a simulation would find no more."""
         damage = self.predict(failure)
-        if damage.is_unknown and not (may_hide_effects(self.screen, failure.nodes) or self.may_hide_errors(failure)):
+        if damage.is_unknown and not self.may_hide_harm(failure):
             return replace(damage, method=EvaluationMethod.SCREENED)
         return damage
+
+    def may_hide_harm(self, failure: Failure) -> bool:
+        """Return False if a run of *failure* would find no more than the graph shows."""
+        return may_hide_effects(self.screen, failure.nodes) or self.may_hide_errors(failure)
 
     def find_disturbed(self, failure: Failure) -> list[Vertex]:
         """Return the objects that a failure of nodes harms on the graph, and all that depend on them in any way."""

@@ -103,6 +103,8 @@ class Impact:
         Replaces the usual verdict of ``effect`` where the circumstances make it milder or worse.
     is_inferred
         The impact rests on a guess, such as an inferred dependency.
+    is_estimated
+        The downtime is that of similar pods in the run of another failure.
     payload
         Further values, such as a number of pods, in a named tuple whose type depends on ``effect``.
     obstacle
@@ -136,6 +138,7 @@ class Impact:
     is_incident: bool = field(default=False, kw_only=True)
     severity: Verdict | None = field(default=None, kw_only=True)
     is_inferred: bool = field(default=False, kw_only=True)
+    is_estimated: bool = field(default=False, kw_only=True)
     obstacle: PodObstacle | None = field(default=None, kw_only=True, hash=False)
     extra_details: Mapping[str, Any] | None = field(default=None, kw_only=True, repr=False, compare=False)
     outage: Outage | None = field(default=None, kw_only=True, repr=False, compare=False)

@@ -157,7 +157,7 @@ class SimulatedFailure(ObservedRun):
         names = [self.state.nodes[row].name for row in self.nodes]
         if len(names) > 1:
             return "on the failed nodes"
-        return f"on {names[0]}" if len(names[0]) <= MAX_NODE_NAME_LENGTH else "on this node"
+        return describe_node_location(names[0])
 
     @cached_property
     def run_until_repair(self) -> CompletedRun:
@@ -277,6 +277,11 @@ class SimulatedFailure(ObservedRun):
     def pods_on_failed_nodes(self) -> list[int]:
         """The pods on the failed nodes that were serving just before the failure."""
         return np.flatnonzero(self.ready & np.isin(self.timeline.at("pod_node", self.lost_s), self.nodes)).tolist()
+
+
+def describe_node_location(name: str) -> str:
+    """Return the phrase by which reasons refer to the failed node *name*."""
+    return f"on {name}" if len(name) <= MAX_NODE_NAME_LENGTH else "on this node"
 
 
 def build_target_faults(

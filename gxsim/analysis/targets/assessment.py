@@ -3,6 +3,7 @@
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from copy import copy
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import Any
@@ -22,6 +23,7 @@ from gxsim.analysis.targets.judge import (
 )
 from gxsim.analysis.targets.luck import Luck
 from gxsim.analysis.targets.root_causes import (
+    ROOT_CAUSES,
     Harm,
     JudgedFailure,
     RootCause,
@@ -65,6 +67,7 @@ APPLICATIONS = TableSchema(
         Column("unlucky_downtime_s", float, "Downtime without that luck; empty if it is permanent or there is no luck"),
         Column("start_within_s", float, "How soon a pod must listen to meet the target, if its start time is unknown"),
         Column("absent_backends", tuple, "Hosts inside the cluster that it calls and the input lacks, under a target"),
+        ROOT_CAUSES["estimated"],
     ),
     given_by=("gxsim survive", "gxsim lose", "gxsim drain"),
 )
@@ -363,6 +366,7 @@ class Assessment:
             **_describe_luck(self.find_luck(application, kind)),
             "start_within_s": start.start_within_s if start and status is not Status.VIOLATED else None,
             "absent_backends": tuple(item.host for item in self.absent_backends if application in item.callers),
+            "estimated": bool(outcome and outcome.outage and outcome.outage.impact.is_estimated),
         }
         for unseen in self.find_unseen(application):
             if kind in unseen.targets and (status is Status.UNTARGETED or status < unseen.status):
@@ -419,6 +423,21 @@ def needs_run(judge: Judge, predicted: Damage) -> bool:
     judgements = judge.judge(predicted.impacts, disruption_of(predicted.failure.kind))
     # Background software stops being that if it does not recover, and an accepted outage may still lose data.
     return any(judgement.downtime_s is None for judgement in judgements)
+
+
+def judge_alike(judge: Judge, damages: Iterable[Damage]) -> bool:
+    """Return True if *damages*, which are versions of one failure, have known downtimes and the same statuses.
+
+    An outage can have several causes, and only a run shows whether it is put down to the one that an exception names.
+    """
+    trial, statuses = copy(judge), set()
+    trial.exceptions = judge.exceptions.without_tracking()
+    for damage in damages:
+        judgements = trial.judge(damage.impacts, disruption_of(damage.failure.kind))
+        if any(item.downtime_s is None or (item.exception and item.exception.takes_down) for item in judgements):
+            return False
+        statuses.add(frozenset((item.impact.object, item.status) for item in judgements))
+    return len(statuses) == 1
 
 
 def _worst_of(outcomes: Mapping[Disruption | None, ApplicationOutcome]) -> Judgement:

@@ -42,6 +42,7 @@ ROOT_CAUSES = TableSchema(
         Column("degrades", tuple, "Further applications that are slow or lack an optional dependency because of it"),
         Column("hosts", tuple, "The hosts and routes that it affects"),
         Column("users", tuple, "The populations whose requests fail; all stands for the request paths"),
+        Column("estimated", bool, "Whether the downtime is that of similar pods in the run of another failure"),
     ),
     given_by=("gxsim survive", "gxsim lose", "gxsim drain", "gxsim drain --all"),
 )
@@ -384,4 +385,5 @@ def _build_row(cause: RootCause) -> dict[str, Any]:
         "degrades": tuple(affected[Consequence.DEGRADED]),
         "hosts": tuple(host.name for host in cause.hosts),
         "users": tuple(users.name for users in cause.users),
+        "estimated": lead.impact.is_estimated,
     }

@@ -152,7 +152,8 @@ def survive(
         raise typer.Exit(max(_exit_code(each, fail_on) for each in results))
 
     case = load(*names)
-    result = _simulate_with_preview(partial(simulate, case), view)
+    is_brief = view.is_default_screen and not (advise or out)
+    result = _simulate_with_preview(partial(simulate, case, brief=is_brief), view)
     namespace = "" if "-n" in view.input_options else view.namespace
     options = command_words(
         [],
@@ -175,7 +176,7 @@ def survive(
         from gxsim.commands.failures.survive.written_plan import write_plan
 
         written = write_plan(result, horizon_s=horizon, most=max_losses, jobs=jobs)
-    if view.is_default_screen and not (advise or out):
+    if is_brief:
         result = result.for_default_screen()
     _show_cluster(
         result, case, view, options=options, command=command, out=out, with_plan=bool(advise or out), written=written

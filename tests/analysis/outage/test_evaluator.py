@@ -75,7 +75,7 @@ def test_targets_are_decided_beyond_the_budget_unless_max_losses_forbids_it(tmp_
     monkeypatch.setattr("gxsim.commands.failures.survive.assess.NOTICEABLE_WORK", 1)
     monkeypatch.setattr("gxsim.commands.failures.survive.damage_search.PRINTED_ROWS", 1)
     met = gxsim.survive(path, sizes=1, max_downtime="10m")
-    assert (met.verdict, met.asked[ONE_NODE]) == (Verdict.OK, 3)
+    assert (met.verdict, [damage.is_timed for damage in met.unsafe()]) == (Verdict.OK, [True] * 3)
     assert gxsim.survive(path, sizes=1, max_downtime="10m", most=2).verdict is Verdict.UNKNOWN
     early = []
     missed = gxsim.survive(path, sizes=1, max_downtime="10s", on_verdict=early.append)

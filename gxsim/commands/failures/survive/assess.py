@@ -45,7 +45,7 @@ from gxsim.analysis.runs.failures import (
     spot_failures,
 )
 from gxsim.analysis.runs.runner import SimulationStart, reuse_start
-from gxsim.analysis.runs.work_budget import DEFAULT_WORK, NOTICEABLE_WORK, SWEEP_WORK, WorkBudget
+from gxsim.analysis.runs.work_budget import DEFAULT_WORK, NOTICEABLE_WORK, SWEEP_WORK, WorkBudget, is_large_cluster
 from gxsim.analysis.targets import quorum_warnings
 from gxsim.analysis.targets.assessment import Assessment, judge_race, needs_run
 from gxsim.analysis.targets.judge import Judge
@@ -100,6 +100,8 @@ class AssessOptions:
 
     The fields are the arguments of ``survive``. With ``drops_unmatched_targets``, a target that matches nothing is left
     out of the suite instead of being an error. ``select_nodes`` returns the node failures to assess; by default all.
+    With ``has_estimates``, node failures beyond the budget get estimated downtimes, which are too coarse to compare.
+    ``is_brief`` is the argument ``brief``.
     """
 
     sizes: Sequence[int] = (1,)
@@ -116,6 +118,8 @@ class AssessOptions:
     has_advice: bool = False
     has_plan: bool = False
     has_drift: bool = False
+    has_estimates: bool = False
+    is_brief: bool = False
     drops_unmatched_targets: bool = False
     select_nodes: NodeSelection | None = None
     progress: Callable[[int, int], None] | None = None
@@ -205,9 +209,8 @@ def _simulate_failures(search: DamageSearch, judge: Judge, options: AssessOption
         drains=_judge_drains(start, judge, namespace),
         drift=find_source_drift(start, namespace) if options.has_drift else SourceDrift(),
     )
-    stages = _Stages(survival, search, options.sizes, domains, most=options.most, on_verdict=options.on_verdict)
     with _use_dask(sweep, options.dask):
-        return stages.run(options.after_singles, options.select_nodes)
+        return _Stages(survival, search, domains, options).run()
 
 
 def _find_unaccepted_quorum_warnings(sweep: FailureSweep, judge: Judge, region_label: str) -> tuple[Impact, ...]:
@@ -232,48 +235,47 @@ def _judge_drains(start: SimulationStart, judge: Judge, namespace: str) -> Judge
 
 
 class _Stages:
-    """Simulate the failures of *survival* in the order of their use: verdict, printed rows, fix, other nodes, pairs.
+    """Simulate the failures of *survival* in the order of their use: verdict, fix, other nodes, zones, pairs.
 
-    *sizes* nodes fail at once, and *domains* lists the other failures by kind.
-    With *most*, that many failures of each size are simulated, whatever the budget.
+    *domains* lists the failures by kind that are not those of nodes.
+    With ``options.most``, that many failures of each size are simulated, whatever the budget.
     """
 
     def __init__(
-        self,
-        survival: Survival,
-        search: DamageSearch,
-        sizes: Sequence[int],
-        domains: Mapping[str, Sequence[Failure]],
-        *,
-        most: int,
-        on_verdict: Callable[[Survival], None] | None,
+        self, survival: Survival, search: DamageSearch, domains: Mapping[str, Sequence[Failure]], options: AssessOptions
     ):
-        self._on_verdict = on_verdict
-        self._survival, self._search, self._most = survival, search, most
+        self._options, self._on_verdict, sizes = options, options.on_verdict, options.sizes
+        self._survival, self._search, self._most = survival, search, options.most
         self._nodes, self._larger_sizes = search.sweep.node_sets(1) if 1 in sizes else [], sorted(set(sizes) - {1})
         self._areas = list(chain(*domains.values()))
+        self._is_brief = options.is_brief and is_large_cluster(search.sweep.start.state)
 
-    def run(self, after_singles: Callable[[Survival], None] | None, select_nodes: NodeSelection | None) -> Survival:
-        """Return the complete result. The arguments are those of ``AssessOptions``."""
-        search, nodes, areas = self._search, self._nodes, self._areas
+    def run(self) -> Survival:
+        """Return the complete result."""
+        search, options, nodes, areas = self._search, self._options, self._nodes, self._areas
         self._announce_error(nodes, areas)
         self._survival = _with_restart_checks(self._survival, search.sweep)
-        if select_nodes:
-            nodes = self._nodes = select_nodes(search, self._survival.judge, nodes)
+        if options.select_nodes:
+            nodes = self._nodes = options.select_nodes(search, self._survival.judge, nodes)
         singles = self._decide_on_nodes()
-        if after_singles and nodes and (areas or self._sets):
-            after_singles(singles)
+        simulated_areas = areas
+        if self._is_brief and singles.verdict.is_error:
+            self._sets = []
+            if not _has_use_for_zones(singles.judge):
+                simulated_areas = [area for area in areas if area.kind != FailureKind.ZONE]
+        if options.after_singles and nodes and (areas or self._sets):
+            options.after_singles(singles)
         if self._on_verdict and singles.verdict.is_error and self._is_noticeable(areas, *self._sets):
             self._on_verdict(singles)
             self._on_verdict = None
-        search.simulate(areas, "zone failures")
-        if self._on_verdict and self._is_noticeable(*self._sets):
-            self._on_verdict(self._result(nodes, areas))
 
         if singles.has_advice and singles.single_points():
             search.budget.reserve(DEFAULT_WORK)  # ``Survival.explain`` asks ``lose`` for the fix
         if not self._most:
             search.simulate_other_nodes(nodes, decides_verdict=False)
+        search.simulate(simulated_areas, "zone failures")
+        if self._on_verdict and self._is_noticeable(*self._sets):
+            self._on_verdict(self._result(nodes, areas))
         for sets in self._sets:
             if self._most:
                 self._force(sets, "failures of several nodes")
@@ -303,7 +305,10 @@ class _Stages:
         else:
             is_awaited = self._on_verdict and self._is_noticeable(nodes, self._areas)
             announce = partial(self._announce_error, nodes, self._areas)
-            search.simulate_worst_nodes(nodes, announce if is_awaited else None)
+            if self._options.has_estimates:
+                search.estimate_downtimes(nodes, self._survival.judge)
+            rows = search.list_untimed(nodes) if self._is_brief else nodes  # only ``-v`` lists the nodes
+            search.simulate_worst_nodes(rows, announce if is_awaited else None)
             if self._survival.judge.suite:
                 self._announce_error(nodes)
                 search.simulate_needed(nodes, partial(needs_run, self._survival.judge))
@@ -328,6 +333,11 @@ class _Stages:
 
     def _result(self, *groups: Sequence[Failure]) -> Survival:
         return _with_damages(self._survival, self._search.sweep, self._search.damages(chain(*groups)))
+
+
+def _has_use_for_zones(judge: Judge) -> bool:
+    """Return True if a target asks about zones, or an exception that no node failure has used may be meant for them."""
+    return judge.suite.asks_about(Disruption.ZONE) or not judge.exceptions.used.issuperset(judge.exceptions.accepted)
 
 
 def _screen_placeholder_nodes(search: DamageSearch, judge: Judge, owner_label: str) -> Survival:
@@ -502,6 +512,8 @@ def _build_row(survival: Survival, damage: Damage, rank: int) -> dict[str, Any]:
             "quorum_lost": ", ".join(outage.name for outage in damage.outages if outage.vertex.kind == GROUP),
             "services_interrupted": len(damage.services) + len(survival.failing_before),
         }
+        if damage.is_timed and (longest := max(damage.services, key=lambda outage: outage.observed_s, default=None)):
+            metrics |= {"longest_outage_s": longest.observed_s, "longest_outage_service": longest.name}
     return metrics | {
         "loss": damage.kind,
         "lost": damage.label,

@@ -31,6 +31,7 @@ CAUSE_GROUPS = TableSchema(
         Column("downtime_s", float, "The longest that any of them is affected; empty if that is permanent or unknown"),
         ROOT_CAUSES["permanent"],
         Column("status", str, "violated, undecided or untargeted"),
+        Column("estimated", bool, "Whether the downtime of any of them is estimated, as in root_causes"),
     ),
     given_by=("gxsim survive",),
 )
@@ -91,6 +92,10 @@ class CauseGroup(NamedTuple):
     @property
     def status(self) -> Status:
         return self.first.status
+
+    @property
+    def is_estimated(self) -> bool:
+        return any(cause.lead.impact.is_estimated for cause in self.causes)
 
     @property
     def downtimes_s(self) -> list[float]:
@@ -166,4 +171,5 @@ def _build_row(group: CauseGroup) -> dict[str, Any]:
         "downtime_s": None if longest_s == math.inf else longest_s,
         "permanent": longest_s == math.inf,
         "status": group.status,
+        "estimated": group.is_estimated,
     }

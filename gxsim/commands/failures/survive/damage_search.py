@@ -1,10 +1,12 @@
-"""Choose which failures ``survive`` simulates within its ``WorkBudget``. The others are screened on the graph."""
+"""Choose which failures ``survive`` simulates within its ``WorkBudget``. The others are estimated or screened."""
 
 import math
+from collections import ChainMap
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.outage.damage import Damage, sort_worst_first
+from gxsim.analysis.outage.downtime_estimates import Bound, DowntimeEstimator
 from gxsim.analysis.outage.failure_screen import FailureRisk
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
 from gxsim.analysis.outage.impact import weigh_impacts
@@ -12,7 +14,9 @@ from gxsim.analysis.outage.scheduling_orders import OrderComparison, compare_ord
 from gxsim.analysis.outage.service_impact import ServiceImpact
 from gxsim.analysis.outage.standard_failures import DURATION_S
 from gxsim.analysis.runs.failures import BEGIN_S, Failure
-from gxsim.analysis.runs.work_budget import WorkBudget
+from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget
+from gxsim.analysis.targets.assessment import judge_alike
+from gxsim.analysis.targets.judge import Judge
 
 PRINTED_ROWS = 14  # what the default table shows on a screen of 24 lines
 
@@ -22,10 +26,12 @@ class DamageSearch:
 
     def __init__(self, sweep: FailureSweep, budget: WorkBudget):
         self.sweep, self.budget, self.simulated = sweep, budget, sweep.simulated
+        self._estimates: dict[Failure, Damage] = {}
 
     def damages(self, failures: Iterable[Failure]) -> list[Damage]:
         """Return the outcome of each of *failures*, without further runs."""
-        return list(map(self.sweep.prove, failures))
+        known = ChainMap(self.simulated, self._estimates)
+        return [known.get(failure) or self.sweep.prove(failure) for failure in failures]
 
     def quick_damages(self, failures: Iterable[Failure]) -> list[Damage]:
         """Like ``damages``, but every failure that is not simulated counts as unknown."""
@@ -56,8 +62,31 @@ class DamageSearch:
     def simulate_needed(self, failures: Sequence[Failure], needs_run: Callable[[Damage], bool]) -> None:
         """Simulate those of *failures* that are not proven or whose prediction *needs_run*, whatever the budget."""
         unlimited = WorkBudget(math.inf)
-        self.sweep.cover(failures, unlimited, needs_run, subject="node failures")
+        self.sweep.cover(self.list_untimed(failures), unlimited, needs_run, subject="node failures")
         self.budget.charge(unlimited.spent)
+
+    def estimate_downtimes(self, nodes: Sequence[Failure], judge: Judge) -> None:
+        """Time each class of pod in a run, and estimate the other failures of *nodes*, unless the budget covers all.
+
+        An estimate is dropped if *judge* would decide otherwise anywhere within its margin. A table's worth of samples
+        runs whatever the budget.
+        """
+        if self.budget.can_afford(self.estimate_work(nodes) + DEFAULT_WORK):
+            return
+        estimator = DowntimeEstimator(self.sweep, nodes, has_backoffs=bool(judge.suite))
+        samples = list(estimator.choose_samples())
+        self.simulate(samples[:PRINTED_ROWS], "node failures")
+        self.simulate(self.sweep.select_affordable(samples, self.budget.remaining), "node failures")
+        for failure in self._unsimulated(nodes):
+            if not (damage := estimator.estimate(failure)):
+                continue
+            bounds = (estimator.estimate(failure, bound) for bound in (Bound.SHORTEST, Bound.LONGEST))
+            if not judge.suite or judge_alike(judge, [damage, *filter(None, bounds)]):
+                self._estimates[failure] = damage
+
+    def list_untimed(self, failures: Iterable[Failure]) -> list[Failure]:
+        """List those of *failures* that are neither simulated nor estimated."""
+        return [failure for failure in self._unsimulated(failures) if failure not in self._estimates]
 
     def _worth_simulating(self, failures: Sequence[Failure]) -> list[Failure]:
         """Return all of a few *failures*, and of many only those that the screen does not prove harmless."""
@@ -100,14 +129,18 @@ class DamageSearch:
     def simulate_other_nodes(self, nodes: Sequence[Failure], *, decides_verdict: bool) -> None:
         """Simulate further failures of *nodes* while the budget lasts, the riskiest first.
 
-        If that *decides_verdict*, a table's worth of unproven failures runs whatever the budget.
+        If that *decides_verdict*, a table's worth of unproven failures runs whatever the budget. Otherwise, those with
+        an estimate run only if all do.
         """
         if decides_verdict:
             unproven = [damage.failure for damage in self.damages(nodes) if damage.is_unknown]
             self.simulate(self.sweep.rank(unproven)[:PRINTED_ROWS], "node failures")
         work = self.budget.remaining_for_verdict if decides_verdict else self.budget.remaining
         if work and self._unsimulated(nodes):
-            ranked = self.sweep.rank(self._unsimulated(self._worth_simulating(nodes)))
+            wanted = self._unsimulated(self._worth_simulating(nodes))
+            if not decides_verdict and self.estimate_work(wanted) > work:
+                wanted = self.list_untimed(wanted)
+            ranked = sorted(self.sweep.rank(wanted), key=self._estimates.__contains__)
             self.simulate(self.sweep.select_affordable(ranked, work), "node failures")
 
     def simulate_sets(self, sets: Sequence[Failure], *, are_printed: bool) -> None:

@@ -31,7 +31,7 @@ from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
-from gxsim.analysis.targets.root_causes import JudgedFailure, RootCause, root_causes_table
+from gxsim.analysis.targets.root_causes import ROOT_CAUSES, JudgedFailure, RootCause, root_causes_table
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.commands.failures.survive.cause_groups import (
     CauseGroup,
@@ -92,7 +92,8 @@ SURVIVAL = TableSchema(
         Column(
             "method",
             str,
-            "simulated; screened on the dependency graph, which leaves durations, pod counts and loads empty; or "
+            "simulated; estimated: screened, with the downtimes of similar pods in other runs; "
+            "screened on the dependency graph, which leaves durations, pod counts and loads empty; or "
             "inconclusive: screened, but a simulation may find further outages, overloads or Pending pods",
         ),
     ),
@@ -112,6 +113,7 @@ IMPACTS_BY_FAILURE = replace(
         replace(SURVIVAL["lost"], name="failure"),
         replace(SURVIVAL["loss"], name="failure_kind"),
         *IMPACTS.columns,
+        ROOT_CAUSES["estimated"],
     ),
     given_by=("gxsim survive",),
 )
@@ -297,7 +299,12 @@ class Survival(CommandResult):
         kinds = list(self.possible)
         listed = (damage for damage in self.damages if damage.metrics or damage.failure.kind != FailureKind.NODES)
         return IMPACTS_BY_FAILURE.table(
-            {"failure": damage.label, "failure_kind": damage.kind, **impact_row(impact)}
+            {
+                "failure": damage.label,
+                "failure_kind": damage.kind,
+                "estimated": impact.is_estimated,
+                **impact_row(impact),
+            }
             for damage in sorted(sort_worst_first(listed), key=lambda damage: kinds.index(damage.kind))
             for impact in damage.impacts
         )

@@ -37,11 +37,14 @@ def survive(
     autoscaling: bool = True,
     suite: SuiteInput = None,
     max_downtime: float | str | None = None,
+    brief: bool = False,
 ) -> Survival:
     """Find the nodes, pairs of nodes, zones and regions whose failure causes an outage.
 
     Small clusters are simulated exhaustively. In larger ones every failure is screened on the dependency graph, and a
-    budget of simulated work goes to the verdict, the worst nodes, zones, a fix, the other nodes, pairs and the score.
+    budget of simulated work goes to the verdict, the worst nodes, a fix, the other nodes, zones, pairs and the score.
+    Nodes beyond the budget get the downtimes of similar pods in the runs, if their pods are sure to fit elsewhere. Such
+    an estimate decides a target only with a margin; otherwise the failure is simulated.
     In a snapshot without Nodes, single nodes are only screened, and recovery is unknown.
 
     Parameters
@@ -84,6 +87,9 @@ def survive(
         Suites with recovery targets and exceptions, besides those in *case*.
     max_downtime : float or str, optional
         The recovery target for node failures wherever no suite has one. Seconds, or text such as ``2m``.
+    brief : bool, default False
+        Above 1,000 pods, once single nodes make the verdict an error, leave out the sets of nodes, and only screen the
+        zones unless the suite needs their runs. The default screen of the command does so.
 
     Returns
     -------
@@ -117,6 +123,8 @@ def survive(
         has_advice=False not in (score, advise),
         has_plan=advise is not False,
         has_drift=True,
+        has_estimates=True,
+        is_brief=brief and not most,
         progress=progress,
         after_singles=after_singles,
         on_verdict=on_verdict,

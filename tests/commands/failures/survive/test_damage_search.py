@@ -10,7 +10,7 @@ import gxsim
 from benchmarks.production import write_cluster
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, EvaluationMethod
+from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, ZONES, EvaluationMethod
 from gxsim.analysis.outage.detectors import may_hide_effects
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.runs.runner import SimulationStart
@@ -23,6 +23,7 @@ from gxsim.commands.failures.survive.score import compute_score
 from tests.support import builders
 from tests.support.builders import Object
 from tests.support.random_clusters import random_cluster
+from tests.support.suites import suite
 
 ASSESS = "gxsim.commands.failures.survive.assess"
 
@@ -110,6 +111,7 @@ def test_printed_rows_are_simulated_first_and_permanent_outages_lead(tmp_path, m
     path = write_snapshot(tmp_path, [*workload("one", "a"), *workload("two", "a"), *store], "abc")
     monkeypatch.setattr(f"{ASSESS}.SWEEP_WORK", 0)
     monkeypatch.setattr(damage_search, "PRINTED_ROWS", 1)
+    monkeypatch.setattr(DamageSearch, "estimate_downtimes", lambda *_: None)
     result = gxsim.survive(path)
     assert result.asked == {ONE_NODE: 1, TWO_NODES: 0}
     assert [(damage.label, damage.method) for damage in result.unsafe()] == [("c", "simulated"), ("a", "screened")]
@@ -176,3 +178,27 @@ def test_a_later_job_may_preempt_after_a_failure(tmp_path, job_cpu, preempts):
     empty_node = sweep.node_sets(1)[2]
     assert sweep.evaluate(empty_node).has_preemption == preempts
     assert may_hide_effects(sweep.screen, empty_node.nodes) == preempts
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("on", "options", "zone_runs", "has_pairs"),
+    [
+        ("a", {"brief": True}, 0, False),
+        ("a", {}, 2, True),
+        ("ab", {"brief": True}, 2, True),
+        (
+            "a",
+            {"brief": True, "suite": suite("unavailable(default/web, zone) < 1h")},
+            2,
+            False,
+        ),
+    ],
+    ids=["error", "complete", "no error", "zone target"],
+)
+def test_brief_answer_on_a_large_cluster_stops_at_the_nodes(tmp_path, monkeypatch, on, options, zone_runs, has_pairs):
+    monkeypatch.setattr("gxsim.analysis.runs.work_budget.LARGE_CLUSTER_PODS", 0)
+    nodes = [builders.node(name, ready=True, zone=zone) for name, zone in zip("abcd", "xxyy", strict=True)]
+    result = gxsim.survive(write_snapshot(tmp_path, [*nodes, *workload("web", on)], ""), score=False, **options)
+    assert (result.asked[ZONES], bool(result.count(TWO_NODES, *EvaluationMethod))) == (zone_runs, has_pairs)
+    assert [damage.failure.name for damage in result.unsafe(ZONES)] == ["x"]

@@ -224,6 +224,8 @@ def _describe_duration(group: CauseGroup) -> str:
         text = approximate_range(downtimes_s)
         if len(group.downtimes_s) < len(group.causes):
             text += " or more"
+    if group.is_estimated:
+        text += " (estimated)"
     return text if first.failure is Disruption.NODE else f"{text} ({first.failure})"
 
 

@@ -7,7 +7,15 @@ from dataclasses import dataclass, replace
 from enum import Enum
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, Damage, EvaluationMethod, sort_worst_first
+from gxsim.analysis.outage.damage import (
+    ONE_NODE,
+    REGIONS,
+    TIMED_METHODS,
+    ZONES,
+    Damage,
+    EvaluationMethod,
+    sort_worst_first,
+)
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
 from gxsim.analysis.targets.judge import Judge, Judgement, disruption_of
@@ -187,7 +195,7 @@ def failure_level(judgements: Sequence[Judgement], method: EvaluationMethod) -> 
     if any(outage.is_permanent for outage in outages):
         return Level.PERMANENT
     if outages:
-        return Level.TEMPORARY if method is EvaluationMethod.SIMULATED else Level.OUTAGE
+        return Level.TEMPORARY if method in TIMED_METHODS else Level.OUTAGE
     if any(judgement.is_risk for judgement in unsettled):
         return Level.HARMED
     if method is EvaluationMethod.INCONCLUSIVE or any(judgement.verdict is Verdict.UNKNOWN for judgement in unsettled):
@@ -240,7 +248,9 @@ def _facts(damage: Damage) -> Iterator[str]:
         first, *others = dict.fromkeys(impact.name for impact in lesser if impact.effect is effect)
         remark = f", like {counted(len(others), 'other')}" if others else ""
         yield f"{first} {effect.kind.phrase}{remark}."
-    if damage.method != EvaluationMethod.SIMULATED:
+    if damage.method is EvaluationMethod.ESTIMATED:
+        yield "This failure was not simulated. Its downtimes are estimated from similar pods on other nodes."
+    elif not damage.is_simulated:
         yield "This failure was checked on the dependency graph, but not simulated."
 
 

@@ -155,7 +155,8 @@ def _main_finding(result: Survival) -> str:
     assessment = result.assessment
     if result.runs_nothing:
         return "No pod is running even before a failure."
-    targets = targets_sentence(assessment, sum(group.status is Status.VIOLATED for group in result.cause_groups))
+    groups = result.cause_groups if result.judge.suite else ()  # grouping is slow, and only a suite is violated
+    targets = targets_sentence(assessment, sum(group.status is Status.VIOLATED for group in groups))
     if result.has_one_node:
         risk = "The only node is a single point of failure."
     elif result.verdict >= Verdict.AT_RISK and (worst := describe_worst_failure(result)):
@@ -254,7 +255,9 @@ def _unsafe_areas(result: Survival) -> list[str]:
     """Count the zones and regions that are single points of failure, as phrases such as "1 of 3 zones"."""
     counts = {kind: len(result.single_points(kind)) for kind in AREAS}
     return [
-        f"{count} of {counted(result.asked[kind], area_noun(result, kind))}" for kind, count in counts.items() if count
+        f"{count} of {counted(result.possible[kind], area_noun(result, kind))}"
+        for kind, count in counts.items()
+        if count
     ]
 
 

@@ -89,7 +89,10 @@ def describe_impact(damage: Damage, short_name: ShortNames, width: int) -> str:
         return text or next(others, "dependants may go down")
     named = _named_outages(damage)
     downtimes_s = [downtime_s for impact in named for downtime_s in impact.downtimes_s]
-    suffix = f" ({approximate_range(downtimes_s)})" if downtimes_s and math.inf not in downtimes_s else ""
+    notes = [approximate_range(downtimes_s)] if downtimes_s and math.inf not in downtimes_s else []
+    if damage.method is EvaluationMethod.ESTIMATED:
+        notes.append("estimated")
+    suffix = f" ({', '.join(notes)})" if notes else ""
     return list_whole_names([*map(short_name.title, named)], width - len(suffix), MAX_ROW_NAMES) + suffix
 
 
@@ -136,7 +139,7 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
         cells: list[str | Cell] = [
             name,
             count,
-            str(permanent) if damage.method == EvaluationMethod.SIMULATED else UNKNOWN_CELL,
+            str(permanent) if damage.is_timed else UNKNOWN_CELL,
             Cell(describe_impact(damage, short_name, max(width, MIN_IMPACT_WIDTH)), "bad" if permanent else "warn"),
         ]
         if result.owner_label:
@@ -253,8 +256,8 @@ def _load_cell(failure: Mapping[str, Any], load: str, *, is_partial: bool) -> Ce
 
 
 def coverage_caveats(result: Survival) -> list[str]:
-    """Say which failures were only screened on the dependency graph."""
-    nouns, parts, inconclusive = {ONE_NODE: "nodes", TWO_NODES: "pairs"}, [], 0
+    """Say which failures were only screened on the dependency graph, and for how many the downtimes are estimated."""
+    nouns, parts, inconclusive = {ONE_NODE: "nodes", TWO_NODES: "pairs", ZONES: "zones"}, [], 0
     has_demand = result.start is not None and has_load(result.start.case.model, result.start.state)
     for kind, simulated in result.asked.items():
         possible, evaluated = result.possible[kind], result.count(kind, *EvaluationMethod)
@@ -262,10 +265,13 @@ def coverage_caveats(result: Survival) -> list[str]:
             parts.append(f"{simulated} of {possible} {nouns.get(kind, f'sets of {kind}')}")
             # The graph yields the pairs that may cause an outage, but no larger sets and no overloads.
             is_covered = kind == TWO_NODES and not has_demand
-            inconclusive += result.count(kind, EvaluationMethod.INCONCLUSIVE) + (
-                0 if is_covered else possible - evaluated
-            )
+            if kind != ZONES:  # they are screened only where they cannot change the verdict
+                inconclusive += result.count(kind, EvaluationMethod.INCONCLUSIVE)
+            inconclusive += 0 if is_covered else possible - evaluated
     if not parts:
         return []
-    rest = f"{inconclusive} are inconclusive" if inconclusive else "the rest were checked on the dependency graph"
-    return [f"Simulated {listed(parts)}; {rest} (--max-losses)."]
+    rest = [f"{inconclusive} are inconclusive"] if inconclusive else []
+    if estimated := result.count(ONE_NODE, EvaluationMethod.ESTIMATED):
+        rest.insert(0, f"estimated {counted(estimated, 'node')}")
+    others = "; ".join(rest) or "the rest were checked on the dependency graph"
+    return [f"Simulated {listed(parts)}; {others} (--max-losses)."]

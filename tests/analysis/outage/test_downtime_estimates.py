@@ -1,0 +1,209 @@
+"""Estimated downtimes, compared with the simulation of every node failure."""
+
+import random
+
+import pytest
+
+import gxsim
+from gxsim.analysis.inputs.case import resolve_case
+from gxsim.analysis.outage.damage import ONE_NODE
+from gxsim.analysis.outage.downtime_estimates import Bound, DowntimeEstimator
+from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.suite import resolve_suite
+from gxsim.commands.failures.survive import assess, damage_search
+from gxsim.commands.failures.survive.report.table import main_grid
+from gxsim.model.spec.suite import Disruption
+from tests.support import builders as b
+from tests.support.sampling import examples, slow_except
+from tests.support.suites import exception, ingress, suite, tolerating
+
+NODES = "abcdefgh"
+PROBE = {"httpGet": {"path": "/healthz", "port": 80}}
+HIGH = {"priority": 9, "priorityClassName": "high"}
+
+
+def app(name, on, *, build=b.deployment, cpu="100m", container=None, labels=None, **pod_spec):
+    containers, pod_spec = [b.container(cpu=cpu, **(container or {}))], {"tolerations": tolerating(300)} | pod_spec
+    workload = build(name, containers=containers, labels={"app": name, **(labels or {})}, pod_spec=pod_spec)
+    return [*b.running(workload, on=on), b.service(f"default/{name}")]
+
+
+def need(source, target, **fields):
+    return {"from": f"default/{source}", "to": f"Service/{target}", **fields}
+
+
+def attached_volume(name):
+    claim = {"namespace": "default", "name": name}
+    spec = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "claimRef": claim}
+    volume = b.resource("PersistentVolume", name, spec=spec | {"csi": {"driver": "disk.example", "volumeHandle": name}})
+    return [volume, b.pvc(f"default/{name}", bound_to=name)]
+
+
+def mounting(claim):
+    return {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]}
+
+
+def webhook(service):
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
+    hook = {"name": "pods.example.com", "clientConfig": {"service": {"namespace": "default", "name": service}}}
+    hook |= {"rules": [rule], "failurePolicy": "Fail", "sideEffects": "None", "admissionReviewVersions": ["v1"]}
+    return b.resource("ValidatingWebhookConfiguration", "pods", "admissionregistration.k8s.io/v1", webhooks=[hook])
+
+
+def write(folder, objects, nodes=None, **model):
+    snapshot = b.snapshot(*(nodes or [b.node(name, ready=True) for name in NODES]), *objects)
+    return [
+        b.write_list(folder / "cluster.json", snapshot),
+        b.write_yaml(folder / "m.yaml", [b.document("Model", **model)]),
+    ]
+
+
+def write_random_cluster(folder, seed):
+    """Write two workloads per node, of three random kinds, that call each other. Odd seeds are nearly full."""
+    rng = random.Random(seed)
+    variants = [
+        {},
+        {"build": b.stateful_set},
+        {"tolerations": tolerating(20)},
+        {"labels": {"start": "slow"}, "container": {"readinessProbe": PROBE}},
+        {"container": {"readinessProbe": PROBE | {"initialDelaySeconds": 200}}},
+        {"container": {"readinessProbe": PROBE, "livenessProbe": PROBE}},
+        {"volumes": True},
+        HIGH,
+    ]
+    variants = rng.sample(variants, 3)
+    objects, needs = [b.priority_class("high", 9), ingress("default/app15", "shop.example.com")], []
+    for index, node in enumerate(rng.sample(NODES * 2, 16)):
+        name, options = f"app{index}", rng.choice(variants)
+        if "volumes" in options:
+            objects += attached_volume(name)
+            options = mounting(name)
+        cpu = rng.choice(["1", "1300m", "1600m", "1900m"]) if seed % 2 else "100m"
+        objects += app(name, node, cpu=cpu, **options)
+        source = f"{'StatefulSet' if 'build' in options else 'Deployment'}/{name}"
+        for target in rng.sample(range(index), min(index, rng.choice([0, 1, 1, 2]))):
+            usual = rng.choice([{}, {"label": "inferred"}])
+            rare = rng.choice([{"start": True}, {"kind": "ready"}, {"kind": "alive"}, {"kind": "degrades"}])
+            needs.append(need(source, f"app{target}", **(rare if rng.random() < 0.1 else usual)))
+    return write(folder, objects, needs=needs, podTimings=[{"labels": {"start": "slow"}, "ready": "4m"}])
+
+
+def compare_with_simulation(paths):
+    """Check the estimate of each node failure that has one against its run, and return the names of these nodes."""
+    case = resolve_case(paths)
+    targets = resolve_suite(case, None, "1h")
+    sweep = assess.create_sweep(case, targets, assess.AssessOptions())
+    nodes, judge = sweep.node_sets(1), Judge(targets, sweep.classifier)
+
+    def count_downtimes_s(damage):
+        judgements = (item for item in judge.judge(damage.impacts, Disruption.NODE) if item.impact.is_downtime)
+        return {
+            (item.impact.object, item.impact.effect): max(part.downtime_s for part in item.parts or [item])
+            for item in judgements
+        }
+
+    estimator = DowntimeEstimator(sweep, nodes, has_backoffs=True)
+    sweep.evaluate_all(list(estimator.choose_samples()))
+    estimated = [failure for failure in nodes if estimator.estimate(failure)]
+    for failure in estimated:
+        shortest, expected, longest = (count_downtimes_s(estimator.estimate(failure, bound)) for bound in Bound)
+        simulated = count_downtimes_s(sweep.evaluate(failure))
+        assert expected.keys() == simulated.keys(), failure.name
+        for key, downtime_s in simulated.items():
+            assert shortest[key] <= downtime_s <= longest[key], (failure.name, key)
+            assert expected[key] == pytest.approx(downtime_s, abs=30), (failure.name, key)
+        causes, simulated_causes = (
+            {impact.object: impact.reason for impact in damage.down if impact.root_object == impact.object}
+            for damage in (estimator.estimate(failure), sweep.evaluate(failure))
+        )
+        assert all(causes[ref].code is simulated_causes[ref].code for ref in causes.keys() & simulated_causes.keys())
+    return "".join(failure.name for failure in estimated)
+
+
+@pytest.mark.parametrize("seed", slow_except([0, 1], range(examples(24))))
+def test_estimates_match_the_simulation(tmp_path, seed):
+    assert compare_with_simulation(write_random_cluster(tmp_path, seed)) or seed % 2
+
+
+def plain_apps():
+    return [obj for node in NODES for obj in app(f"on-{node}", node)]
+
+
+HAZARDS = {  # further objects, the Model, and the nodes that keep their estimate
+    "none": ([], {}, NODES),
+    "restart in turn": (
+        app("web", "cd", container={"livenessProbe": PROBE}),
+        {"needs": [need("Deployment/web", "on-b", kind="alive")]},
+        "acdefgh",
+    ),
+    "start in turn": (app("web", "b"), {"needs": [need("Deployment/web", "on-b", start=True)]}, "acdefgh"),
+    "alternatives": ([], {"needs": [need("Deployment/on-a", f"on-{node}", group="g") for node in "bc"]}, "adefgh"),
+    "quorum": (app("zk", "bbc", build=b.stateful_set, container={"image": "zookeeper:3.9"}), {}, "adefgh"),
+    "webhook": ([webhook("on-b")], {}, "acdefgh"),
+    "shared volume": (
+        [*attached_volume("files"), *app("one", "b", **mounting("files")), *app("two", "b", **mounting("files"))],
+        {},
+        "acdefgh",
+    ),
+    "local image": (app("local", "b", container={"imagePullPolicy": "Never", "image": "local:1"}), {}, "acdefgh"),
+    "no capacity": (app("large", "b", cpu="3900m", nodeSelector={b.HOSTNAME: "b"}), {}, "acdefgh"),
+    "quota": ([b.resource("ResourceQuota", "default/pods", spec={"hard": {"pods": "8"}})], {}, ""),
+    "random start": ([], {"podTimings": [{"labels": {"app": "on-b"}, "ready": ["10s", "10m"]}]}, "acdefgh"),
+}
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize(("objects", "model", "estimated"), HAZARDS.values(), ids=HAZARDS)
+def test_only_a_run_times_what_depends_on_more_than_a_class(tmp_path, objects, model, estimated):
+    assert compare_with_simulation(write(tmp_path, [*plain_apps(), *objects], **model)) == estimated
+
+
+@pytest.mark.slow
+def test_a_control_plane_node_gets_no_estimate(tmp_path):
+    nodes = [b.node(name, ready=True, control_plane=name in "abc") for name in NODES]
+    assert compare_with_simulation(write(tmp_path, plain_apps(), nodes)) == "defgh"
+
+
+@pytest.mark.slow
+def test_a_client_that_is_down_and_at_risk_may_also_back_off(tmp_path):
+    probes = {"readinessProbe": PROBE, "livenessProbe": PROBE}
+    clients = [obj for node in NODES for obj in app(f"web-{node}", node, container=probes)]
+    backends = [obj for node in NODES for obj in app(f"api-{node}", node, container=probes)]
+    needs = [need(f"Deployment/web-{node}", f"api-{node}", label="inferred") for node in NODES]
+    assert compare_with_simulation(write(tmp_path, [*clients, *backends], needs=needs)) == NODES
+
+
+@pytest.fixture
+def small_budget(monkeypatch):
+    """Let ``survive`` simulate one node failure, and afford two or three more."""
+    monkeypatch.setattr(assess, "SWEEP_WORK", 150)
+    monkeypatch.setattr(damage_search, "PRINTED_ROWS", 1)
+
+
+@pytest.mark.slow
+def test_every_node_failure_gets_a_duration_and_estimates_are_marked(tmp_path, small_budget):
+    stores = [obj for node in "abcd" for obj in app(f"db-{node}", node, build=b.stateful_set)]
+    result = gxsim.survive(write(tmp_path, [*plain_apps(), *stores]), sizes=1, score=False)
+    assert result.count(ONE_NODE, "estimated") == 7
+    causes = list(result.tables["root_causes"].rows())
+    assert sorted(row["permanent"] for row in causes) == [False] * 8 + [True] * 4
+    assert all(row["permanent"] or 330 < row["downtime_s"] < 370 for row in causes)
+    lasts = {cells[2].text for cells in main_grid(result).rows}
+    assert lasts == {"until repair (estimated)", "~6m (estimated)"}
+    simulated = {damage.label for damage in result.damages if damage.is_simulated}
+    for row in causes:
+        assert row["estimated"] != (row["failed"][0] in simulated)
+        assert row["failed"][0] in row["cause"].replace(";", " ").split()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("limit", "estimates"), [("2m", 7), ("350s", 0), ("380s", 0), ("10m", 7)])
+@pytest.mark.parametrize("is_exception", [False, True])
+def test_estimates_decide_a_limit_only_beyond_their_margin(tmp_path, small_budget, limit, estimates, is_exception):
+    paths = write(tmp_path, [*plain_apps(), *app("db", "a", build=b.stateful_set)])
+    options = {"sizes": 1, "score": False, "max_downtime": limit}
+    if is_exception:
+        options |= {"max_downtime": "2m", "suite": suite(exceptions=[exception("default/on-*", maxDowntime=limit)])}
+    result, complete = gxsim.survive(paths, **options), gxsim.survive(paths, most=8, **options)
+    assert result.count(ONE_NODE, "estimated") == estimates
+    assert (result.verdict, result.assessment.unmet) == (complete.verdict, complete.assessment.unmet)
