@@ -420,13 +420,15 @@ class Cluster(ClusterCommands):
             A machine type (``"m6i.xlarge"``), a node shape (``"cpu=8,memory=32Gi"``) or a node to copy. If the cluster
             has nodes of that machine type, they are copied.
         count
-            The number of nodes.
+            The number of nodes. With 0, the cluster is unchanged.
 
         Examples
         --------
         >>> len(gxsim.cluster("gx").add_nodes("m6i.xlarge", 2).nodes)
         6
         """
+        if count == 0:
+            return self
         text = shape if count == 1 else f"{shape},count={count}"
         if not self._revision.has_nodes:  # nothing is placed yet, so this is part of the input
             source = replace(self._source, node_shapes=(*self._source.node_shapes, text))
@@ -439,15 +441,17 @@ class Cluster(ClusterCommands):
         Parameters
         ----------
         *nodes
-            Node names.
+            Node names, or lists of them. With an empty list, the cluster is unchanged.
 
         Examples
         --------
         >>> len(gxsim.cluster("gx").remove("srv1117946").nodes)
         3
         """
-        if not (names := flatten_names(nodes)):
+        if not nodes:
             raise ScenarioError("remove", 'expected a node name, such as remove("worker-2")')
+        if not (names := flatten_names(nodes)):
+            return self
         return self._changed(f".remove({', '.join(map(repr, names))})", "remove_node", *names)
 
     def _changed(self, python: str, change: str, *texts: str) -> Cluster:

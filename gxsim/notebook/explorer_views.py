@@ -25,11 +25,14 @@ from gxsim.simulation.reasons import Reason, brief_text
 from gxsim.simulation.storage.plan import has_storage_growth
 
 NEEDS_USAGE = "Load factor needs usage: pass usage= or prometheus= to gxsim.cluster, or add a Model with usage."
-NO_LOAD_LIMIT = "No limit on load is known. Add usage, or the servers of the Model's stations."
+NO_LOAD_LIMIT = (
+    "No limit on load is known. Pass usage= or prometheus= to gxsim.cluster, or set stations.servers (concurrent "
+    "requests per pod) in a Model."
+)
 NEEDS_REQUESTS = "Latency needs requests: add traces to gxsim.cluster, or a Model with populations, paths and stations."
 NEEDS_CAPACITY = (
-    "A latency curve needs the service time and capacity of each step. Add a Model whose stations have serviceTime "
-    "and servers. With traces, pass usage= or prometheus= to gxsim.cluster instead."
+    "A latency curve needs the capacity of each Service. In a Model, set stations.serviceTime (time per request) and "
+    "stations.servers (concurrent requests per pod). With traces, pass usage= or prometheus= to gxsim.cluster instead."
 )
 NEEDS_GROWTH = "Storage needs the growth of data: pass prometheus= to gxsim.cluster, or add a Model with growth."
 

@@ -132,6 +132,13 @@ def test_a_node_without_a_price_makes_the_cost_unknown(cluster):
     assert (cost["before"], cost[["added", "after"]].isna().all()) == (420.48, True)
 
 
+def test_a_change_of_size_zero_changes_nothing(cluster):
+    c = cluster()
+    for same in (c.add_nodes("m6i.xlarge", 0), c.add_nodes("node-1,count=0"), c.remove([]), c.grow("0%"), c.load(1)):
+        assert same.nodes.equals(c.nodes)
+        assert same.pods.equals(c.pods)
+
+
 def test_manifests_get_their_first_nodes(cluster):
     manifest = deployment("web", [0, 1]).split("---")[1].replace(", uid: d-web", "")
     assert list(cluster(manifest).add_nodes("cpx41", 2).nodes.pods) == [1, 1]

@@ -26,12 +26,16 @@ class Quantity(Enum):
 
 
 class Assumption(NamedTuple):
-    """An unmeasured ``value``, the ``entry`` of the Model that holds it, such as ``usage[8]``, and its ``source``."""
+    """An unmeasured ``value``, the ``field`` of the Model that sets it, such as ``usage.cpu``, and its ``source``.
+
+    ``subject`` is the workload or channel that the Model's entry names. It is empty for the total of all users.
+    """
 
     quantity: Quantity
     value: float
-    entry: str
+    field: str
     source: str
+    subject: str = ""
 
     @property
     def basis(self) -> Basis:
@@ -58,10 +62,10 @@ class AssumedLoad:
         usage = find_usage(self.usage, namespace, name)
         if usage is None or usage.source.startswith(MEASURED):
             return None
-        entry = f"usage[{self.usage.index(usage)}]"
+        subject = f"{namespace}/{usage.workload}"
         if is_memory:
-            return Assumption(Quantity.MEMORY_BYTES, usage.memory_bytes, entry, usage.source)
-        return Assumption(Quantity.CPU_MILLI, usage.cpu_milli, entry, usage.source)
+            return Assumption(Quantity.MEMORY_BYTES, usage.memory_bytes, "usage.memory", usage.source, subject)
+        return Assumption(Quantity.CPU_MILLI, usage.cpu_milli, "usage.cpu", usage.source, subject)
 
     def find_for_shortage(self, shortage: Shortage) -> Assumption | None:
         """Return the assumption behind the demand of an overload or a limit."""
@@ -82,10 +86,10 @@ def find_assumed_load(model: Model) -> AssumedLoad:
 def _find_assumed_writes(model: Model, ledger: Ledger, requests: Assumption | None) -> Assumption | None:
     rate = write_rate(model, ledger)
     if ledger.rate is None:
-        return Assumption(Quantity.WRITES_PER_S, rate, requests.entry, requests.source) if requests else None
+        return Assumption(Quantity.WRITES_PER_S, rate, requests.field, requests.source) if requests else None
     if ledger.source.startswith(MEASURED):
         return None
-    return Assumption(Quantity.WRITES_PER_S, rate, f"ledgers[{ledger.name}]", ledger.source)
+    return Assumption(Quantity.WRITES_PER_S, rate, "ledgers.rate", ledger.source, ledger.name)
 
 
 def _find_assumed_requests(model: Model) -> Assumption | None:
@@ -94,5 +98,5 @@ def _find_assumed_requests(model: Model) -> Assumption | None:
         return None
     largest = max(assumed, key=lambda population: (population.rate, population.users))
     if largest.users:
-        return Assumption(Quantity.USERS, sum(users.users for users in assumed), "populations", largest.source)
-    return Assumption(Quantity.REQUESTS_PER_S, sum(users.rate for users in assumed), "populations", largest.source)
+        return Assumption(Quantity.USERS, sum(users.users for users in assumed), "populations.users", largest.source)
+    return Assumption(Quantity.REQUESTS_PER_S, sum(users.rate for users in assumed), "populations.rate", largest.source)

@@ -24,7 +24,7 @@ from gxsim.loader.nodes.cloned_nodes import (
     parse_clone_shape,
     resolve_shape,
 )
-from gxsim.loader.nodes.node_shape import SOURCE, build_nodes
+from gxsim.loader.nodes.node_shape import SOURCE, build_nodes, split_shape
 from gxsim.loader.render.options import MODEL_PREFIX
 from gxsim.loader.scenario.field_paths import FieldPath, parse_field_path, with_field
 from gxsim.loader.scenario.inputs import is_manifest, read_additions
@@ -144,6 +144,8 @@ def _apply(variables: Mapping[str, str] | None, path: str, documents: Documents)
 
 def _add_nodes(shape: str, documents: Documents) -> Documents:
     """Return *documents* plus the Nodes that *shape*, a node shape or machine type, describes."""
+    if ("count", "0") in split_shape(shape):  # the first point of a loop over node counts
+        return documents
     where = Argument("add_node", shape)
     for expanded_shape in resolve_shape(where, documents):
         documents = _with_nodes(expanded_shape, documents, where)

@@ -159,12 +159,12 @@ def notes_on_growth(texts: Sequence[str], basis: GrowthBasis) -> Iterator[Note]:
         elif objection := basis.uncopyable.get((target.kind, target.namespace, target.name)):
             not_copied[target.key] = objection
     if not_copied:
-        subject = f"growth on {listed([*not_copied, *(target.key for target in not_selected)], 2)}"
+        subject = f"growth skips {listed([*not_copied, *(target.key for target in not_selected)], 2)}"
         yield Note(category=NO_EFFECT, subject=subject, reason="they grow only if they are named", first=True)
     for key, objection in not_copied.items():
-        yield Note(category=NO_EFFECT, subject=f"growth on {key}", reason=str(objection))
+        yield Note(category=NO_EFFECT, subject=f"growth skips {key}", reason=str(objection))
     if not_selected:
         first, names = not_selected[0], [f"{target.kind} {target.key}" for target in not_selected]
         example = f"{first.key}={amounts.get(first.namespace) or amounts['']}"
         reason = f"only Deployments outside {SYSTEM_NAMESPACE} grow; name another workload, as in {example}"
-        yield Note(category=NO_EFFECT, subject=f"growth on {listed(names, 3)}", reason=reason, first=not not_copied)
+        yield Note(category=NO_EFFECT, subject=f"growth skips {listed(names, 3)}", reason=reason, first=not not_copied)

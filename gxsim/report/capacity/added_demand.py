@@ -30,7 +30,8 @@ def describe_added_pods(added: AddedDemand | None) -> Iterator[str]:
     """Yield a sentence that counts the new replicas and stand-ins, if there are any."""
     counts = {"replica": added.replicas, "stand-in pod": added.stand_ins} if added else {}
     if parts := [counted(count, noun) for noun, count in counts.items() if count]:
-        yield f"Growth adds {listed(parts)}."
+        meaning = " (for workloads that are unsafe to scale)" if added and added.stand_ins else ""
+        yield f"Growth adds {listed(parts)}{meaning}."
 
 
 def describe_exceeded_quotas(added: AddedDemand | None) -> Iterator[str]:

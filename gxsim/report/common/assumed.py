@@ -1,12 +1,8 @@
-"""Mark the values that rest on assumed usage or rates, and say where the assumption comes from."""
-
-import re
+"""Mark the values that rest on assumed usage or rates, and say how to change the assumption."""
 
 from gxsim.analysis.base.assumed_load import Assumption, Quantity
+from gxsim.report.common.answer import Detail
 from gxsim.util.units import counted, human_bytes
-
-MAX_LENGTH = 91  # leaves the end of the line for the pointer to -v
-MIN_SOURCE_LENGTH = 20
 
 
 def mark_assumed(text: str, assumption: Assumption | None) -> str:
@@ -18,23 +14,17 @@ def mark_assumed(text: str, assumption: Assumption | None) -> str:
 
 
 def assumed_caveats(assumption: Assumption | None) -> list[str]:
-    """Return a caveat with the value of *assumption*, its source and where to replace it, or none if measured."""
+    """Return caveats with the value of *assumption* and where to replace it, or none if it was measured."""
     if assumption is None:
         return []
-    return [describe_assumed(_format_value(assumption), assumption.source, assumption.entry)]
+    subject = f" for {assumption.subject}" if assumption.subject else ""
+    return describe_assumed(_format_value(assumption) + subject, assumption.field, assumption.source)
 
 
-def describe_assumed(value: str, source: str, entry: str) -> str:
-    """Say that *value* is assumed after *source*, and which *entry* of the Model holds it."""
-    opening, ending = f"Assumed: {value}", f". Edit {entry} in the Model."
-    if not source:
-        return f"{opening}{ending}"
-    width = max(MIN_SOURCE_LENGTH, MAX_LENGTH - len(f"{opening} (){ending}"))
-    if len(source) > width:
-        source = re.split("[,;] ", source)[0]
-    if len(source) > width:
-        source = f"{source[: width - 1].rstrip()}…"
-    return f"{opening} ({source}){ending}"
+def describe_assumed(value: str, field: str, source: str) -> list[str]:
+    """Say that *value* is assumed, and which *field* of the Model sets it. Its free-text *source* is left to ``-v``."""
+    sources = [Detail(f'The Model gives the source of that value as "{source}".')] if source else []
+    return [f"Assumed: {value}. Set {field} in the Model.", *sources]
 
 
 def _format_value(assumption: Assumption) -> str:

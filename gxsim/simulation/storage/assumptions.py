@@ -16,7 +16,7 @@ MAX_LISTED_ENTRIES = 2  # growth entries listed next to a date
 
 
 class AssumedGrowth(NamedTuple):
-    """An entry of the list *field* in the Model whose daily growth was not measured."""
+    """An entry of the Model whose daily growth was not measured, and the *field* that sets that growth."""
 
     field: str
     name: str
@@ -30,13 +30,18 @@ def find_assumed_growth(
     """Return the fastest growth in the Model that fills *row*, unless it is measured."""
     locations, hosts = _find_locations(row, state), _host_rates(row, state, model)
     entries = [
-        AssumedGrowth("growth", growth.name, growth.per_day_bytes, growth.source)
+        AssumedGrowth(
+            "growth.perDay" if growth in model.growth else "growth.perWrite",
+            growth.name,
+            growth.per_day_bytes,
+            growth.source,
+        )
         for growth in with_traffic_growth(model, every=from_traffic).growth
         if any(location.matches_growth(growth) for location in locations)
     ]
     for host in model.host_growth:
         if host.name in hosts:
-            entries.append(AssumedGrowth("hostGrowth", host.name, hosts[host.name], host.source))
+            entries.append(AssumedGrowth("hostGrowth.perDay", host.name, hosts[host.name], host.source))
     growing = (entry for entry in entries if entry.per_day_bytes[1])
     fastest = max(growing, key=lambda entry: sum(entry.per_day_bytes), default=None)
     return None if fastest is None or fastest.source.startswith(MEASURED) else fastest

@@ -11,6 +11,7 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.metrics import Usage
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.users import Population
+from gxsim.report.common.closing import brief_closing, full_closing
 from gxsim.simulation.results.overloads import Basis, Resource, Shortage
 from tests.support.builders import document
 from tests.support.cases.load import load_cluster, web
@@ -24,14 +25,16 @@ MODEL = Model(
 )
 SOURCES = pytest.mark.parametrize(("source", "is_marked"), [("a guess", True), ("measured in May", False)])
 NODES = ("a1", "a2")
+CPU = Assumption(Quantity.CPU_MILLI, 700, "usage.cpu", "a guess", "shop/*")
+RATE = Assumption(Quantity.REQUESTS_PER_S, 30, "populations.rate", "plan")
 
 
 @pytest.mark.parametrize(
     ("name", "resource", "basis", "expected"),
     [
-        ("web", Resource.CPU_LIMIT, Basis.ASSUMED_USAGE, Assumption(Quantity.CPU_MILLI, 700, "usage[1]", "a guess")),
-        ("web", Resource.NODE_MEMORY, None, Assumption(Quantity.MEMORY_BYTES, 2, "usage[1]", "a guess")),
-        ("web", Resource.CPU_LIMIT, Basis.ASSUMED_RATE, Assumption(Quantity.REQUESTS_PER_S, 30, "populations", "plan")),
+        ("web", Resource.CPU_LIMIT, Basis.ASSUMED_USAGE, CPU),
+        ("web", Resource.NODE_MEMORY, None, Assumption(Quantity.MEMORY_BYTES, 2, "usage.memory", "a guess", "shop/*")),
+        ("web", Resource.CPU_LIMIT, Basis.ASSUMED_RATE, RATE),
         ("db", Resource.CPU_LIMIT, Basis.MEASURED_USAGE, None),
     ],
 )
@@ -54,7 +57,9 @@ def shop(folder, source, cpu="100m"):
 def assert_marked(result, is_marked):
     answer = render(result)
     assert ("assumed" in answer.headline) == is_marked, answer.headline
-    assert any("(a guess)" in caveat for caveat in answer.caveats[:1]) == is_marked, answer.caveats
+    assert any(caveat.startswith("Assumed: ") for caveat in answer.caveats[:1]) == is_marked, answer.caveats
+    assert any("a guess" in caveat for caveat in full_closing(answer).caveats) == is_marked
+    assert not any("a guess" in caveat for caveat in brief_closing(answer).caveats)
 
 
 @SOURCES

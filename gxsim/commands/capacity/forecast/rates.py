@@ -54,7 +54,9 @@ def parse_growth_rate(text: str, argument: str = "growth") -> GrowthRate:
     """Parse a rate such as ``3%/month`` or ``shop=40%/year``. Raises ScenarioError for *argument* if it is invalid."""
     where, match = Argument(argument, str(text)), _RATE.fullmatch(str(text).strip())
     if not match or match["period"] not in PERIODS_PER_MONTH or not float(match["percent"]):
-        raise ScenarioError(where, "expected a growth above 0 such as 3%/month, 1%/week or shop=40%/year")
+        raise ScenarioError(
+            where, "expected a growth above 0 and its period, such as 3%/month, 1%/week or shop=40%/year"
+        )
     rate = GrowthRate(percent=float(match["percent"]), period=match["period"], name=match["name"] or "")
     if rate.monthly_log > math.log(MAX_MONTHLY_FACTOR):
         grown = "load" if argument == "load" else "demand"

@@ -253,13 +253,15 @@ def _selected_labels(cluster: Cluster) -> list[str]:
 def _existing_shapes(cluster: Cluster) -> list[str]:
     """Return a ``like=NODE`` shape for the commonest shape of each pool and of the cluster, in each zone that has it.
 
-    Workers count as different shapes if they differ in a label that pods select.
+    Workers count as different shapes if they differ in a label that pods select, or in a resource that they request.
+    The worker with the fewest extended resources stands for its shape.
     """
     selected = _selected_labels(cluster)
     members = [*zip(name_pools(cluster.nodes, cluster), cluster.nodes, strict=True)]
     workers = [(pool, node) for pool, node in members if not is_tainted_control_plane(node)] or members
-    workers.sort(key=lambda worker: has_control_plane_label(worker[1].labels))
-    shapes = [(pool, *_round_allocatable(node), *map(node.labels.get, selected)) for pool, node in workers]
+    workers.sort(key=lambda worker: (has_control_plane_label(worker[1].labels), len(worker[1].allocatable)))
+    requested = {name for template in cluster.templates for name in template.requests}
+    shapes = [(pool, *_round_allocatable(node, requested), *map(node.labels.get, selected)) for pool, node in workers]
     ranked = [shape for shape, _ in Counter(shapes).most_common()]
     commonest_by_pool = {shape[0]: shape for shape in reversed(ranked)}
     offered = {*ranked[:MAX_EXISTING_SHAPES], *commonest_by_pool.values()}
@@ -267,10 +269,14 @@ def _existing_shapes(cluster: Cluster) -> list[str]:
     return sorted(f"like={node.name}" for (shape, _), node in firsts.items() if shape in offered)
 
 
-def _round_allocatable(node: Node) -> list[tuple[str, int]]:
-    """Return the resources of *node* with memory and disk in GiB, as equal machines report slightly different sizes."""
+def _round_allocatable(node: Node, requested: set[str]) -> list[tuple[str, int]]:
+    """Return the CPU, pods, memory and disk of *node*, and its other *requested* resources.
+
+    Memory and disk are in GiB, as equal machines report slightly different sizes.
+    """
+    amounts = {name: node.allocatable.get(name, 0) for name in ("cpu", "pods", *requested)}
     sizes = {name: round(node.allocatable.get(name, 0) / 2**30) for name in ("memory", "ephemeral-storage")}
-    return sorted({**node.allocatable, **sizes}.items())
+    return sorted({**amounts, **sizes}.items())
 
 
 def _parse_offers(shape: str, present: Sequence[Node], zones: Sequence[str]) -> Iterator[Offer]:

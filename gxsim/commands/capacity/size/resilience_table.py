@@ -46,13 +46,16 @@ RESILIENCE = TableSchema(
 
 
 def format_mix(rows: Rows) -> str:
-    """Format *rows* of the ``mixes`` table, such as ``4 nodes cpu=16 and 1 node cpu=8``, followed by any zones."""
+    """Format *rows* of the ``mixes`` table, such as ``4 nodes of cpu=16``, followed by any zones."""
     shapes, zones = Counter[str](), Counter[str]()
     for row in rows:
         shapes[row["shape"]] += row["nodes"]
         zones[row["zone"]] += row["nodes"]
-    text = listed([f"{counted(count, 'node')} {shape}" for shape, count in shapes.most_common()], len(shapes))
-    zone_counts = [f"{count} in {zone}" for zone, count in sorted(zones.items()) if zone]
+    parts = []
+    for shape, count in shapes.most_common():
+        parts.append(f"{counted(count, 'node')} {shape if shape.startswith('like ') else f'of {shape}'}")
+    text = listed(parts, len(parts))
+    zone_counts = [f"{count} in zone {zone}" for zone, count in sorted(zones.items()) if zone]
     return f"{text} ({', '.join(zone_counts)})" if zone_counts else text
 
 

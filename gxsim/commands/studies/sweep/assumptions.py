@@ -158,7 +158,7 @@ def _data_plane_axes(case: Case, configured: Mapping[str, Any]) -> Iterator[Axis
         for index, station in enumerate(model.stations):
             if station.assumed:
                 path = f"stations[{index}].serviceTime"
-                yield _axis_around(path, station.service_time_s, name=f"{path} ({station.step})")
+                yield _axis_around(path, station.service_time_s, name=f"serviceTime of {station.step}")
         if "endpointDelay" not in (configured.get("callers") or ()):
             yield _axis_around("callers.endpointDelay", model.callers.endpoint_delay_s)
     for index, ledger in enumerate(model.ledgers if "ledger" in planes else ()):

@@ -75,7 +75,7 @@ def test_the_table_and_its_picture_come_only_when_asked_for(web, tmp_path):
     assert "1 node down" not in [text.get_text() for text in gxsim.size(web, PRICED).plot().axes[0].get_yticklabels()]
     text = printed(web, "--shape", f"{PRICED},zone=a", "--plot", tmp_path / "prices.svg")
     assert "1 node down 3 2,190" in text
-    assert "2,190: 3 nodes cpu=4" in (tmp_path / "prices.svg").read_text()
+    assert "2,190: 3 nodes of cpu=4" in (tmp_path / "prices.svg").read_text()
 
 
 @pytest.mark.slow_variations

@@ -16,6 +16,7 @@ import gxsim
 from gxsim.analysis.binpacking import kinds
 from gxsim.cli import app
 from gxsim.commands.capacity.size import mix_search, node_removal_search
+from gxsim.commands.capacity.size.offers import _existing_shapes
 from gxsim.commands.capacity.size.repacking import unbind_movable_pods
 from gxsim.commands.report.render import render
 from gxsim.kube.scheduler import Framework
@@ -41,6 +42,18 @@ def asked():
 
 def added(answer):
     return {(row["shape"], row["zone"]): row["nodes"] for row in answer.rows_of("scheduler")}
+
+
+@pytest.mark.parametrize(("requests", "shapes"), [({}, ["like=b"]), ({"example.com/fpga": 1}, ["like=a", "like=b"])])
+def test_only_a_requested_resource_makes_another_shape(requests, shapes):
+    amounts = {"cpu": "4", "memory": "8Gi", "pods": "110"}
+    nodes = [
+        {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": {"allocatable": amounts | extra}}
+        for name, extra in (("a", {"example.com/fpga": "1"}), ("b", {}))
+    ]
+    spec = {"containers": [{"name": "app", "image": "app", "resources": {"limits": requests}}]}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "app"}, "spec": spec}
+    assert _existing_shapes(gxsim.cluster(*nodes, pod).case.cluster) == shapes
 
 
 def fits_somehow(case):
@@ -362,7 +375,7 @@ def test_shapes_come_from_a_file_too(tmp_path):
             "web 1 no node fits (anti-affinity)",
         ),
         ([constrained_deployment("web", 4, 1, "zone a")], FOUR, 1, f"label:{ZONE}=a"),
-        ([constrained_deployment("web", 4, 1, "zone a")], f"{FOUR},label:{ZONE}=a", 0, "1 node cpu=4"),
+        ([constrained_deployment("web", 4, 1, "zone a")], f"{FOUR},label:{ZONE}=a", 0, "1 node of cpu=4"),
         ([constrained_deployment("web", 9, 1), QUOTA], FOUR, 1, "rejects 5 pods"),
         (
             [constrained_deployment("web", 6, 1, "host spread")],
@@ -427,7 +440,7 @@ def test_workloads_that_do_not_grow_are_named(tmp_path, words, is_named):
     )
     text = CliRunner().invoke(app, [*words.split(), "-f", str(file), "--node-shape", f"{FOUR},count=2"]).output
     assert text
-    assert ("growth on StatefulSet default/db" in " ".join(text.split())) == is_named
+    assert ("growth skips StatefulSet default/db" in " ".join(text.split())) == is_named
 
 
 def test_shapes_that_differ_have_different_names_in_different_zones(tmp_path):
@@ -461,7 +474,7 @@ def test_whatif_in_python_names_the_workloads_that_do_not_grow(tmp_path):
         tmp_path, constrained_deployment("web", 1, 1), constrained_deployment("db", 1, 1) | {"kind": "StatefulSet"}
     )
     answer = gxsim.whatif(file, f"{FOUR},count=2", grow="30%")
-    assert "growth on StatefulSet default/db" in [note.subject for note in answer.notes]
+    assert "growth skips StatefulSet default/db" in [note.subject for note in answer.notes]
 
 
 @pytest.mark.slow_variations

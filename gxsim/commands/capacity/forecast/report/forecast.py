@@ -89,7 +89,7 @@ def group_identical_volumes(levels: Forecast) -> list[list[int]]:
 
 def group_name(first: str, group: Sized) -> str:
     """Return the name of the *first* volume in a *group* of identical ones, with a count of the rest."""
-    return first if len(group) == 1 else f"{first} +{len(group) - 1}"
+    return first if len(group) == 1 else f"{first} and {len(group) - 1} more"
 
 
 def quantiles(values: NDArray) -> list[float]:

@@ -88,7 +88,7 @@ def _growth_caveats(growth: PodGrowthForecast) -> Iterator[str]:
         stopped = "the control plane" if failures.control_plane_down else "an admission webhook"
         yield f"A node failure can take down {stopped}; then no pod can start."
     if growth.staying and any(growth.plan.survive):
-        yield f"Not counted for N-1: {join_names(growth.staying, 50)} (cannot move)."
+        yield f"No spare capacity is kept for pods that cannot move: {join_names(growth.staying, 38)}."
 
 
 def load_growth_answer(growth: LoadForecast, base: Answer, start: date | None) -> Answer:
@@ -102,7 +102,7 @@ def load_growth_answer(growth: LoadForecast, base: Answer, start: date | None) -
     headline, facts = mark_assumed(plan_headline(plan, start), load.assumption), [*_plan_facts(plan, start)]
     if any(step.kind is StepKind.DECIDE and step.cause.shortage for step in plan.steps):
         facts.insert(
-            0, Essential("The load is carried only if each decision lifts its limit; that may take more nodes.")
+            0, Essential('Each "decide" step needs a fix of your own, which may take more nodes than planned.')
         )
     facts += [*_first_overload_facts(growth, start), coverage_fact(load)]
     fixes = [*_decision_fixes(plan), *outage_fixes(load)]
@@ -156,7 +156,7 @@ def _first_overload_facts(growth: LoadForecast, start: date | None) -> Iterator[
         yield f"Today's cluster carries the load {beyond}."
     elif first != NOW:
         when, all_up = in_month(months[first], start), in_month(months[NOW], start) if NOW in months else beyond
-        yield f"Without this plan, load is too high {when} with {FAILURES[first]} down; otherwise {all_up}."
+        yield f"Without this plan, load is too high {when} with {FAILURES[first]} down, and {all_up} with all up."
     elif months[NOW]:
         yield f"Without this plan, load is too high {in_month(months[NOW], start)}."
 

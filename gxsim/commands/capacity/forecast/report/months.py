@@ -10,8 +10,8 @@ MONTH_NAMES = "January February March April May June July August September Octob
 
 
 def describe_rate(rate: GrowthRate) -> str:
-    """Open a sentence with *rate*, as in "At 5% a month in shop"."""
-    return f"At {rate.percent:g}% a {rate.period}" + (f" in {rate.name}" if rate.name else "")
+    """Open a sentence with *rate*, as in "At 5% growth a month in shop"."""
+    return f"At {rate.percent:g}% growth a {rate.period}" + (f" in {rate.name}" if rate.name else "")
 
 
 def format_month(month: int, start: date | None, *, is_short: bool = False) -> str:

@@ -8,6 +8,7 @@ from gxsim.commands.capacity.forecast.plan.limits import REPLICAS
 from gxsim.commands.capacity.forecast.plan.steps import PLAN, CapacityPlan, Cause, CauseKind, Step, StepKind
 from gxsim.commands.capacity.forecast.rates import is_soon
 from gxsim.commands.capacity.forecast.report.months import describe_rate, format_month, format_period, in_month
+from gxsim.commands.capacity.headroom.report.load import name_bottleneck
 from gxsim.commands.capacity.size.pool_limits import CLUSTER_NODES
 from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in, namespace_in
@@ -16,7 +17,6 @@ from gxsim.report.capacity.names import join_names
 from gxsim.report.common.scheduler_reasons import constraint_label, resource_label
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, Wrapping, row
-from gxsim.simulation.results.overloads import Resource
 from gxsim.simulation.storage.forecast import ALERT_SHARE
 
 MAX_ROWS = 12
@@ -28,10 +28,11 @@ STORAGE_NOUNS = {"node": "the disk of ", "copies": "the backup space of ", "etcd
 SETTINGS = {
     StepKind.MAX_REPLICAS: "maxReplicas",
     StepKind.MIN_REPLICAS: "minReplicas",
-    StepKind.CPU_LIMIT: "the limit",
+    StepKind.CPU_LIMIT: "the CPU limit",
     StepKind.MEMORY_LIMIT: "the memory limit",
-    StepKind.CPU_REQUEST: "the request",
+    StepKind.CPU_REQUEST: "the CPU request",
 }
+OTHERS = {StepKind.QUOTA: "other quota", StepKind.STORAGE: "other volume", StepKind.POOL_LIMIT: "other pool"}
 NAME_LENGTH = 30
 
 
@@ -92,27 +93,27 @@ def describe_steps(steps: Sequence[Step]) -> str:
     step = next(step for step in reversed(steps) if step.subject == subjects[0])
     if nodes := sum(step.nodes for step in steps):
         verb = "add" if step.kind is StepKind.NODES else "autoscaler adds"
-        shape = step.shape if step.shape.isascii() and " " not in step.shape else f"× {step.shape}"
-        return f"{verb} {nodes} {shape} to {step.subject}"
+        is_machine_type = step.shape.isascii() and " " not in step.shape
+        added = f"{nodes} {step.shape}" if is_machine_type else f"{counted(nodes, 'node')} ({step.shape})"
+        return f"{verb} {added} to {step.subject}"
     amount = f" to {_format_amount(step, steps[0].cause.name)}" if step.amounts else ""
     action = f"{_name_action(step)}{amount}"
     if subjects[1:]:
-        return f"{action}, and {len(subjects) - 1} more"
-    resources = {resource for step in steps for resource in step.amounts}
-    return f"{action}, and {counted(len(resources) - 1, 'other limit')}" if len(resources) > 1 else action
+        return f"{action}, and {counted(len(subjects) - 1, OTHERS.get(step.kind, 'other workload'))}"
+    return action
 
 
 def describe_cause(cause: Cause) -> str:
     """Say what runs out, such as "memory, with a node down"."""
     if cause.kind is CauseKind.DATA:
-        return f"may be {ALERT_SHARE:.0%} full (p10)"
+        return f"may be {ALERT_SHARE:.0%} full"
     if cause.kind is CauseKind.TREND:
         return f"measured trend of {cause.name.replace('-', ' ')}"
     if cause.kind in (CauseKind.RESERVE, CauseKind.OBJECTIVE):
         return cause.name
     label = constraint_label(cause.violation) if cause.violation else resource_label(cause.name)
     if cause.kind is CauseKind.LOAD:
-        label = "workers" if cause.name == Resource.WORKERS else cause.name
+        label = name_bottleneck(cause.name)
     elif cause.kind is CauseKind.RULE:
         label += f" of {name_in(cause.workload)}"
     elif cause.kind is CauseKind.RESOURCE and cause.name == NODE_COUNT:
@@ -131,7 +132,7 @@ def _find_period(month: int, monthly: int, quarterly: int) -> int:
 
 
 def _list_headings(plan: CapacityPlan) -> tuple[Heading, ...]:
-    total = "Nodes" if plan.cost_today is None else "A month"
+    total = "Nodes" if plan.cost_today is None else "Cost/month"
     return (
         Heading("When", keep_if_constant=True, wrapping=Wrapping.NEVER),
         Heading("Demand", numeric=True, keep_if_constant=True),
@@ -151,7 +152,11 @@ def _build_row(plan: CapacityPlan, steps: Sequence[Step], start: date | None) ->
         total = format_money(plan.cost_in(last.month), plan.currency)
     is_urgent = is_soon(first.month) and first.kind is not StepKind.AUTOSCALE
     when = Cell(format_period(first.month, last.month, start), "warn" if is_urgent else "")
-    return row(when, _format_demand(demand), describe_steps(steps), describe_cause(first.cause), total)
+    cause = describe_cause(first.cause)
+    resources = {resource for step in steps for resource in step.amounts}
+    if len(resources) > 1:
+        cause += f" and {len(resources) - 1} more"
+    return row(when, _format_demand(demand), describe_steps(steps), cause, total)
 
 
 def _format_demand(demand: float | None) -> str:

@@ -37,7 +37,6 @@ from gxsim.simulation.storage.retention import ShorterRetention
 from gxsim.util.units import human_duration
 
 ASSUMED_GROWTH = "assumed growth"
-OWN_GROWTH = "Disks follow their own growth, not this rate."
 NOUNS = {"node": "disk of", "volume": "PVC", "copies": "backup space of", "etcd": "quota of"}
 
 
@@ -84,7 +83,7 @@ def _configured_answer(result: StorageForecast, first_day: date | None) -> Answe
     if result.plan:  # The plan has the resizes.
         fixes = [_retention_fix(retention, result.levels, first_day) for retention in result.retentions]
         disks = [storage.table] if storage.table else []
-        facts = [*growth.facts, f"{storage.headline} {OWN_GROWTH}"]
+        facts = [*growth.facts, storage.headline, f"The {result.plan.rate.percent:g}% does not apply to disks."]
         return replace(
             answer, facts=facts, fixes=fixes, details=lambda: [*growth.details(), *disks, *storage.details()]
         )
@@ -180,17 +179,15 @@ def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
         name = group_name(f"{NOUNS[disk.kind]} {join_names([disk.name], 36)}", group)
         dates = (Cell(format_day(days[quantile], start), tone) for quantile in (P50, P10))
         rows.append(row(name, format_size(disk.size_bytes), *dates, _impact(result, group[0])))
-    amounts = map(Heading, ("Size", "Full (p50)", "Full (p10)"))
-    return Grid(
-        name="disks", title="Storage", columns=(Heading("Storage"), *amounts, Heading("Then")), rows=tuple(rows)
-    )
+    columns = tuple(map(Heading, ("Storage", "Size", "Likely full", "10% chance", "When full")))
+    return Grid(name="disks", title="Storage", columns=columns, rows=tuple(rows))
 
 
 def _impact(result: StorageForecast, index: int) -> Cell:
     """Say what happens when the disk or volume in row *index* is full."""
     disk = result.levels.rows[index]
     if not has_hard_limit(disk):
-        return Cell("not enforced", "quiet")
+        return Cell("writes continue", "quiet")
     if disk.kind == "etcd":
         return Cell("writes fail" if disk.workload else "API is read-only", "bad")
     for outage in result.outages:
@@ -205,7 +202,7 @@ def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]
     """Yield sentences on data without a copy, image garbage collection, WAL growth, and wrong documented values."""
     current = (item for item in result.exposures if item.store.in_force and item.loss == "disk lost")
     if names := list(dict.fromkeys(exposure.workload for exposure in current if exposure.is_total_loss)):
-        yield Essential(f"One lost disk destroys all data of {join_names(names, 42)} (--table exposures).")
+        yield Essential(f"One lost disk destroys all data of {join_names(names, 56)}.")
     if limit := result.image_limit:
         when = f"starts {_when(limit.days, start)}" if limit.days else "is due now"
         reclaimable = format_decimal_bytes(limit.unused.bytes)
@@ -220,7 +217,7 @@ def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]
         storage = "disk" if standby.node else "PVC"
         yield f"If a standby of {standby.workload} fails, WAL fills its {storage} {_when(day, start)}."
     if wrong := sum(finding.verdict == "contradicted" for finding in result.statements):
-        yield f"The Model contradicts {wrong} of {counted(len(result.statements), 'documented value')}."
+        yield f"The forecast contradicts {wrong} of the {len(result.statements)} storageStatements in the Model."
 
 
 def _resize_fixes(result: StorageForecast, start: date | None) -> Iterator[Fix]:
@@ -265,8 +262,8 @@ def _retention_fix(retention: ShorterRetention, levels: Forecast, start: date | 
     if np.isfinite(early_days) and _when(early_days, start) not in outcome:
         outcome += f" (10% chance: full {_when(early_days, start)})"
     return Fix(
-        f"Keep {retention.keep} copies of {backup.name} on the {_name(retention.row)} instead of {backup.keep}, and it "
-        f"{outcome}. They cover {new_reach} instead of {old_reach}; store older ones elsewhere."
+        f"Keep {retention.keep} copies of {backup.name} instead of {backup.keep}, and the {_name(retention.row)} "
+        f"{outcome}. The copies then cover {new_reach} instead of {old_reach}; store older ones elsewhere."
     )
 
 
@@ -290,8 +287,8 @@ def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[st
     if not any(disk.holds for disk in disks):
         return
     if growth := result.assumed_growth:
-        value = f"{format_byte_range(*growth.per_day_bytes)} a day"
-        yield describe_assumed(value, growth.source, f"{growth.field}[{growth.name}]")
+        value = f"growth of {format_byte_range(*growth.per_day_bytes)} a day for {growth.name}"
+        yield from describe_assumed(value, growth.field, growth.source)
     if sizeless := [disk.name for disk in disks if disk.kind == "node" and np.isnan(disk.size_bytes)]:
         yield f"The disk size of {join_nodes(sizeless, 50)} is unknown."
     if volumes := [disk.name for disk in disks if disk.kind == "volume" and disk.is_growth_unknown]:

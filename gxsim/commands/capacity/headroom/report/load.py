@@ -49,6 +49,17 @@ LIMITS = {
     Resource.MAX_CONNECTIONS: "max connections",
     Resource.LEDGER: "the ledger",
 }
+# Values of result tables that do not explain themselves on a screen.
+BOTTLENECKS: dict[str, str] = {
+    Bottleneck.BUSY_NODES: "node CPU",
+    Bottleneck.NODES: "node capacity",
+    Resource.WORKERS: "concurrency limit",
+}
+
+
+def name_bottleneck(bottleneck: str) -> str:
+    """Name the value of a ``Bottleneck`` or a ``Resource`` for a screen."""
+    return BOTTLENECKS.get(bottleneck, bottleneck)
 
 
 def format_factor(limit: LoadLimit | FullAt) -> str:
@@ -68,7 +79,7 @@ def load_headline(load: LoadLimits) -> str:
     if not now.factor:
         return f"{limited}."
     if load.outages and load.outages[0].situation == N_MINUS_1:
-        return f"{carried}, {_describe_outages(load)}."
+        return f"{carried}; {_describe_outages(load)}."
     others, named = [], {"", _name_limit(now)}
     for name, what in FAILURES.items():
         if stops := load.list_stops(name):
@@ -86,7 +97,7 @@ def load_headline(load: LoadLimits) -> str:
 
 
 def describe_carried(load: LoadLimits) -> str:
-    """Phrase the factor with all nodes up, such as "The cluster carries at most 2x today's load"."""
+    """Phrase the factor with all nodes up, such as "The cluster can carry at most 2x today's load"."""
     now = load.limits[NOW]
     subject = f"Namespace {load.scope.namespace}" if load.scope.namespace else "The cluster"
     is_assumed = load.assumption is not None
@@ -99,7 +110,7 @@ def describe_carried(load: LoadLimits) -> str:
         return f"{subject} reaches no known limit at {now.factor:g}x {reference}"
     if load.range and not now.has_unknown_processes:
         low, high = (f"{float(f'{factor:.2g}'):g}" for factor in (load.range.low, load.range.high))
-        return f"{subject} carries {now.factor:g}x ({low}–{high}x) {reference}"
+        return f"{subject} can carry {now.factor:g}x ({low}–{high}x) {reference}"
     if now.has_unknown_processes:
         qualifier = "perhaps only " if load.is_tight else "about "
     elif load.basis.is_upper_bound:
@@ -108,19 +119,19 @@ def describe_carried(load: LoadLimits) -> str:
         qualifier = "only "
     else:
         qualifier = "about " if is_assumed else ""
-    return f"{subject} carries {qualifier}{now.factor:g}x {reference}"
+    return f"{subject} can carry {qualifier}{now.factor:g}x {reference}"
 
 
 def _describe_outages(load: LoadLimits) -> str:
     """Phrase the worst outage after a node failure, as the end of the headline."""
     worst, stops = load.outages[0], load.list_stops(N_MINUS_1)
     count = sum(outage.is_total == worst.is_total for outage in stops)
-    without = f"without any one of {count} nodes" if count > 1 else f"without {_name_failure(worst)}"
+    losing = f"losing any one of {count} nodes" if count > 1 else f"losing {_name_failure(worst)}"
     if worst.is_total:
-        return f"and nothing {without}"
+        return f"{losing} stops all requests"
     if worst.locked_out:
-        return f"but users are locked out {without}"
-    return f"but requests {'fail' if worst.is_certain else 'may fail'} {without}"
+        return f"{losing} locks out users"
+    return f"{losing} {'stops' if worst.is_certain else 'may stop'} some requests"
 
 
 def _name_failure(outage: PathOutage) -> str:
@@ -154,9 +165,9 @@ def other_failure_facts(load: LoadLimits) -> Iterator[str]:
     """Yield the load that is carried after the node failures that stop no path, if others do."""
     limit = load.limits.get(N_MINUS_1)
     if limit and limit.factor and load.list_stops(N_MINUS_1):
-        text = f"With another node down, it carries {format_factor(limit)}"
+        text = f"With another node down, the limit is {format_factor(limit)}"
         if any(outage.locked_out and outage.situation == N_MINUS_1 for outage in load.outages):
-            yield f"{text}, but the users who enter there are locked out."
+            yield f"{text}, and users who connect to that node are locked out."
         elif limit.recovered:
             yield f"{text}, and {format_factor(limit.recovered)} once pods are replaced."
         else:
@@ -182,7 +193,7 @@ def bottleneck_cells(limit: LoadLimit) -> tuple[str, str]:
     if not limit.overloaded:
         return "–", "–"
     names = dict.fromkeys(str(entry.workload) for entry in limit.overloaded)
-    return join_names(list(names), 40), limit.overloaded[0].bottleneck
+    return join_names(list(names), 40), name_bottleneck(limit.overloaded[0].bottleneck)
 
 
 def load_grid(load: LoadLimits) -> Grid:
@@ -207,7 +218,7 @@ def recovery_facts(load: LoadLimits) -> Iterator[str]:
     """Yield the higher load that is carried after a failure, once its pods run elsewhere."""
     recovered = [(name, limit.recovered) for name, limit in load.limits.items() if limit.recovered]
     if factors := [f"{format_factor(limit)} with {FAILURES[name]} down" for name, limit in recovered]:
-        yield f"Once pods are replaced, it carries {listed(factors)}."
+        yield f"Once pods are replaced, it can carry {listed(factors)}."
 
 
 def interruption_facts(load: LoadLimits) -> Iterator[str]:
@@ -256,7 +267,7 @@ def load_caveats(load: LoadLimits) -> Iterator[str]:
     """Yield the assumed usage or rate, what a failure takes down at any load, and any effect of scheduling order."""
     yield from assumed_caveats(load.assumption)
     if stops := load.list_stops(N_MINUS_1) or load.list_stops(ZONE_DOWN):
-        yield f"The factors leave out the failure of {listed([_name_failure(stop) for stop in stops], 2)}."
+        yield f"The load limits exclude the outage from losing {listed([_name_failure(stop) for stop in stops], 2)}."
     for name, what in FAILURES.items():
         if name in load.limits and (stranded := sorted(map(str, load.limits[name].stranded))):
             yield f"Not counted with {what} down: {join_names(stranded, 30)} (cannot move)."
@@ -296,8 +307,7 @@ def describe_overload(overload: LoadOverload | None) -> Iterator[str]:
         when = ""
         if overload.failure:
             when = " with a zone down" if overload.failure.kind is FailureKind.ZONE else " after a node failure"
-        limit = overload.workloads[0].bottleneck
-        yield f"This load overloads {names}{when}, limited by {'workers' if limit is Resource.WORKERS else limit}."
+        yield f"This load overloads {names}{when} (bottleneck: {name_bottleneck(overload.workloads[0].bottleneck)})."
 
 
 def shortfall_facts(overload: LoadOverload | None) -> Iterator[str]:

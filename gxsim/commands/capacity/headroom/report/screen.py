@@ -304,8 +304,11 @@ def _facts(result: Headroom, fits: Fits) -> Iterator[str]:
 def _qualifying_facts(result: Headroom, fits: Fits) -> Iterator[str]:
     """Yield the facts that hold whether or not nodes are added."""
     if fits.pending_with_pinned > fits.pending:
-        pods = counted(fits.pending_with_pinned, "pod")
-        yield f"Including pinned pods, which a new node cannot take, a node failure leaves {pods} Pending."
+        count = fits.pending_with_pinned
+        if fits.pending:
+            yield f"Counting the pods that cannot leave their node, a node failure leaves {count} Pending."
+        else:
+            yield f"Pods that cannot leave a failed node (up to {count}) wait for its repair, whatever the capacity."
     if failure := fits.fatal_failure:
         cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
         others = f" With another node down, {_fit_phrase(fits.n_minus_1)}." if fits.n_minus_1 else ""

@@ -35,7 +35,7 @@ def load_change_fixes(changes: LoadChanges | None) -> Iterator[Fix]:
     yield from (decision_fix(relief.cause) for relief in changes.decisions[:1])
     if len(changes.raises) > MAX_FIXES:
         settings = listed(list(dict.fromkeys(SETTINGS[relief.lever] for relief in changes.raises)))
-        yield Fix(f"Raise {settings}, as --table {LOAD_CHANGES.name} lists.")
+        yield Fix(f"Raise {settings}; --table {LOAD_CHANGES.name} has the values.")
     else:
         for relief in changes.raises:
             yield Fix(f"Raise {SETTINGS[relief.lever]} of {relief.cause.subject} to {relief.quantity}.")

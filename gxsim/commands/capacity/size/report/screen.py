@@ -232,7 +232,7 @@ def _headline(result: Sizing) -> str:
 
 def _load_headline(result: Sizing, workloads: int) -> str:
     """Say how many nodes to add, and how many *workloads* to change, to carry the load."""
-    change, load = counted(workloads, "workload"), "the rest of this load" if result.overload else "this load"
+    change, load = counted(workloads, "workload"), "the load of the others" if result.overload else "this load"
     goal = f"to carry {load} after {_failures(result)}" if result.is_loss_asked else f"to carry {load}"
     if result.is_enough:
         return f"Change {change} {goal}. No additional nodes needed."
@@ -389,7 +389,7 @@ def _removal_facts(result: Sizing) -> Iterator[str]:
     """
     if result.lacks_n_minus_1:
         if result.shortage and (pinned := result.shortage.pinned):
-            yield f"{counted(pinned, 'more pod')} can only run on that node; more nodes do not help."
+            yield f"That node also has {counted(pinned, 'pod')} that cannot move to any other, not even to a new one."
         return
     nodes = "The remaining nodes" if result.rows_of(REMOVED) else "These nodes"
     scope = " (movable pods only)" if result.waiting_pods else ""

@@ -92,7 +92,8 @@ def describe_local_overload(overload: LocalOverload | None) -> Iterator[str]:
     """Yield why local routing is not proposed, if it would overload a step."""
     if overload:
         step, rate = join_names([step_name(overload.step)], 24), format_rate(overload.rate)
-        yield f"Local routing would overload {step} above {rate}. See its effect with --load {overload.safe_load:g}x."
+        effect = f"externalTrafficPolicy: Local would overload {step} above {rate}"
+        yield f"{effect}. Simulate it with --load {overload.safe_load:g}x."
 
 
 def _describe_extremes(trials: Sequence[Row]) -> Iterator[str]:

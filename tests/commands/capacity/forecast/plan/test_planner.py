@@ -15,6 +15,7 @@ from gxsim.commands.report.render import render
 from gxsim.errors import ScenarioError
 from gxsim.util.units import read_quantity
 from tests.support import builders as b
+from tests.support.answers import grid_rows
 from tests.support.node_pools import app, eks_node, karpenter_node, node_pool
 
 PRICED = {"annotations": {"gxsim/price": "0.1 EUR"}}
@@ -85,7 +86,8 @@ def test_the_plan_continues_past_a_quota_and_an_hpa(write):
 def test_a_row_counts_the_other_limits_that_rise(write):
     hard = {"requests.cpu": "4", "pods": "6", "services": "9"}
     plan = plan_for(write(*NODES, WEB, b.resource("ResourceQuota", "shop/team", spec={"hard": hard})), months=1)
-    assert describe_steps(plan.steps) == f"raise quota shop/team to {math.ceil(4 * 1.1**13)} CPU, and 1 other limit"
+    assert describe_steps(plan.steps) == f"raise quota shop/team to {math.ceil(4 * 1.1**13)} CPU"
+    assert grid_rows(plan_grid(plan, None))[0]["Because of"] == "requests.cpu and 1 more"
 
 
 def test_a_quota_that_rejects_pods_today_is_raised_now(write):

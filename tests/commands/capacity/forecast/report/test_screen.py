@@ -62,14 +62,16 @@ def forecast(folder: Path, days: int) -> StorageForecast:
 def test_the_disk_is_resized_before_a_claim_that_nothing_enforces(request, tmp_path: Path) -> None:
     result = forecast(tmp_path, 90)
     assert [purchase.row.name for purchase in result.purchases] == ["box", "default/data-queue-0"]
-    assert grid_rows(render(result, first_day=date(2027, 1, 1)).table)[0]["Full (p50)"] == "2027-02-20"
+    assert grid_rows(render(result, first_day=date(2027, 1, 1)).table)[0]["Likely full"] == "2027-02-20"
     assert_transcript(request, "forecast-disk", screen(result))
 
 
 def test_an_outgrown_claim_is_no_full_disk(tmp_path: Path) -> None:
     answer = render(forecast(tmp_path, 30))
     assert answer.verdict is Verdict.WARNING
-    assert [(row["Full (p50)"], row["Then"]) for row in grid_rows(answer.table)] == [("5 days", "not enforced")]
+    assert [(row["Likely full"], row["When full"]) for row in grid_rows(answer.table)] == [
+        ("5 days", "writes continue")
+    ]
 
 
 def test_without_a_disk_size_the_verdict_is_unknown(tmp_path: Path) -> None:

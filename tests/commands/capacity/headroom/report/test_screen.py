@@ -85,4 +85,4 @@ def test_no_node_is_advised_for_pinned_pods(tmp_path):
     result = gxsim.headroom(cluster(tmp_path, 2, pinned))
     answer = render(result)
     assert (result.movable_pending["requests"], answer.verdict, answer.fixes) == (0, Verdict.OK, [])
-    assert "1 pod Pending" in answer.facts[0]
+    assert "cannot leave a failed node (up to 1)" in answer.facts[0]

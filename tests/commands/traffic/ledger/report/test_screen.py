@@ -30,7 +30,7 @@ def test_a_healthy_channel_is_ok_and_has_the_latency_caveat(request, healthy):
     assert answer.verdict is Verdict.OK
     assert LATENCY_CAVEAT in screen(answer)
     assert "assumed rate" in answer.headline
-    assert "36 writes/s (§3.1; chosen)" in answer.caveats[0]
+    assert "36 writes/s" in answer.caveats[0]
     assert grid_rows(answer.table)[0]["Stall"] == "none"
     assert_transcript(request, "ledger_ok", screen(answer))
 
