@@ -38,9 +38,7 @@ from gxsim.util.units import counted, listed
 
 MAX_ROWS = 12  # leaves the rest of the screen for the verdict, fixes and caveats
 MAX_LOCATION_LENGTH = 21
-MIN_NAME_LENGTH = 12
 COLUMN_GAP = 2
-ELLIPSIS = "…"
 
 Group = list[Finding]  # findings that share a row, worst first
 
@@ -233,43 +231,37 @@ def _format_hidden(hidden: Sequence[Group]) -> str:
 def _summary_grid(groups: Sequence[Group], *, is_snapshot: bool) -> Grid:
     """Tabulate each group of findings in one row, with the file and line of its first finding.
 
-    If the locations would truncate a description, they are shortened. With *is_snapshot* they are left to ``-v``
+    If the locations would make a description wrap, they lose their folders. With *is_snapshot* they are left to ``-v``
     instead, because nobody edits a snapshot.
     """
     leading = [group[0] for group in groups]
     paths = [format_location(finding.file, finding.line) for finding in leading]
+    file_names = [format_location(PurePath(finding.file).name, finding.line) for finding in leading]
     if any(len(path) > MAX_LOCATION_LENGTH for path in paths):
-        paths = [format_location(PurePath(finding.file).name, finding.line) for finding in leading]
-    locations: list[str] | None = paths
-    if any(ELLIPSIS in text for text in _descriptions(groups, paths)):
-        locations = None if is_snapshot else [_short_location(finding) for finding in leading]
-    rows = [
-        row(LEVELS[finding.severity], finding.rule, text)
-        for finding, text in zip(leading, _descriptions(groups, locations), strict=True)
-    ]
+        paths = file_names
+    locations = paths
+    width = _description_width(groups, paths)
+    if any(len(_describe(group, width)) > width for group in groups):
+        locations = [] if is_snapshot else file_names
+    width = _description_width(groups, locations)
+    rows = [row(LEVELS[group[0].severity], group[0].rule, _describe(group, width)) for group in groups]
     titles = ["Level", "Rule", "Finding"]
-    if locations is not None:
+    if locations:
         titles.append("Where")
         rows = [(*cells, Cell(location, "quiet")) for cells, location in zip(rows, locations, strict=True)]
     columns = tuple(Heading(title, keep_if_constant=True) for title in titles)
     return Grid(name="findings", title="Findings", columns=columns, rows=tuple(rows))
 
 
-def _descriptions(groups: Sequence[Group], locations: Sequence[str] | None) -> list[str]:
-    """Describe each group of findings in the width that the other columns leave.
+def _description_width(groups: Sequence[Group], locations: Sequence[str]) -> int:
+    """Return the width that the other columns leave for the descriptions of *groups*.
 
-    *locations* are the cells of the Where column, or None if that column is omitted.
+    *locations* are the cells of the Where column, or empty if that column is omitted.
     """
     widths = [len("Level"), max((len(group[0].rule) for group in groups), default=0)]
-    if locations is not None:
+    if locations:
         widths.append(max(map(len, ["Where", *locations])))
-    return [_describe(group, DEFAULT_WIDTH - sum(widths) - COLUMN_GAP * len(widths)) for group in groups]
-
-
-def _short_location(finding: Finding) -> str:
-    """Format the file name and line of *finding*, cut from the left to ``MAX_LOCATION_LENGTH`` characters."""
-    location = format_location(PurePath(finding.file).name, finding.line)
-    return location if len(location) <= MAX_LOCATION_LENGTH else f"…{location[1 - MAX_LOCATION_LENGTH :]}"
+    return DEFAULT_WIDTH - sum(widths) - COLUMN_GAP * len(widths)
 
 
 def _problem(finding: Finding) -> str:
@@ -277,9 +269,9 @@ def _problem(finding: Finding) -> str:
 
 
 def _describe(group: Group, width: int) -> str:
-    """Describe a *group* of findings as ``names: problem`` in *width* characters.
+    """Describe a *group* of findings as ``names: problem`` in *width* characters, if possible.
 
-    Names are shortened as needed, down to ``name +2`` for the first object and two others.
+    Names are left out as needed, down to ``name +2`` for the first object and two others. None is cut.
     """
     first = group[0]
     names = list(dict.fromkeys(finding.object for finding in group))
@@ -288,26 +280,8 @@ def _describe(group: Group, width: int) -> str:
     bare_names = [name.rpartition("/")[2] for name in names]
     for subject in (", ".join(names), ", ".join(bare_names), names[0] + others, bare_names[0] + others):
         if len(f"{subject}: {problem}") <= width:
-            return f"{subject}: {problem}"
-    name_width = max(width - len(f"{others}: {problem}"), MIN_NAME_LENGTH)
-    name = _shorten_node(bare_names[0], name_width) if first.failed_node else _truncate(bare_names[0], name_width)
-    return _truncate(f"{name}{others}: {problem}", width)
-
-
-def _truncate(text: str, width: int) -> str:
-    return text if len(text) <= width else f"{text[: width - 1].rstrip()}{ELLIPSIS}"
-
-
-def _shorten_node(name: str, width: int) -> str:
-    """Shorten the node *name* to *width* characters.
-
-    The DNS domain is dropped first and then leading parts, because node names differ at the end of the host name.
-    """
-    host = name.partition(".")[0]
-    if len(host) <= width:
-        return host
-    tail = host[-width:]
-    return f"…{tail.partition('-')[2] or tail[1:]}"
+            break
+    return f"{subject}: {problem}"
 
 
 def _detail_grids(checked: CheckResult) -> Iterator[Grid]:
