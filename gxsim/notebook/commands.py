@@ -834,12 +834,13 @@ class ClusterCommands:
         namespace: str = "",
         autoscaling: bool = True,
         suite: SuiteInput = None,
+        local_routing: bool = True,
     ) -> Reply[PathsAnswer]:
         """Show request errors, latency and bottlenecks.
 
         Parameters
         ----------
-        rate, delays, load_sweep, seed, runs, progress, changes, advise, namespace, autoscaling, suite
+        rate, delays, load_sweep, seed, runs, progress, changes, advise, namespace, autoscaling, suite, local_routing
             As for ``gxsim.paths``.
 
         Examples
@@ -862,6 +863,7 @@ class ClusterCommands:
             namespace=namespace,
             autoscaling=autoscaling,
             suite=suite,
+            local_routing=local_routing,
         )
         return Reply(result)
 

@@ -1,8 +1,8 @@
 """Simulate user requests over the Timeline of a run. Start with ``run``.
 
 ``topology`` works out where requests can go and when. ``vectorized`` and ``loop`` are the two engines that simulate
-them, and ``results`` turns the counts into tables. ``sampling`` shortens long steady periods. ``capacity``,
-``holding_times``, ``offered_load`` and ``denied_paths`` are analytic.
+them, and ``results`` turns the counts into tables. ``capacity``, ``holding_times``,
+``offered_load`` and ``denied_paths`` are analytic.
 
 The package uses these terms:
 
@@ -24,4 +24,5 @@ slot
 This package decides:
 
 - How long is a worker held? ``holding_times``.
+- Has a result settled, so that it can be extrapolated to the horizon? ``sampling``.
 """

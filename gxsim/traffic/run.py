@@ -8,7 +8,7 @@ import dataclasses
 import math
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
-from copy import copy
+from copy import copy, deepcopy
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -19,7 +19,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.health import Health
 from gxsim.traffic.loop.run import EventLoopEngine
-from gxsim.traffic.sampling import SteadyStateSampler
+from gxsim.traffic.sampling import Sample, plan_samples
 from gxsim.traffic.topology.configured_load import ConfiguredLoad, configured_load
 from gxsim.traffic.topology.phases import TimeSlots, divide_into_slots, mark_cold_caches, split_at_load_changes
 from gxsim.traffic.topology.routes import TrafficPlan, plan_traffic
@@ -30,6 +30,7 @@ from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
 REQUESTS_PER_CHUNK = 800_000  # with fewer, numpy's call overhead dominates; with more, arrays leave the CPU cache
+REQUESTS_PER_LOOP_CHUNK = 100_000  # the event loop gains nothing from more
 COMPILED_LOOP_MIN_VISITS = 10_000  # Python simulates this many in the time that it takes to load the compiled loop
 COMPILED_QUEUE_MIN_VISITS = 5_000_000  # above this, compiled queues save more time than loading them takes
 CLOSED_LOOP_CHUNKS = 50  # for progress reports; the number of closed-loop requests is not known in advance
@@ -108,6 +109,7 @@ def run_traffic(
     until_s: float | None = None,
     load_factor: float = 1.0,
     keep_writes: bool = False,
+    is_judged: bool = False,
     progress: Callable[[float], None] | None = None,
 ) -> Traffic:
     """Send all requests from 0 to *until_s* (default: the horizon) and follow each to its end.
@@ -117,7 +119,8 @@ def run_traffic(
     than the run had, pass that *load_factor*, so that the CPU time of a visit stays the same.
 
     Queues are exact: time is processed in chunks only to bound memory. Requests in flight at the end are served as if
-    nothing changed any more. Long steady periods are sampled, unless a ledger needs the time of every write.
+    nothing changed any more. A result that has settled is extrapolated, unless a ledger needs the time of every write.
+    Set *is_judged* if objectives are decided on the result, so that rare requests keep their quantiles.
 
     Raise ScenarioError if the Model has no users or paths, or a path cannot be simulated.
     """
@@ -127,48 +130,68 @@ def run_traffic(
     plan = plan_traffic(model, timeline, health, clock_s=clock_s, load_factor=load_factor)
     load = configured_load(model.populations, clock_s, end_s)
     time_slots = split_at_load_changes(divide_into_slots(plan, end_s), load)
-    sources = [RequestSource(plan, timeline, index, clock_s, streams) for index in range(len(model.populations))]
-    rate = sum(
-        users.rate * max((change.factor for change in users.profile), default=1.0) for users in model.populations
-    )
-    is_closed_loop = any(population.users for population in model.populations)
-    chunks = max(CLOSED_LOOP_CHUNKS if is_closed_loop else 1, int(np.ceil(rate * end_s / REQUESTS_PER_CHUNK)))
+
+    def create_sources(streams: Streams) -> list[RequestSource]:
+        return [RequestSource(plan, timeline, index, clock_s, streams) for index in range(len(model.populations))]
+
+    with step(SIMULATE, "requests") as requests:
+
+        def report(time_s: float) -> None:
+            requests.advance(time_s, end_s)
+            if progress is not None:
+                progress(time_s)
+
+        def simulate(slots: TimeSlots, streams: Streams) -> Traffic:
+            return _simulate(plan, load, slots, create_sources(streams), streams, keep_writes, report)
+
+        if not (keep_writes and any(route.path.writes for route in plan.routes)):
+            for slots in plan_samples(plan, create_sources(deepcopy(streams)), time_slots, load, is_judged=is_judged):
+                sample = Sample(simulate(slots, deepcopy(streams)), time_slots)
+                if sample.is_settled:
+                    report(end_s)
+                    return sample.extrapolate()
+                if sample.is_near_saturation:
+                    break
+        return simulate(time_slots, streams)
+
+
+def _simulate(
+    plan: TrafficPlan,
+    load: ConfiguredLoad,
+    slots: TimeSlots,
+    sources: Sequence[RequestSource],
+    streams: Streams,
+    keep_writes: bool,
+    progress: Callable[[float], None],
+) -> Traffic:
+    """Simulate every request that *sources* send until the end of *slots*."""
+    populations, end_s = plan.model.populations, float(slots.edges_s[-1])
+    rate = sum(users.rate * max((change.factor for change in users.profile), default=1.0) for users in populations)
+    is_closed_loop = any(population.users for population in populations)
+    per_chunk = REQUESTS_PER_LOOP_CHUNK if plan.needs_event_loop else REQUESTS_PER_CHUNK
+    chunks = max(CLOSED_LOOP_CHUNKS if is_closed_loop else 1, math.ceil(rate * end_s / per_chunk))
     visits = rate * end_s * max(len(route.stops) for route in plan.routes)
-    with ExitStack() as stack, step(SIMULATE, "requests") as requests:
+    with ExitStack() as stack:
         engine: VectorizedEngine | EventLoopEngine
         if plan.needs_event_loop:
             is_large = is_closed_loop or visits > COMPILED_LOOP_MIN_VISITS
-            loop = EventLoopEngine(
-                plan, sources, streams, time_slots.edges_s, keep_writes=keep_writes, compiled=is_large
-            )
+            loop = EventLoopEngine(plan, sources, streams, slots.edges_s, keep_writes=keep_writes, compiled=is_large)
             engine = stack.enter_context(loop)
         else:
-            engine = VectorizedEngine(
-                plan,
-                sources,
-                streams,
-                time_slots.edges_s,
-                keep_writes=keep_writes,
-                compiled=visits > COMPILED_QUEUE_MIN_VISITS,
-            )
-        needs_every_write = keep_writes and any(route.path.writes for route in plan.routes)
-        sampler = SteadyStateSampler(engine, time_slots, load, exact=needs_every_write)
-        for chunk_end_s in np.union1d(np.linspace(0.0, end_s, chunks + 1)[1:], sampler.decision_times_s).tolist():
-            sampler.advance(chunk_end_s)
-            requests.advance(chunk_end_s, end_s)
-            if progress is not None:
-                progress(chunk_end_s)
-        tally, simulated_share = sampler.finish()
-    time_slots = mark_cold_caches(time_slots, plan, tally.warm_s)
-    writes_s = {name: np.sort(np.concatenate(times)) for name, times in (engine.written_s or {}).items()}
+            is_large = visits > COMPILED_QUEUE_MIN_VISITS
+            engine = VectorizedEngine(plan, sources, streams, slots.edges_s, keep_writes=keep_writes, compiled=is_large)
+        for chunk_end_s in np.linspace(0.0, end_s, chunks + 1)[1:].tolist():
+            engine.advance(chunk_end_s)
+            progress(chunk_end_s)
+        tally = engine.finish()
     return Traffic(
         plan=plan,
         load=load,
-        slots=time_slots,
+        slots=mark_cold_caches(slots, plan, tally.warm_s),
         tally=tally,
-        simulated_share=simulated_share,
+        simulated_share=np.ones(len(slots.phase)),
         horizon_s=end_s,
-        writes_s=writes_s,
+        writes_s={name: np.sort(np.concatenate(times)) for name, times in (engine.written_s or {}).items()},
     )
 
 

@@ -101,7 +101,8 @@ class SteadyState:
             model = replace(model, populations=tuple(populations))
             is_measured = any(entry.is_measured for entry in self.meter.usage.entries)
             load_factor = self._peak_rate / (self._load.baseline_rate(at_start=is_measured) or 1.0) or 1.0
-        traffic = run_traffic(model, timeline, Streams(start.seed), until_s=horizon_s, load_factor=load_factor)
+        streams = Streams(start.seed)
+        traffic = run_traffic(model, timeline, streams, until_s=horizon_s, load_factor=load_factor, is_judged=True)
         slots = traffic.slots
         is_at_rest = slots.stretch == slots.stretch[-1]
         queues = find_growing_queues(Overloads(traffic))

@@ -14,6 +14,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import NOT_MODELLED, Gap, GapReason, Note
 from gxsim.model.base.table import Table
+from gxsim.model.spec.suite import is_objective
 from gxsim.simulation.dependencies.delays import delays_by_region
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.engine.raft_groups import simulate_elections
@@ -141,6 +142,9 @@ def simulate_traffic(case: Case, health: Health, streams: Streams) -> tuple[Traf
     from gxsim.traffic.results.tables import traffic_tables
     from gxsim.traffic.run import run_traffic
 
-    timeline = health.timeline
-    traffic = run_traffic(case.model, timeline, streams, clock_s=case.scenario.clock_s, keep_writes=True, health=health)
+    timeline, clock_s = health.timeline, case.scenario.clock_s
+    is_judged = any(map(is_objective, case.scenario.expect))
+    traffic = run_traffic(
+        case.model, timeline, streams, clock_s=clock_s, keep_writes=True, is_judged=is_judged, health=health
+    )
     return traffic, [*traffic_tables(traffic, timeline.state), *bridged_tables(traffic, health)]

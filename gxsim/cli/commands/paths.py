@@ -8,13 +8,15 @@ from typing import Annotated
 
 import typer
 
-from gxsim.cli.common.advice import Advise, Changes
+from gxsim.cli.common.advice import Changes
 from gxsim.cli.common.edits import Edits, with_edits
 from gxsim.cli.common.output import MoreFiles, NoAutoscaling, Runs, ScenarioName, Shapes, Strict, Variables
 from gxsim.cli.common.targets import Objectives
 from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.shell_command import command_words
+
+ADVISE_HELP = "Also try local routing and check the fixes against every other failure and drain, or skip the fixes."
 
 
 @with_view(more_formats=("model",), formats_help="model prints the Model to edit and pass with -f")
@@ -35,7 +37,7 @@ def paths(
     seed: Annotated[int | None, typer.Option(min=0, help="Random seed; overrides that of the Scenario.")] = None,
     runs: Runs = 1,
     changes: Changes = None,
-    advise: Advise = None,
+    advise: Annotated[bool | None, typer.Option(help=ADVISE_HELP, show_default=False)] = None,
     suite: Objectives = None,
     node_shape: Shapes = None,
     set_var: Variables = None,
@@ -78,6 +80,7 @@ def paths(
             advise=advise,
             namespace=view.namespace,
             suite=suite,
+            local_routing=bool(advise) or view.is_data,
         )
     if plot is not None:
         from gxsim.commands.traffic.paths.report.paths_plot import draw

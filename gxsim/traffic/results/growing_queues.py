@@ -142,7 +142,8 @@ def _is_overloaded(overloads: Overloads, stop_index: int, slots: NDArray) -> NDA
     half, quarter = _last_part(traffic, slots, 1 / 2), _last_part(traffic, slots, 1 / 4)
     (utilisation, visits), (at_end, _) = overloads.mean_load(stop_index, half), overloads.mean_load(stop_index, quarter)
     expected = visits * traffic.slots.lengths_s[half].sum()
-    arrives = replica_sums(traffic, stop_index, half)[0][VISITS] >= expected - (SIGMAS + 1) * np.sqrt(expected)
+    noise = np.sqrt(expected / traffic.simulated_share[half].min())
+    arrives = replica_sums(traffic, stop_index, half)[0][VISITS] >= expected - (SIGMAS + 1) * noise
     return (utilisation >= FULL_LOAD) & (at_end >= FULL_LOAD) & arrives
 
 

@@ -73,7 +73,7 @@ class Overloads:
         self.lengths_s = np.diff(self.edges_s)
         self.slot = np.searchsorted(slots.edges_s, self.edges_s[:-1], side="right") - 1
         self.rates = traffic.load.at(self.edges_s[:-1])
-        self.busy = [_utilisation_by_slot(traffic, stop_index) for stop_index in range(len(stops))]
+        self.busy = [utilisation_by_slot(traffic, stop_index) for stop_index in range(len(stops))]
         self.loads = self._compute_loads()
 
     def table(self) -> Table:
@@ -232,7 +232,7 @@ class Overloads:
         return float(self.traffic.slots.edges_s[self.slot[past + int(np.argmax(is_free))] + 1])
 
 
-def _utilisation_by_slot(traffic: Traffic, stop_index: int) -> NDArray:
+def utilisation_by_slot(traffic: Traffic, stop_index: int) -> NDArray:
     """Return the (pods, reporting intervals) utilisation of each pod's workers or CPU, whichever is higher."""
     stop, edges_s = traffic.plan.stops[stop_index], traffic.slots.edges_s
     done_s, capacity_s = (

@@ -63,10 +63,14 @@ class LocalRoutingTrial(NamedTuple):
     overload: LocalOverload | None = None
 
 
+def find_local_candidates(result: PathsAnswer) -> set[str]:
+    """Return the Services of *result* on which the policy is worth a trial."""
+    return set(_find_candidates(result.traffic.plan)) if result.compares_regions and result.is_baseline_up else set()
+
+
 def try_local_routing(result: PathsAnswer) -> LocalRoutingTrial:
     """Simulate the policy on those Services of *result* that it does not harm."""
-    plan = result.traffic.plan
-    services = set(_find_candidates(plan)) if result.compares_regions and result.is_baseline_up else set()
+    plan, services = result.traffic.plan, find_local_candidates(result)
     sent = int(result.traffic.tally.sent.sum())
     if not services or not sent:
         return LocalRoutingTrial()

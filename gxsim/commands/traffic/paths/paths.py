@@ -18,7 +18,7 @@ from gxsim.analysis.targets.exceptions import ExceptionTracker
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
 from gxsim.commands.failures.run.run import scenario_advice
 from gxsim.commands.traffic.paths.bottleneck import CAPACITY_RANGE, capacity_range_table
-from gxsim.commands.traffic.paths.local_routing import LocalRoutingTrial, try_local_routing
+from gxsim.commands.traffic.paths.local_routing import LocalRoutingTrial, find_local_candidates, try_local_routing
 from gxsim.commands.traffic.paths.simulate import PathsAnswer, simulate_paths
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import UNKNOWN, Action, Gap, GapReason, Note
@@ -45,6 +45,7 @@ def paths(
     namespace: str = "",
     autoscaling: bool = True,
     suite: SuiteInput = None,
+    local_routing: bool = True,
 ) -> PathsAnswer:
     """Simulate user requests during a Scenario, and report which fail, their latency and the bottlenecks.
 
@@ -69,8 +70,7 @@ def paths(
     progress : callable, optional
         Called with the fraction that is done.
     changes, advise
-        As for ``run``. Advice covers only the outages that make requests fail. Without faults, it also tries
-        ``externalTrafficPolicy: Local``. If that is faster, it adds ``local_routing`` and ``local_services``.
+        As for ``run``. Advice covers only the outages that make requests fail.
     namespace : str, optional
         Report only the paths with a step in this namespace.
     autoscaling : bool, default True
@@ -78,6 +78,9 @@ def paths(
     suite : path, dict or list of these, optional
         Suites besides those in the input. Their objectives, such as ``p99(all) < 600ms``, are judged in the steady
         state, and those of the Scenario on its run. Both add rows to the table ``objectives``.
+    local_routing : bool, default True
+        Without faults, also try ``externalTrafficPolicy: Local``, unless *advise* is False. If that is faster, it adds
+        the tables ``local_routing`` and ``local_services``.
 
     Returns
     -------
@@ -130,7 +133,9 @@ def paths(
         advise=is_failing and advise,
     )
     advice = replace(advice, left_out=_find_harmless(result))
-    routing = LocalRoutingTrial() if advise is False else try_local_routing(result)
+    routing = try_local_routing(result) if local_routing and advise is not False else LocalRoutingTrial()
+    if not local_routing and advise is None:
+        result = replace(result, has_untried_routing=bool(find_local_candidates(result)))
     tables: Mapping[str, Table] = ChainMap(advice, result.tables, routing.tables)  # type: ignore[arg-type]  # never written to
     is_asked = parse_rates(rate).total is not None or bool(rate and not loaded.model.populations)
     if is_asked and result.beginning:  # the rate is part of the question

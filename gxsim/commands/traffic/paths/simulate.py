@@ -30,6 +30,7 @@ from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.notes import Note, NoteCode
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.request_paths import DAY_S
+from gxsim.model.spec.suite import is_objective
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import MAY_FAIL, STATES
@@ -115,7 +116,8 @@ class PathsAnswer(CommandResult):
 
     With several ``runs``, the tables describe the first, and the table ``ranges`` covers all. ``traced`` compares
     the result with the traces in the input. ``unproven_steps`` need more workers per pod than traces have shown.
-    ``objectives`` are those of the Suites and the Scenario.
+    ``objectives`` are those of the Suites and the Scenario. ``has_untried_routing`` is True if the trial of local
+    routing applies, but was not asked for.
     """
 
     case: Case
@@ -130,6 +132,7 @@ class PathsAnswer(CommandResult):
     traced: TraceComparison | None = field(default=None, repr=False)
     unproven_steps: Mapping[str, int] = field(default_factory=dict, repr=False)
     local_overload: LocalOverload | None = field(default=None, repr=False)
+    has_untried_routing: bool = field(default=False, repr=False)
     objectives: Sequence[ObjectiveResult] = field(default=(), repr=False)
 
     @property
@@ -451,6 +454,7 @@ def _simulate_seed(
                 Streams(result.seed),
                 health=health,
                 clock_s=case.scenario.clock_s,
+                is_judged=any(map(is_objective, case.scenario.expect)),
                 progress=_run_progress(progress, len(runs), len(models), timeline.horizon_s),
             )
     unscoped = runs[names[0]]

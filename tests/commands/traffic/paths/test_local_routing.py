@@ -83,6 +83,13 @@ def test_no_advise_skips_the_trial(tmp_path):
     assert "local_routing" not in gxsim.paths(exposed_world(tmp_path), advise=False).tables
 
 
+def test_a_trial_that_is_not_asked_for_is_offered(tmp_path):
+    result = gxsim.paths(exposed_world(tmp_path), local_routing=False)
+    assert "local_routing" not in result.tables
+    assert "--advise" in screen(result)
+    assert not gxsim.paths(exposed_world(tmp_path, "ClusterIP"), local_routing=False).has_untried_routing
+
+
 @pytest.fixture(scope="module")
 def gx():
     case = gxsim.load("gx")

@@ -110,6 +110,8 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
     if result.compares_regions and main.name != REGIONS:
         facts += describe_regions(tables)
     facts += describe_local_overload(result.local_overload)
+    if result.has_untried_routing:
+        facts.append("Use --advise to try externalTrafficPolicy: Local, which may be faster.")
     if not result.traced:
         facts += _describe_single_pods(result)
     planned = [*describe_planned(result.beginning)] if result.beginning and result.has_planned_requests else []
