@@ -92,3 +92,16 @@ def test_the_shared_results_do_not_keep_their_start_alive(path):
     gc.collect()
     gc.collect()  # the first collection frees the start, and only that releases its results
     assert [reference() for reference in references] == [None, None]
+
+
+def test_jobs_that_the_baseline_has_timed_are_counted_as_if_simulated(path, monkeypatch):
+    def lose():
+        result = gxsim.lose(path, "a", advise=False)
+        tables = {name: sorted(map(str, table.rows())) for name, table in result.tables.items()}
+        return tables, len(result.health.timeline.events)
+
+    tables, events = lose()
+    monkeypatch.setattr(FailureSweep, "_routine_jobs_s", {})
+    simulated_tables, simulated_events = lose()
+    assert tables == simulated_tables
+    assert events < simulated_events

@@ -374,7 +374,7 @@ class FailureSweep:
     def inspect_targets(self, targets: tuple[ObjectTarget, ...]) -> SimulatedFailure:
         """Like ``inspect``, for any nodes, zones and workloads that fail together."""
         faults = simulated_failure.build_target_faults(self.start.state, targets, self.begin_s, self.duration_s)
-        return self._observe(targets, self._complete(faults, self._end_s(self.begin_s)))
+        return self._observe(targets, self._complete(faults, self._end_s(self.begin_s), self._routine_jobs_s))
 
     def _observe(self, targets: tuple[ObjectTarget, ...], run: CompletedRun) -> SimulatedFailure:
         return SimulatedFailure(
