@@ -70,9 +70,9 @@ def _links_in_period(ledger: Ledger, health: Health, period: PolicyPeriod) -> It
     ]
     for route, callers, targets, default_port in wanted:
         if callers and targets:
-            templates = (state.templates[state.pod_template[pod]] for pod in targets)
+            templates = (state.template_of(pod) for pod in targets)
             yield route, PodConnection(callers, targets, (assume_default_port(templates, default_port), "TCP"))
     for name, peers in ledger.endorsers.items() if chaincode else ():
         service = period.service_version(health.intrinsic.services[ledger.chaincode])
-        port = likely_target_port(service, state.templates[state.pod_template[chaincode[0]]])
+        port = likely_target_port(service, state.template_of(chaincode[0]))
         yield f"endorse/{name}", PodConnection(endpoints(*peers), chaincode, port)

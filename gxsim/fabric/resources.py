@@ -138,7 +138,7 @@ def _peer_and_database(model: Model, timeline: Timeline, ledger: Ledger, name: s
     if peer is None:
         return []
     state = timeline.state
-    template = state.templates[state.pod_template[peer.replicas.pod[0]]]
+    template = state.template_of(peer.replicas.pod[0])
     references = ReferenceFinder(state.cluster.services, state.cluster.configurations).find(template)
     named = [
         f"{reference.namespace}/{reference.name}" for reference in references if reference.setting == COUCHDB_ADDRESS
@@ -194,7 +194,7 @@ def _peer_resources(timeline: Timeline, peer: _ServicePods, time_s: float) -> Pe
     Without ``peer.validatorPoolSize``, there is one validator per CPU of the node (core/peer/config.go).
     """
     state, (replica, cpus) = timeline.state, peer.at(time_s)
-    template = state.templates[state.pod_template[peer.replicas.pod[replica]]]
+    template = state.template_of(peer.replicas.pod[replica])
     node, container = state.nodes[peer.replicas.node[replica]], peer.container_in(template)
     node_cpus = math.ceil(node.capacity.get("cpu", node.allocatable.get("cpu", 0)) / 1000)
     threads = node_cpus or max(ASSUMED_CPUS, math.ceil(cpus))

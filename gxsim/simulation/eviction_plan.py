@@ -77,7 +77,7 @@ class EvictionPlan:
         failure = yield from self._evict(pod)
         first, outcome.evicted_s = len(state.pod_names), None if failure else self._now
         run.settle()
-        owner, grace_s = pod_top_owner(state, pod), state.templates[state.pod_template[pod]].termination_grace_period_s
+        owner, grace_s = pod_top_owner(state, pod), state.template_of(pod).termination_grace_period_s
 
         def placed() -> list[int]:
             rows = range(first, len(state.pod_names))

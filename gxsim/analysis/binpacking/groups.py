@@ -102,13 +102,13 @@ def build_packing_problem(state: ClusterState, profile: SchedulerProfile) -> Pac
     pvc_users = Counter(
         (pod_template.namespace, name)
         for pod in pods
-        for pod_template in [_template(state, pod)]
+        for pod_template in [state.template_of(pod)]
         for name in pod_template.claims
     )
-    devices = DeviceCounts(state, (_template(state, pod) for pod in pods))
+    devices = DeviceCounts(state, (state.template_of(pod) for pod in pods))
     groups, cache = dict[Hashable, PodGroup](), dict[tuple[int, int], PodGroup]()
     for pod in pods:
-        template, owner = _template(state, pod), int(state.pod_owner[pod])
+        template, owner = state.template_of(pod), int(state.pod_owner[pod])
         if (cache_key := (int(state.pod_template[pod]), owner)) not in cache:
             framework = (
                 without_affinity if template.pod_affinity.required else without_spread
@@ -132,7 +132,3 @@ def build_packing_problem(state: ClusterState, profile: SchedulerProfile) -> Pac
         [np.maximum(state.allocatable - state.requested, 0), np.array(volumes, np.int64), devices.count_free()]
     )
     return PackingProblem(state, profile, [*groups.values()], free * state.node_exists[:, None])
-
-
-def _template(state: ClusterState, pod: int) -> PodTemplate:
-    return state.templates[state.pod_template[pod]]

@@ -113,7 +113,7 @@ class ConnectionPeers:
         """Return the pod with index *row* as a peer."""
         end = pod_peer(self.state, row)
         if not (self._is_observed(row) and end.node):
-            end = replace(end, node="", possible_nodes=self._unplaced(self._template(row)).possible_nodes)
+            end = replace(end, node="", possible_nodes=self._unplaced(self.state.template_of(row)).possible_nodes)
         return ConnectionPeer(Vertex(POD, end.namespace, end.pod), (end,))
 
     def placed_pods(self) -> set[str]:
@@ -189,9 +189,6 @@ class ConnectionPeers:
         """Return True if the pod's node comes from a snapshot rather than from gxsim's scheduler."""
         return bool(self.state.pod_origin[pod] == ORIGIN_SNAPSHOT) and self.state.pod_key(pod) not in self._chosen
 
-    def _template(self, pod: int) -> PodTemplate:
-        return self.state.templates[self.state.pod_template[pod]]
-
     def _end_in_workload(self, pod: int) -> NetworkPeer:
         """Return the NetworkPeer that represents *pod* (a row index) among the pods of its workload.
 
@@ -201,7 +198,7 @@ class ConnectionPeers:
             end = pod_peer(self.state, pod)
             if end.address or end.node:
                 return replace(end, pod="", node="", possible_nodes=() if end.address else (end.node,))
-        return self._unplaced(self._template(pod))
+        return self._unplaced(self.state.template_of(pod))
 
     def _unplaced(self, template: PodTemplate) -> NetworkPeer:
         """Return a NetworkPeer for a pod of *template* whose node is unknown.

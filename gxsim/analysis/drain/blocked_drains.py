@@ -63,7 +63,7 @@ def find_suspect_nodes(state: ClusterState) -> dict[int, None]:
         if pod_workload_kind(state, pod) == "DaemonSet":
             continue
         node, pdb_keys = int(state.pod_node[pod]), [pdb.key for pdb in pdbs_for_pod(state, pod)]
-        is_slow = state.templates[state.pod_template[pod]].termination_grace_period_s >= TIMEOUT_S / 2
+        is_slow = state.template_of(pod).termination_grace_period_s >= TIMEOUT_S / 2
         if is_slow or len(pdb_keys) > 1 or any(not allowed[pdb_key] for pdb_key in pdb_keys):
             stuck.append(node)
         eviction_counts.update((node, pdb_key) for pdb_key in pdb_keys)

@@ -215,7 +215,7 @@ def find_control_plane_blockers(timed_out_s: Mapping[int, float], health: Health
 
 def build_terminating_obstacle(state: ClusterState, pod: int) -> Obstacle:
     """Build the obstacle for an evicted *pod* that is still Terminating when its drain times out."""
-    grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
+    grace_s = state.template_of(pod).termination_grace_period_s
     why = Reason(ReasonCode.STILL_TERMINATING, details={"grace_s": grace_s})
     remedy = "raise --timeout"
     return Obstacle(
@@ -262,7 +262,7 @@ def find_webhook_outages(state: ClusterState, order: Sequence[int], run: Complet
     for webhook in state.cluster.webhooks_calling(down_services):
         for pod in np.flatnonzero(leaving & service_pod_mask(state, services[webhook.service])).tolist():
             why = Reason(ReasonCode.WEBHOOK_LOSES_ENDPOINTS, webhook.name)
-            template = state.templates[state.pod_template[pod]]
+            template = state.template_of(pod)
             if webhook.matches(template.namespace, template.labels, state.cluster.namespaces):
                 why = why.wrap(ReasonCode.WEBHOOK_LOCKS_ITSELF_OUT)
             yield Obstacle(state.nodes[state.pod_node[pod]].name, state.pod_key(pod), LOST_WEBHOOK, why, remedy="")
@@ -419,7 +419,7 @@ def _find_move_obstacle(
         cause, why = NO_CAPACITY, Reason.unschedulable(error).also(explain_new_node(state, pod))
     else:
         return None
-    template, owner = state.templates[state.pod_template[pod]], pod_top_owner(state, pod)
+    template, owner = state.template_of(pod), pod_top_owner(state, pod)
     workload = None if owner == NO_OWNER else state.owners[owner].workload
     is_operated, remedy = workload and check_edit(workload), DrainRemedy(REMEDIES.get(cause, ""))
     if (

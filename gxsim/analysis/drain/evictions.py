@@ -66,7 +66,7 @@ def build_eviction_table(run: CompletedRun, begin_s: float, uncordoned: Complete
         if outcome is None:
             replacement = replacements.match_replacement(pod, evicted_s)
             node = int(state.pod_node[replacement]) if replacement != PENDING else PENDING
-            node_name = state.nodes[node].name if node != PENDING else ""
+            node_name = state.node_name(node)
             row |= {
                 "successor_node": node_name,
                 "serving_s": None,

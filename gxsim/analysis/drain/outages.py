@@ -83,15 +83,13 @@ def is_data_lost(state: ClusterState, obstacle: Obstacle) -> bool:
         return False
     for pod in pods_on_nodes(state, [state.node_index[obstacle.node]]):
         if state.pod_key(pod) == obstacle.pod:
-            return (
-                is_unreplicated_database(state, pod) and not state.templates[state.pod_template[pod]].persistent_claims
-            )
+            return is_unreplicated_database(state, pod) and not state.template_of(pod).persistent_claims
     return False
 
 
 def is_unreplicated_database(state: ClusterState, pod: int) -> bool:
     """Return True if *pod* is the only member of a known datastore."""
-    if not keeps_data(state.templates[state.pod_template[pod]]):
+    if not keeps_data(state.template_of(pod)):
         return False
     if (owner := pod_top_owner(state, pod)) == NO_OWNER:
         return True
@@ -245,7 +243,7 @@ def find_missing_safeguards(health: Health) -> dict[str, tuple[str, ...]]:
     state, missing = health.timeline.state, dict[str, tuple[str, ...]]()
     for name, _ in evaluated_groups(health):
         pods = [pod for pod in health.intrinsic.pods(group_vertex(name)) if not state.pod_static[pod]]
-        templates = (state.templates[state.pod_template[pod]] for pod in pods)
+        templates = (state.template_of(pod) for pod in pods)
         is_present = {
             PDB: all(pdbs_for_pod(state, pod) for pod in pods),
             PROBE: all(any(container.readiness_probe for container in template.containers) for template in templates),

@@ -216,7 +216,7 @@ def _awaits_starting_pods(state: ClusterState, pod: int) -> bool:
         state.pod_created_s[row] >= BEGIN_S
         and state.pod_running[row]
         and not state.pod_restarts[row]
-        and not state.templates[state.pod_template[row]].why_never_ready
+        and not state.template_of(row).why_never_ready
         for row in unready
     )
 

@@ -213,7 +213,7 @@ class DemandGrowth:
     def _can_copy(self, pod: int) -> bool:
         """Return True if more replicas of *pod* are safe, and can share nodes as other workloads would."""
         state = self.state
-        row, template = pod_top_owner(state, pod), state.templates[state.pod_template[pod]]
+        row, template = pod_top_owner(state, pod), state.template_of(pod)
         if row == NO_OWNER or state.owners[row].kind != "Deployment" or state.owners[row].full_key in self._uncopyable:
             return False
         needs_own_node = template.pod_anti_affinity.required or template.host_ports
@@ -229,7 +229,7 @@ class DemandGrowth:
         large, small = list[int](), list[int]()
         for index, pods in enumerate(members):
             pod, key = pods[-1], pod_workload_key(state, pods[-1])
-            template, top = state.templates[state.pod_template[pod]], pod_top_owner(state, pod)
+            template, top = state.template_of(pod), pod_top_owner(state, pod)
             is_scaled = top != NO_OWNER and (is_named or self._can_copy(pod))
             scaled = state.owners[top].full_key if is_scaled else None
             is_large = shares[index, :2].max() > LARGE_SHARE and not (is_named or scaled in self._autoscaled)
@@ -268,7 +268,7 @@ def group_growing_pods(state: ClusterState, scopes: Sequence[LoadScope]) -> Iter
         is_on_control_plane = pool is not None and pool.is_control_plane
         if not covering or (is_on_control_plane and not any(scope.workload for scope in covering)):
             continue
-        if not (belongs_to_node(state, pod) or state.templates[state.pod_template[pod]].scheduling_gates):
+        if not (belongs_to_node(state, pod) or state.template_of(pod).scheduling_gates):
             size = tuple(state.template_requests[state.pod_template[pod]].tolist())
             groups[pool.name if pool else "", key, size].append(pod)
     for (pool_name, _, _), pods in sorted(groups.items()):
@@ -312,7 +312,7 @@ def notes_on_shortfall(text: str, replicas: dict[Key, int], state: ClusterState)
         return
     before, added = Counter[str](), Counter[str]()
     for _, pods in group_growing_pods(state, [LoadScope(namespace=name)]):
-        requests = state.templates[state.pod_template[pods[-1]]].requests
+        requests = state.template_of(pods[-1]).requests
         before.update({resource: len(pods) * requests.get(resource, 0) for resource in RESOURCES})
     for workload in state.cluster.workloads:
         more = replicas.get(workload.full_key, workload.replicas) - workload.replicas

@@ -331,7 +331,7 @@ def _carry_over_pods(state: ClusterState, cluster: Cluster) -> Iterator[Pod]:
     relabelled = {node.name: node for node in cluster.nodes if labels.get(node.name, node.labels) != node.labels}
     root, existing = pod_top_owners(state), set[tuple[str, str]]()
     for row in np.flatnonzero(state.pod_exists).tolist():
-        name = (state.templates[state.pod_template[row]].namespace, state.pod_names[row])
+        name = (state.template_of(row).namespace, state.pod_names[row])
         existing.add(name)
         pod = _to_snapshot_pod(state, row, known.get(name))
         if pod is None:
@@ -366,7 +366,7 @@ def _to_snapshot_pod(state: ClusterState, row: int, pod: Pod | None) -> Pod | No
     running: dict[str, Any] = {"node_name": state.nodes[node].name, "phase": "Running", "ready": True}
     if pod is not None:
         return replace(pod, **running)
-    owner, template = state.owners[state.pod_owner[row]], state.templates[state.pod_template[row]]
+    owner, template = state.owners[state.pod_owner[row]], state.template_of(row)
     return Pod(name=state.pod_names[row], template=template, owner=_owner_reference(owner), **running)
 
 

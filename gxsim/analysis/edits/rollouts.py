@@ -302,7 +302,7 @@ def _find_image_pull_errors(placed: Placed) -> dict[KindAndName, str]:
     """Return why an image cannot be pulled, for each affected workload."""
     state, images, reasons = placed.state, placed.state.records.get_or_create(Images), dict[KindAndName, str]()
     for pod in np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_node != PENDING)).tolist():
-        if obstacle := images.unpullable(state, state.templates[state.pod_template[pod]], state.pod_node.item(pod)):
+        if obstacle := images.unpullable(state, state.template_of(pod), state.pod_node.item(pod)):
             reasons.setdefault(workload_cell(state, pod), obstacle.why)
     return reasons
 

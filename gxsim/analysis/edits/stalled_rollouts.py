@@ -65,5 +65,5 @@ def _finish_deployment(
 
 def _find_old_members(state: ClusterState, stateful_set: Workload, pods: list[int]) -> Iterator[int]:
     for pod in pods:
-        if state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL) != stateful_set.update_revision:
+        if state.template_of(pod).labels.get(REVISION_LABEL) != stateful_set.update_revision:
             yield pod

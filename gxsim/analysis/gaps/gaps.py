@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from gxsim.analysis.gaps.external_controllers import changed_workloads
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.loader.nodes.assumed_nodes import is_assumed
 from gxsim.model.base.notes import HIDDEN_ACTIONS, Action, Gap, GapReason, Note
 from gxsim.model.base.object_ref import ObjectRef
@@ -65,7 +65,7 @@ def workload_refs(state: ClusterState, pods: Iterable[int]) -> frozenset[ObjectR
     owners = pod_top_owners(state)[rows]
     refs = {ObjectRef(*state.owners[row].workload.full_key) for row in set(owners.tolist()) - {NO_OWNER}}
     for pod in rows[owners == NO_OWNER].tolist():
-        refs.add(ObjectRef("Pod", state.templates[state.pod_template[pod]].namespace, state.pod_names[pod]))
+        refs.add(ObjectRef("Pod", state.template_of(pod).namespace, state.pod_names[pod]))
     return frozenset(refs)
 
 
@@ -95,7 +95,7 @@ def touches_of_run(health: Health, namespace: str = "") -> Iterator[Touch]:
 
 def touches_of_node_failures(state: ClusterState, namespace: str = "") -> Iterator[Touch]:
     """Yield what an answer does that lets each node of *state* fail in turn."""
-    pods = np.flatnonzero(state.pod_active & (state.pod_node != PENDING))
+    pods = state.bound_pods()
     stopped = workload_refs(state, pods.tolist())
     concentrated = set()
     for ref, members in _clustered_pods(state, stopped).items():

@@ -74,7 +74,7 @@ def _find_growths(case: Case, state: ClusterState) -> Iterator[_Growth]:
         vpa, pods = document.value, pods_by_workload.get(key)
         if not pods:
             continue
-        template = state.templates[state.pod_template[pods[0]]]
+        template = state.template_of(pods[0])
         extra = np.zeros(len(state.resources), np.int64)
         for container in template.containers:
             for resource, amount in _read_recommendation(vpa, container).items():

@@ -544,7 +544,7 @@ def _find_incomplete_kinds(cluster: Cluster) -> frozenset[str]:
 
 def pending_pods_table(state: ClusterState, profile: SchedulerProfile) -> Table:
     """Tabulate the Pending pods with the scheduler's reason for each."""
-    pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
+    pods = state.pending_pods()
     reasons: dict[tuple[int, int], dict[str, Reason | str]] = {}
     # Use a separate scheduler, so that this query consumes none of the run's random tie-breaks.
     framework = Framework(state, profile) if pods else None

@@ -120,4 +120,4 @@ def _note_if_missing(cluster: Cluster, note: Note) -> Iterator[Note]:
 def _has_attached_volumes(state: ClusterState, pods: Iterable[int]) -> bool:
     """Return True if any of *pods* has a volume that must be attached to its node."""
     volumes = AttachedVolumes(Attachments())
-    return any(volumes.attachable_volumes(state, state.templates[state.pod_template[pod]]) for pod in pods)
+    return any(volumes.attachable_volumes(state, state.template_of(pod)) for pod in pods)

@@ -307,7 +307,7 @@ class _CaseBuilder:
             name=state.pod_names[row],
             template=template,
             uid=state.input_uid(row),
-            node_name="" if node == PENDING else state.nodes[node].name,
+            node_name=state.node_name(node),
             owner=reference,
             phase=PHASES[int(state.pod_phase[row])],
             ready=bool(state.pod_ready[row]),

@@ -80,10 +80,7 @@ def _keep_jobs_running(state: ClusterState) -> None:
 def _taint_eviction_delays_s(state: ClusterState, taints: Mapping[int, Sequence[Taint]]) -> dict[int, float]:
     """Map each pod that the new *taints* (by node row) evict to its toleration in seconds."""
     pods = np.flatnonzero(state.pod_active & ~state.pod_static & np.isin(state.pod_node, [*taints])).tolist()
-    waits_s = {
-        pod: toleration_s(state.templates[state.pod_template[pod]].tolerations, taints[int(state.pod_node[pod])])
-        for pod in pods
-    }
+    waits_s = {pod: toleration_s(state.template_of(pod).tolerations, taints[int(state.pod_node[pod])]) for pod in pods}
     return {pod: wait_s for pod, wait_s in waits_s.items() if wait_s < MAX_ROLLOUT_S}
 
 
@@ -370,7 +367,7 @@ class Rollout:
 
 def workload_cell(state: ClusterState, pod: int) -> KindAndName:
     """Return the table cell for the top-level workload of *pod*, or for the pod itself if it has none."""
-    namespace = state.templates[state.pod_template[pod]].namespace
+    namespace = state.template_of(pod).namespace
     return KindAndName.of((pod_workload_kind(state, pod), namespace, owner_name(state, pod)))
 
 

@@ -224,7 +224,7 @@ def find_unchecked_cpu_limits(traffic: Traffic, state: ClusterState) -> list[str
         if stop.service is None:
             continue
         for pod in stop.endpoints.replicas.pod.tolist():
-            template = state.templates[state.pod_template[pod]]
+            template = state.template_of(pod)
             limit_milli = cpu_limit_milli(template, stop.service.serving_container(template).name)
             if limit_milli < math.inf or find_pod_process_limit(state, pod).milli < 1000 * stop.station.servers:
                 names.append(stop.name)

@@ -122,7 +122,7 @@ class DiskContents:
 
     def _has_directories(self, pod: int) -> bool:
         """Return True if *pod* keeps data in a hostPath, an emptyDir or its container."""
-        state, template = self.state, self.state.templates[self.state.pod_template[pod]]
+        state, template = self.state, self.state.template_of(pod)
         if state.pod_static[pod] or has_disposable_files(template):
             return False
         is_ephemeral = keeps_data(template) and not has_persistent_data(state, pod)

@@ -193,4 +193,4 @@ def failed_pods_table(timeline: Timeline, lost_s: float, namespace: str = "") ->
 
 def is_recreated_with_node(state: ClusterState, pod: int) -> bool:
     """Return True if the pod's controller recreates it when its node recovers."""
-    return returns_with_node(state.templates[state.pod_template[pod]])
+    return returns_with_node(state.template_of(pod))

@@ -24,7 +24,7 @@ from gxsim.analysis.runs.runner import has_slow_links
 from gxsim.kube.datastores.catalog import has_store_files
 from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, host_paths
 from gxsim.kube.state import MEMORY, NO_OWNER, PENDING, ClusterState
-from gxsim.kube.state.operators import managed_groups, template_of
+from gxsim.kube.state.operators import managed_groups
 from gxsim.kube.state.roles import current_leader
 from gxsim.kube.state.selection import one_off_pods, pods_on_unknown_nodes
 from gxsim.kube.state.usage import host_usage, max_pod_memory
@@ -185,7 +185,7 @@ class FailureScreen:
         state = self._state
         if not state.cluster.network_policies:
             return False
-        in_host_network = (pod for pod in pods_on_nodes(state, nodes) if template_of(state, pod).host_network)
+        in_host_network = (pod for pod in pods_on_nodes(state, nodes) if state.template_of(pod).host_network)
         return any(is_reschedulable(state, pod, nodes) for pod in in_host_network)
 
     def all_pods_fit(self, nodes: Nodes) -> bool:
@@ -356,7 +356,7 @@ class FailureScreen:
     def _has_data(self, pod: int) -> bool:
         """Return True if the pod keeps data outside a PersistentVolume. A hostPath counts only for a datastore."""
         state = self._state
-        if has_store_files(state.templates[state.pod_template[pod]]) and host_paths(state, pod):
+        if has_store_files(state.template_of(pod)) and host_paths(state, pod):
             return not state.pod_static[pod]
         return bool(data_directories(state, pod, empty_dirs(state, pod)))
 

@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.reschedule import is_reschedulable, pods_on_nodes
 from gxsim.kube.scheduler import Framework, SchedulerProfile
-from gxsim.kube.state import PENDING, ClusterState
+from gxsim.kube.state import ClusterState
 
 
 class _JobPods(NamedTuple):
@@ -37,7 +37,7 @@ class JobPreemptionScreen:
     def _list_preempting_jobs(self) -> list[_JobPods]:
         """List the distinct Jobs that outrank a pod on a node that could hold them."""
         state = self._state
-        bound = np.flatnonzero(state.pod_active & (state.pod_node != PENDING))
+        bound = state.bound_pods()
         priorities = np.array([template.priority for template in state.templates], np.int64)
         lowest = np.full(len(state.nodes), np.inf)
         np.minimum.at(lowest, state.pod_node[bound], priorities[state.pod_template[bound]])

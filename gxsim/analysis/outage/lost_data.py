@@ -138,7 +138,7 @@ class LostData:
 
 def persistent_pvc_keys(state: ClusterState, pod: int) -> list[str]:
     """Return the keys of the pod's PVCs, except ephemeral ones."""
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     return template.persistent_claim_keys
 
 

@@ -21,7 +21,6 @@ from gxsim.kube.kubelet.node_local_data import (
     host_paths,
 )
 from gxsim.kube.state import NO_OWNER, ClusterState, pod_workload_key
-from gxsim.kube.state.operators import template_of
 from gxsim.model.base.table import Column, Table, TableSchema
 
 HOST_PATHS = TableSchema(
@@ -62,7 +61,7 @@ def detect_lost_files(run: ObservedRun) -> Iterator[Impact]:
 
 def list_local_files(state: ClusterState, pod: int, cleared_volumes: list[str], *, moves: bool) -> list[LostFiles]:
     """List the data that *pod* loses with its emptyDirs in *cleared_volumes* and, if it *moves*, with its node."""
-    if has_disposable_files(template_of(state, pod)):
+    if has_disposable_files(state.template_of(pod)):
         return []
     left_behind = LostFiles(pod, Effect.LEAVES_FILES, host_paths(state, pod) if moves else [])
     erased = LostFiles(pod, Effect.STARTS_EMPTY, data_directories(state, pod, cleared_volumes))

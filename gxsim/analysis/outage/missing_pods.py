@@ -19,7 +19,6 @@ from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, pod_workload_key
-from gxsim.kube.state.operators import template_of
 from gxsim.loader.source_locations import SourceLocations
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
@@ -171,7 +170,7 @@ class _MissingPodFinder:
     def _pinned_by_operator(self, unrecovered: Mapping[str, Any]) -> Reason | None:
         """Return a reason if an operator ties the Pending pod to one node, so that no other node would help."""
         pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
-        template = None if pod is None else template_of(self.state, pod)
+        template = None if pod is None else self.state.template_of(pod)
         if template and template.managed and len(allowed_nodes(template, self.state.nodes)) == 1:
             return Reason(ReasonCode.PINNED_BY_OPERATOR, template.managed.profile.title)
         return None
@@ -238,7 +237,7 @@ class _MissingPodFinder:
                 self.state.nodes[node].name for node in self.failure.nodes if self.failure.duration_s is None
             ]
             blockers = explain_blockers(self._scheduler.decide(pod), failed_nodes)
-            template = self.state.templates[self.state.pod_template[pod]]
+            template = self.state.template_of(pod)
             return blockers.with_details(names_its_nodes=True) if template.names_its_nodes else blockers
         return reason or unrecovered["why"]
 

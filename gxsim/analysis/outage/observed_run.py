@@ -115,4 +115,4 @@ class ObservedRun:
 
     def is_in_scope(self, pod: int) -> bool:
         """Return True if the pod is in the requested namespace."""
-        return self.namespace in ("", self.state.templates[self.state.pod_template[pod]].namespace)
+        return self.namespace in ("", self.state.template_of(pod).namespace)

@@ -269,7 +269,7 @@ class OutageReasons:
         positions = [self._first_kills[name] for name in names if name in self._first_kills]
         if not positions:
             filled = {wal.primary.claim for wal in self.state.records.read(ReplicationSlotStates).fillings(from_s)}
-            templates = (self.state.templates[self.state.pod_template[pod]] for pod in members)
+            templates = (self.state.template_of(pod) for pod in members)
             is_filled = any(not filled.isdisjoint(template.claim_keys) for template in templates)
             return Reason(ReasonCode.SLOT_FILLS_VOLUME if is_filled else ReasonCode.LAST_POD_STOPS_LATER)
         event = self.timeline.events[min(positions)]
@@ -322,7 +322,7 @@ class OutageReasons:
         if not replaced:
             return
         fate, pod = min(replaced, key=lambda pair: pair[0]["serving_s"])
-        replacement = f"{state.templates[state.pod_template[pod]].namespace}/{fate['successor']}"
+        replacement = f"{state.template_of(pod).namespace}/{fate['successor']}"
         if None not in (fate["noticed_s"], fate["evicted_s"]):
             stayed_s = fate["evicted_s"] - fate["noticed_s"]
             tolerated_s = self.failure.unreachable_toleration_s(pod)

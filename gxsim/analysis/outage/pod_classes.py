@@ -20,7 +20,7 @@ from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.kubelet.pod_network import find_network_daemon_sets
 from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.state import NO_OWNER
-from gxsim.kube.state.operators import is_marked, template_of
+from gxsim.kube.state.operators import is_marked
 from gxsim.model.catalogue.lookup import find_software
 from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.node_pool import find_pool
@@ -63,10 +63,10 @@ class PodClassifier:
         neighbours = pods_on_nodes(state, [node])
         if self._lacks_network or any(map(self._recovers_others, neighbours)):
             return None
-        users = Counter(key for pod in neighbours for key in template_of(state, pod).claim_keys)
+        users = Counter(key for pod in neighbours for key in state.template_of(pod).claim_keys)
         classes = []
         for pod in pods:
-            is_volume_shared = any(users[key] > 1 for key in template_of(state, pod).claim_keys)
+            is_volume_shared = any(users[key] > 1 for key in state.template_of(pod).claim_keys)
             pod_class = None if is_volume_shared else self._classify_pod(node, pod)
             if pod_class is None:
                 return None
@@ -84,11 +84,11 @@ class PodClassifier:
     def _recovers_others(self, pod: int) -> bool:
         """Return True for the pod of an operator or a node autoscaler, without which others may take longer."""
         workload = self._baseline.intrinsic.pod_workloads[pod]
-        is_operator = is_marked(template_of(self._state, pod)) and workload.kind != "DaemonSet"
+        is_operator = is_marked(self._state.template_of(pod)) and workload.kind != "DaemonSet"
         return is_operator or workload.key in self._autoscalers
 
     def _classify_pod(self, node: int, pod: int) -> PodClass | None:
-        state, template = self._state, template_of(self._state, pod)
+        state, template = self._state, self._state.template_of(pod)
         workload, timing = self._baseline.intrinsic.pod_workloads[pod], self._lifecycles.for_pod(state, pod)
         needs = self._list_needs(workload)
         if timing.ranges_s or self._may_not_start(pod, template) or not all(map(self._baseline.is_unaffected, needs)):

@@ -157,7 +157,7 @@ def find_workloads_with_hung_volumes(state: ClusterState, lost_quorums: Table) -
     )
     names = set()
     for pod in np.flatnonzero(state.pod_active).tolist() if hung_pvcs else ():
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         if any(key in hung_pvcs for key in template.persistent_claim_keys):
             names.add(pod_workload_key(state, pod))
     return sorted(names)

@@ -85,7 +85,7 @@ def role_keys(state: ClusterState, selector: LabelSelector, pods: Iterable[int])
     for pod in pods:
         owner, name = int(state.pod_owner[pod]), f"-{state.pod_names[pod]}"
         if owner != NO_OWNER:
-            labels = state.templates[state.pod_template[pod]].labels
+            labels = state.template_of(pod).labels
             keys = {requirement.key for requirement in selector.requirements} & run_time_labels(
                 state.owners[owner], labels
             ).keys()

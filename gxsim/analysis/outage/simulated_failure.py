@@ -133,7 +133,7 @@ class SimulatedFailure(ObservedRun):
 
     def unreachable_toleration_s(self, pod: int) -> float:
         """Return how long the pod stays on an unreachable node before it is evicted."""
-        return toleration_s(self.state.templates[self.state.pod_template[pod]].tolerations, [UNREACHABLE])
+        return toleration_s(self.state.template_of(pod).tolerations, [UNREACHABLE])
 
     @cached_property
     def fates(self) -> dict[int, dict[str, Any]]:
@@ -295,7 +295,7 @@ def build_target_faults(
     nodes = sorted({row for target in targets if target.kind != DOMAIN and target not in areas for row in target.nodes})
     pods: dict[str, tuple[str, ...]] = {}
     for pod in sorted({row for target in targets for row in target.pods}):
-        namespace = state.templates[state.pod_template[pod]].namespace
+        namespace = state.template_of(pod).namespace
         pods[namespace] = (*pods.get(namespace, ()), state.pod_names[pod])
     faults = [node_stop_fault([state.nodes[row].name for row in nodes], lost_s, duration_s)] if nodes else []
     faults += areas.values()

@@ -51,7 +51,7 @@ def _find_unprobed_replacements(health: Health, from_s: float) -> dict[Vertex, l
     ready = health.timeline.changes("pod_ready")
     pods_by_workload = defaultdict[Vertex, list[int]](list)
     for pod in np.intersect1d(np.flatnonzero(is_replacement), ready.rows[ready.values > 0]).tolist():
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         if find_start_evidence(state, timings, int(owners[pod]), template) is StartEvidence.UNPROBED:
             pods_by_workload[health.intrinsic.pod_workloads[pod]].append(pod)
     return pods_by_workload

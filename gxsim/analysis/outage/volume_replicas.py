@@ -94,6 +94,6 @@ def _storage_nodes(state: ClusterState, system: StorageSystem) -> Iterator[int]:
 def _consumer_nodes(state: ClusterState, volume: Volume) -> Iterator[int]:
     """Yield the node row of each pod that uses *volume*."""
     for pod in np.flatnonzero(state.pod_active & (state.pod_node >= 0)).tolist():
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         if volume.claim in template.claim_keys:
             yield int(state.pod_node[pod])

@@ -7,7 +7,7 @@ import numpy as np
 from gxsim.analysis.inputs.case import Input
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.placement.resource_measures import USAGE, resource_measures
-from gxsim.kube.state import CPU, MEMORY, PENDING, STORAGE, pod_workload_key
+from gxsim.kube.state import CPU, MEMORY, STORAGE, pod_workload_key
 from gxsim.kube.state.usage import has_pod_usage
 from gxsim.model.base.table import Column, Table, TableSchema
 
@@ -52,7 +52,7 @@ def allocation(placed: Placed | Input) -> Table:
     placed = placed if isinstance(placed, Placed) else place(placed)
     state, rows = placed.state, []
     has_usage = has_pod_usage(state, placed.case.model.usage)
-    bound = np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist()
+    bound = state.bound_pods().tolist()
     for measure in resource_measures(placed.case.model):
         pods, unknown = Counter[tuple[int, str]](), Counter[tuple[int, str]]()
         taken: dict[tuple[int, str], np.ndarray] = {}
@@ -60,7 +60,7 @@ def allocation(placed: Placed | Input) -> Table:
             taken[node, NODE_ITSELF] = state.vector(overhead)
         adjustments = measure.pod_adjustments(state, bound)
         for pod in bound:
-            template = state.templates[state.pod_template[pod]]
+            template = state.template_of(pod)
             key = (int(state.pod_node[pod]), template.namespace)
             amounts = state.vector(measure.amounts(state, template, pod_workload_key(state, pod)))
             taken[key] = taken.get(key, 0) + amounts + state.vector(adjustments.get(pod, {}))

@@ -229,7 +229,7 @@ def _provision_ephemeral_volumes(state: ClusterState, admission: Admission, pod:
 
     Raises Refused if admission rejects a PVC.
     """
-    if state.templates[state.pod_template[pod]].ephemeral_claims:
+    if state.template_of(pod).ephemeral_claims:
         if rejected := admission.create_missing_claims(state, pod, 0.0):
             raise AdmissionError(rejected[1])
         bind_immediately(state)

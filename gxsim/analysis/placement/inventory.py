@@ -215,7 +215,7 @@ def volume_table(placed: Placed) -> Table:
     """Build the ``volumes`` table with the PV and the pods of each PVC."""
     state, users, rows = placed.state, defaultdict[str, list[str]](list), []
     for pod in np.flatnonzero(state.pod_active).tolist():
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         for key in template.claim_keys:
             users[key].append(state.pod_key(pod))
     for key, pvc in sorted(state.storage.claims.items()):

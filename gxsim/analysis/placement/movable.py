@@ -89,11 +89,11 @@ def _find_immovable_pods(state: ClusterState, blockers: "_MoveBlockers") -> dict
 
 def _find_affinity_partners(state: ClusterState, pod: int) -> Iterator[list[int]]:
     """Yield, for each required pod affinity term of *pod*, the other pods in its topology domain that satisfy it."""
-    pod_template = state.templates[state.pod_template[pod]]
+    pod_template = state.template_of(pod)
     for term in pod_template.pod_affinity.required:
         codes = NodeTable(state).topology(term.topology_key).codes
         is_near = state.pod_active & (state.pod_node != PENDING) & (codes[state.pod_node] == codes[state.pod_node[pod]])
-        near = ((other, state.templates[state.pod_template[other]]) for other in np.flatnonzero(is_near).tolist())
+        near = ((other, state.template_of(other)) for other in np.flatnonzero(is_near).tolist())
         yield [other for other, template in near if other != pod and term_selects(state, term, pod_template, template)]
 
 
@@ -125,7 +125,7 @@ class _MoveBlockers:
     def find(self, pod: int) -> Reason | None:
         """Return why *pod* cannot be moved or, if it is Pending, scheduled. Return None if it can."""
         state = self.state
-        template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
+        template, node = state.template_of(pod), int(state.pod_node[pod])
         if node == PENDING:
             return Reason(ReasonCode.SCHEDULING_GATED) if template.scheduling_gates else None
         if blocker := rescheduling_blocker(state, pod, [node], Disruption.DRAIN):

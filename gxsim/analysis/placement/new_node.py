@@ -60,7 +60,7 @@ class NewNodePredictor:
         replacement.
         """
         state = self._state
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         if not self._can_use_pools(template) or not can_trigger_scale_up(state, pod):
             return self._predict_by_labels(template)
         refusals = state.records.read(PoolActivity).refusals.get(pod)
@@ -130,4 +130,4 @@ class NewNodePredictor:
 
 def is_fargate_pod(state: ClusterState, pod: int) -> bool:
     """Return True if *pod* runs on Fargate, which starts a dedicated node for each pod."""
-    return state.templates[state.pod_template[pod]].scheduler_name == FARGATE_SCHEDULER
+    return state.template_of(pod).scheduler_name == FARGATE_SCHEDULER

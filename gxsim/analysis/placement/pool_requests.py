@@ -17,7 +17,7 @@ from gxsim.analysis.runs.failures import Failure, fail_nodes, zone_failures
 from gxsim.analysis.runs.reschedule import belongs_to_node, is_reschedulable
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import PENDING, READY, ClusterState
+from gxsim.kube.state import READY, ClusterState
 from gxsim.model.spec.suite import Disruption
 
 
@@ -83,7 +83,7 @@ class PoolMeter:
         """The Pending pods by the name of the pool in which they count."""
         state = self._state
         pool_by_template, pods = dict[int, str](), defaultdict[str, list[int]](list)
-        for pod in np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist():
+        for pod in state.pending_pods():
             template = int(state.pod_template[pod])
             if template not in pool_by_template:
                 pool_by_template[template] = self._find_full_pool(template)

@@ -53,7 +53,7 @@ class ReplacementFit:
     def feasible_nodes(self, pod: int) -> NDArray[np.bool_]:
         """Return a mask of the nodes on which one more pod like *pod* passes the scheduler's filters."""
         state = self._state
-        template = replace(state.templates[state.pod_template[pod]], ephemeral_volumes=())
+        template = replace(state.template_of(pod), ephemeral_volumes=())
         replacement = state.create("successor", template, owner=int(state.pod_owner[pod]), draw_key=0)
         fits = self._framework.feasible(replacement).copy()
         state.delete(replacement)
@@ -69,7 +69,7 @@ class ReplacementFit:
         node, owner, ordinal = (int(column[pod]) for column in (state.pod_node, state.pod_owner, state.pod_ordinal))
         state.delete(pod, keep_claims=True)
         failure = self._check_kubelet(template) if template.node_name else self._check_scheduler(pod, template)
-        old_template = state.templates[state.pod_template[pod]]
+        old_template = state.template_of(pod)
         state.bind(state.create(state.pod_names[pod], old_template, owner=owner, ordinal=ordinal, draw_key=0), node)
         return failure
 

@@ -64,4 +64,4 @@ def _list_added_usage(state: ClusterState, admission: Admission, owner: int) -> 
         yield usage
         yield from map(admission.claim_demands, missing.claims)
     for pod in np.flatnonzero(state.pod_active & (pod_top_owners(state) == top_owner(state, owner))).tolist():
-        yield usage_increase(admission.pod_demands(state.templates[state.pod_template[pod]]), usage)
+        yield usage_increase(admission.pod_demands(state.template_of(pod)), usage)

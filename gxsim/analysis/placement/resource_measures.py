@@ -84,7 +84,7 @@ def resource_measures(model: Model) -> tuple[ResourceMeasure, ...]:
         by_pod = {}
         for pod in pods if state.cluster.measured.pods else ():
             if entry := pod_usage.for_pod(state, pod):
-                workload_amounts = usage(state, state.templates[state.pod_template[pod]], pod_workload_key(state, pod))
+                workload_amounts = usage(state, state.template_of(pod), pod_workload_key(state, pod))
                 by_pod[pod] = {
                     name: amount - workload_amounts.get(name, 0) for name, amount in _usage_amounts(entry).items()
                 }
@@ -279,7 +279,7 @@ def bind_pending_by_measure(
     trial.allocatable[[*failed_nodes]] = 0
     originals = {}
     for pod in pending:
-        template = recount.template(state, state.templates[state.pod_template[pod]], pod_workload_key(state, pod))
+        template = recount.template(state, state.template_of(pod), pod_workload_key(state, pod))
         originals[trial.create(state.pod_names[pod], template, owner=int(state.pod_owner[pod]))] = pod
     for decision in place(trial, originals, profile=replace(profile, preemption=False)):
         if decision.scheduled:

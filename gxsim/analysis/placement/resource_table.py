@@ -118,7 +118,7 @@ class PodResources:
 
     def _pod_cells(self, pod: int) -> Row:
         state = self._state
-        template, requests = state.templates[state.pod_template[pod]], state.template_requests[state.pod_template[pod]]
+        template, requests = state.template_of(pod), state.template_requests[state.pod_template[pod]]
         usage = self._usage.for_pod(state, pod) if state.pod_running[pod] else None
         cells = {
             "namespace": template.namespace,

@@ -21,7 +21,6 @@ from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.workloads.missing_pods import next_pod
 from gxsim.kube.state import NO_OWNER, ORIGIN_PLACEMENT, PHASE_RUNNING, ClusterState, pod_top_owner
-from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.ownership import is_bare
 from gxsim.kube.state.selection import one_off_pods, service_pod_mask
 from gxsim.loader.apply.required_objects import reference_path
@@ -128,7 +127,7 @@ def workload_key(state: ClusterState, pod: int) -> Key:
 
 
 def _pod_key(state: ClusterState, pod: int) -> Key:
-    return "Pod", state.templates[state.pod_template[pod]].namespace, state.pod_names[pod]
+    return "Pod", state.template_of(pod).namespace, state.pod_names[pod]
 
 
 class _RestartChecker:
@@ -164,7 +163,7 @@ class _RestartChecker:
 
     def _check_bare_pod(self, pod: int) -> None:
         """Record a warning for a bare pod, unless it is one-off or recreated by an operator."""
-        if is_bare(self.state, pod) and not (self._one_off[pod] or template_of(self.state, pod).recreation):
+        if is_bare(self.state, pod) and not (self._one_off[pod] or self.state.template_of(pod).recreation):
             place = ObjectField(_pod_key(self.state, pod), ("metadata", "ownerReferences"))
             self.restarts.obstacles[pod] = RestartObstacle(
                 CONTROLLER, "no controller replaces a bare pod", place, stops=False
@@ -324,7 +323,7 @@ class _RestartChecker:
         if missing := missing_configuration(self.cluster, stored):
             return RestartObstacle(KUBELET, missing.message, locate_in_pod_spec(key, *reference_path(stored, missing)))
         why = stored.why_never_ready
-        if why and why != self.state.templates[self.state.pod_template[pod]].why_never_ready:
+        if why and why != self.state.template_of(pod).why_never_ready:
             return RestartObstacle(KUBELET, why, locate_in_pod_spec(key, "containers"))
         return None
 
@@ -359,7 +358,7 @@ class _RestartChecker:
         workload = state.owners[row].workload
         if workload.kind != "StatefulSet" or workload.update_strategy != "OnDelete" or not workload.update_revision:
             return ""
-        templates = [state.templates[state.pod_template[other]] for other in self.pods_by_owner[row]]
+        templates = [state.template_of(other) for other in self.pods_by_owner[row]]
         if any(template.labels.get(REVISION_LABEL) == workload.update_revision for template in templates):
             return ""  # its images may still differ, if a webhook rewrites them
         running = {container.image for template in templates for container in template.containers}

@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
@@ -23,7 +22,7 @@ def describe_new_attach_errors(before: SimulationStart, after: SimulationStart) 
 
 def _count_unattached_pods(state: ClusterState) -> Counter[str]:
     """Count, by workload, the scheduled pods whose volume is attached to another node."""
-    pods, holders = _bound_pods(state).tolist(), VolumeHolders(state, ())
+    pods, holders = state.bound_pods().tolist(), VolumeHolders(state, ())
     return Counter(pod_workload_key(state, pod) for pod in pods if holders.take(pod) is not None)
 
 
@@ -47,7 +46,7 @@ class _CpuUse:
     """Known CPU usage and allocatable CPU of each Ready node, in millicores."""
 
     def __init__(self, state: ClusterState, model: Model, only_nodes: Sequence[int] | None):
-        is_up, pods = state.node_exists & (state.node_ready == READY), _bound_pods(state)
+        is_up, pods = state.node_exists & (state.node_ready == READY), state.bound_pods()
         if only_nodes is not None:
             pods = pods[np.isin(state.pod_node[pods], only_nodes)]
         wanted = build_cpu_model(state, model).wanted_milli(state.pod_active & (state.pod_node != PENDING))
@@ -57,7 +56,3 @@ class _CpuUse:
         self.is_short = self.used.sum() > self.allocatable.sum()
         self.slowed_pods = pods[(self.used > self.allocatable)[nodes]].tolist()
         self.slowed_workloads = Counter(pod_workload_key(state, pod) for pod in self.slowed_pods)
-
-
-def _bound_pods(state: ClusterState) -> NDArray[np.intp]:
-    return np.flatnonzero(state.pod_active & (state.pod_node != PENDING))

@@ -62,7 +62,7 @@ class WebhookFailures:
                 workload
                 for workload in down_workloads
                 for pod in moved.intersection(self._pods[workload])
-                if not self._find_rejecting(failing, [state.templates[state.pod_template[pod]]])
+                if not self._find_rejecting(failing, [state.template_of(pod)])
             }
             if not recovered:
                 return failing

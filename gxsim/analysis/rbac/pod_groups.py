@@ -10,7 +10,7 @@ import numpy as np
 from gxsim.analysis.rbac.authorizer import service_account_for
 from gxsim.analysis.rbac.host_access import HostAccess, NodeFolder, find_host_access, is_sensitive, running_containers
 from gxsim.kube.decode.pods import MIRROR
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.kube.state.columns import ORIGIN_SNAPSHOT
 from gxsim.kube.state.storage import Storage
 from gxsim.loader.apply.pod_security import template_path
@@ -149,7 +149,7 @@ def active_pods(state: ClusterState) -> Iterator[tuple[Key, str, PodTemplate, st
         template, name = state.templates[template_row], state.pod_names[row]
         workload = ("Pod", template.namespace, name) if root == NO_OWNER else state.owners[root].full_key
         is_real = origin == ORIGIN_SNAPSHOT and f"{template.namespace}/{name}" not in chosen
-        yield workload, name, template, "" if node == PENDING else state.nodes[node].name, is_real
+        yield workload, name, template, state.node_name(node), is_real
 
 
 def _node_folders(storage: Storage) -> dict[str, list[NodeFolder]]:

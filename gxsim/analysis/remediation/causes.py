@@ -7,7 +7,6 @@ from typing import NamedTuple
 from gxsim.analysis.runs.failures import Failure, FailureKind
 from gxsim.analysis.runs.reschedule import Rescheduling
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
-from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.k8s.cluster import PodDisruptionBudget, Volume, Workload
@@ -50,7 +49,7 @@ class Unschedulable(NamedTuple):
     @classmethod
     def of_pod(cls, state: ClusterState, pod: int, error: FitError, failed: Collection[int] = ()) -> "Unschedulable":
         name, is_daemon = pod_workload_key(state, pod), pod_workload_kind(state, pod) == "DaemonSet"
-        return cls(name, template_of(state, pod), pinning_volumes(state, pod), error, failed, is_daemon)
+        return cls(name, state.template_of(pod), pinning_volumes(state, pod), error, failed, is_daemon)
 
     @classmethod
     def of_workload(cls, state: ClusterState, workload: Workload, error: FitError) -> "Unschedulable":
@@ -121,7 +120,7 @@ def find_too_few_pods(
 
 def _is_member_of_group(points: SinglePoints, vertex: Vertex, pod: int) -> bool:
     """Return True if *vertex* is a workload that is redundant only with others of its operator, as a Ceph OSD is."""
-    return vertex in points.graph.workloads and template_of(points.state, pod).managed is not None
+    return vertex in points.graph.workloads and points.state.template_of(pod).managed is not None
 
 
 def find_outage_cause(

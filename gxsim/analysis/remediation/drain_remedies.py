@@ -60,7 +60,7 @@ def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], prof
     if len(pdbs) != 1:
         return DrainRemedy("keep only one of the PDBs that cover it")
     pdb, row = pdbs[0], pod_top_owner(state, pod)
-    group = state.templates[state.pod_template[pod]].managed
+    group = state.template_of(pod).managed
     if group and group.maintains(pdb.namespace, pdb.name):
         return _operator_remedy(state, pod, group, drained_nodes)
     operator = check_edit(pdb)
@@ -138,7 +138,7 @@ def spread_remedy(
         trial = drained.state
         pods = (decision.pod for decision in drained.pending if pod_workload_key(trial, decision.pod) == workload.key)
         if (pod := next(pods, None)) is not None:
-            template = trial.templates[trial.pod_template[pod]]
+            template = trial.template_of(pod)
             rules = tuple(replace(rule, node_taints_policy="Honor") for rule in template.topology_spread_constraints)
             probe = create_trial_pod(trial, "probe", replace(template, topology_spread_constraints=rules))
             if Framework(trial, profile).decide(probe).scheduled:
@@ -180,9 +180,9 @@ def _switchover_remedy(
         return None
     is_holder = np.arange(len(state.pod_names)) == pod
     ready = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, drained_nodes)
-    keys, template = role_keys(state, pdb.selector, [pod]), state.templates[state.pod_template[pod]]
+    keys, template = role_keys(state, pdb.selector, [pod]), state.template_of(pod)
     for other in np.flatnonzero(role_candidates(state, pdb.selector, is_holder, ready & ~is_holder)).tolist():
-        labels = _replace_labels(template.labels, state.templates[state.pod_template[other]].labels, keys)
+        labels = _replace_labels(template.labels, state.template_of(other).labels, keys)
         new_pdbs = pdbs_for_labels(state, template.namespace, labels)
         if pdb not in new_pdbs and all(compute_pdb_status(state, new_pdb).disruptions_allowed for new_pdb in new_pdbs):
             controller = top_controller(state.owners[pod_top_owner(state, pod)])

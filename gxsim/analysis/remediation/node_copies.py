@@ -11,7 +11,6 @@ from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.plugins.inter_pod_affinity import InterPodAffinity
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.operators import template_of
 from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
 from gxsim.model.k8s.fit_error import INTER_POD_CONSTRAINTS
 
@@ -36,7 +35,7 @@ def find_allowed_by_pod_rules(cause: Unschedulable, state: ClusterState, nodes: 
     trial = trial_state(state, with_history=False)
     copy_of = dict(zip(originals, trial.add_nodes(cloned.nodes[len(state.cluster.nodes) :]), strict=True))
     for pod in _find_daemon_pods(state, nodes):
-        daemon = trial.create(f"{state.pod_names[pod]}-new", template_of(state, pod))
+        daemon = trial.create(f"{state.pod_names[pod]}-new", state.template_of(pod))
         trial.bind(daemon, copy_of[int(state.pod_node[pod])])
     for pod in pods_on_nodes(state, cause.failed):
         trial.delete(pod)

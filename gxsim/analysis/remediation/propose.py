@@ -48,7 +48,7 @@ from gxsim.analysis.remediation.second_replica import is_assumed_stateless, need
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.demand.containers import find_memory_peaks
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import MEMORY, NO_OWNER, PENDING, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key
+from gxsim.kube.state import MEMORY, NO_OWNER, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key
 from gxsim.kube.state.usage import PodUsage
 from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes, pinning_volumes, volume_nodes
 from gxsim.loader.nodes.cloned_nodes import is_pool_taint
@@ -401,7 +401,7 @@ def _furthest_above_memory_request(state: ClusterState, model: Model) -> str:
     def excess_bytes(pod: int) -> float:
         return usage.peak_memory_bytes(state, [pod]) - int(state.template_requests[state.pod_template[pod], MEMORY])
 
-    pods = np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist()
+    pods = state.bound_pods().tolist()
     return pod_workload_key(state, max(pods, key=excess_bytes))
 
 

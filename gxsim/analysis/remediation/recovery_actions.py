@@ -216,7 +216,7 @@ def find_failed_hosts(outages: RunSubjects, subject: OutageSubject) -> set[int]:
     for pod in (pod for pod in outages.pods[subject] if not_ready and exists[pod]):
         possible = {int(nodes[pod])}
         if nodes[pod] == PENDING:
-            possible = allowed_nodes(state.templates[state.pod_template[pod]], state.nodes)
+            possible = allowed_nodes(state.template_of(pod), state.nodes)
             possible = possible.intersection(*(volume_nodes(state, volume) for volume in pinning_volumes(state, pod)))
         rows |= possible if possible <= not_ready else set()
     return rows
@@ -310,12 +310,12 @@ def _node_names(state: ClusterState, pods: Mapping[int, int]) -> list[str]:
 
 
 def _pvc_names(state: ClusterState, pod: int) -> tuple[str, ...]:
-    return state.templates[state.pod_template[pod]].persistent_claims
+    return state.template_of(pod).persistent_claims
 
 
 def _volumes(state: ClusterState, pod: int) -> list[Volume | None]:
     """Return the PV of each PVC of the pod, or None for those that the input lacks."""
-    namespace = state.templates[state.pod_template[pod]].namespace
+    namespace = state.template_of(pod).namespace
     claims = (state.storage.claims.get(f"{namespace}/{name}") for name in _pvc_names(state, pod))
     input_volumes = {volume.name: volume for volume in state.cluster.volumes if not volume.is_new}
     return [input_volumes.get(claim.volume) if claim else None for claim in claims]
@@ -353,7 +353,7 @@ def _action_faults(action: str, before: RunSubjects, pods: Mapping[int, int], at
 def _retain_commands(state: ClusterState, pods: Mapping[int, int]) -> Iterator[str]:
     """Yield the commands that keep the PVs of *pods* when their PVCs are deleted."""
     for pod in pods:
-        kubectl = ["kubectl", "-n", state.templates[state.pod_template[pod]].namespace]
+        kubectl = ["kubectl", "-n", state.template_of(pod).namespace]
         for claim, volume in zip(_pvc_names(state, pod), _volumes(state, pod), strict=True):
             if volume is None:
                 lookup = shlex.join([*kubectl, "get", "pvc", claim, "-o", "jsonpath={.spec.volumeName}"])
@@ -368,7 +368,7 @@ def _commands(action: str, state: ClusterState, pods: Mapping[int, int]) -> Iter
         yield from (shlex.join(taint_command(node)) for node in _node_names(state, pods))
         return
     for pod, node in pods.items():
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         kubectl, claims = ["kubectl", "-n", template.namespace], _pvc_names(state, pod) if action == RESTORE else ()
         if claims:
             yield shlex.join([*kubectl, "delete", "pvc", *claims, "--wait=false"])

@@ -124,7 +124,7 @@ def _check_grace_period(health: Health, endpoints: EndpointHistory) -> Iterator[
     signals_s = state.records.get_or_create(StopSignals).signal_s
     for pod, end_s in zip(replicas.pod.tolist(), replicas.end_s.tolist(), strict=True):
         grace_s = float(state.pod_grace_s[pod])
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         sleep_s = min(max((container.pre_stop_s for container in template.containers), default=0.0), grace_s)
         if pod in signals_s and grace_s - sleep_s - 1e-6 <= end_s - signals_s[pod] < np.inf:
             finding = f"a grace period of {human_duration(grace_s)}, after which pods are killed mid-request"

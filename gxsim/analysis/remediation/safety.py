@@ -37,7 +37,6 @@ from gxsim.kube.kubelet.node_local_data import (
 )
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState, pod_top_owner, pod_workload_kind
-from gxsim.kube.state.operators import template_of
 from gxsim.kube.state.ownership import is_bare
 from gxsim.model.k8s.cluster import Claim, Cluster, PodDisruptionBudget, Workload
 from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
@@ -97,7 +96,7 @@ def check_replaceable(state: ClusterState, pod: int, workload: Workload | None) 
         return Objection(ObjectionCode.STATIC_POD)
     if workload and (objection := check_edit(workload)):
         return objection
-    if group := template_of(state, pod).managed:
+    if group := state.template_of(pod).managed:
         return Objection(ObjectionCode.OPERATOR_OWNED, group.profile.title)
     if workload is None:
         return Objection(ObjectionCode.BARE_POD if is_bare(state, pod) else ObjectionCode.UNSIMULATED_OWNER)
@@ -217,7 +216,7 @@ def check_recovery(run: "RunSubjects", pods: Mapping[int, int], at_s: float, *, 
     for node in sorted(run.faulted_nodes(FaultEffect.CUTS_OFF, FaultEffect.STOPS_COMPONENTS) & set(pods.values())):
         is_here = (timeline.at("pod_exists", at_s) > 0) & (timeline.at("pod_node", at_s) == node)
         has_writer = any(
-            state.templates[state.pod_template[pod]].persistent_claims or pod_workload_kind(state, pod) == "StatefulSet"
+            state.template_of(pod).persistent_claims or pod_workload_kind(state, pod) == "StatefulSet"
             for pod in np.flatnonzero(is_here).tolist()
         )
         if has_writer and not timeline.at("node_down", at_s)[node]:

@@ -17,7 +17,7 @@ def find_destination_nodes(case: Case, start: ClusterState, pod: int, *, but: Co
     state = start.copy()
     for volume in pinning_volumes(state, pod):
         state.storage.put_volume(replace(volume, node_affinity=None, labels={}))
-    template, owner = state.templates[state.pod_template[pod]], int(state.pod_owner[pod])
+    template, owner = state.template_of(pod), int(state.pod_owner[pod])
     state.delete(pod, keep_claims=True)
     row = state.create(state.pod_names[pod], template, owner=owner, ordinal=int(state.pod_ordinal[pod]))
     evaluation = Framework(state, case.profile).explain(row)

@@ -15,7 +15,7 @@ def is_pinned_to_nodes(state: ClusterState, pod: int, failed_nodes: Collection[i
     *is_zone* means that their whole zone failed. Otherwise a network disk does not pin the pod, because a new node in
     the same zone could attach it.
     """
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     blocker = rescheduling_blocker(state, pod, failed_nodes, Disruption.DRAIN)
     if blocker and (is_zone or blocker.code is not ReasonCode.ZONAL_VOLUME or volume_blocker(state, pod, ())):
         return True

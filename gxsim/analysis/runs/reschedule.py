@@ -111,7 +111,7 @@ def rescheduling_blocker(
 
     None means that a replacement reaches the scheduler; ``simulate_rescheduling`` tells whether it fits.
     """
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     if blocker := owner_blocker(state, pod):
         return blocker
     if template.node_name:
@@ -281,7 +281,7 @@ class _Rescheduler:
         """Delete replaced pods so that callers do not count them twice, unless they keep pods off other nodes."""
         state, nodes = self._state, NodeTable(self._state)
         for pod in pods:
-            if state.pod_exists[pod] and not repels_beyond_node(state.templates[state.pod_template[pod]], nodes):
+            if state.pod_exists[pod] and not repels_beyond_node(state.template_of(pod), nodes):
                 state.delete(pod, keep_claims=True)
 
 
@@ -294,7 +294,7 @@ def _eviction_delay_s(state: ClusterState, pod: int, disruption: Disruption) -> 
     """Return how long the pod tolerates the disruption before it is evicted; inf if it never is."""
     if disruption is Disruption.DRAIN or state.pod_node[pod] == PENDING:
         return 0.0
-    return toleration_s(state.templates[state.pod_template[pod]].tolerations, [UNREACHABLE])
+    return toleration_s(state.template_of(pod).tolerations, [UNREACHABLE])
 
 
 def _owner_awaits_termination(state: ClusterState, pod: int) -> bool:
@@ -358,7 +358,7 @@ def recreate(state: ClusterState, pod: int) -> int:
 
 def _create_replacement(state: ClusterState, pod: int) -> int:
     """Create an unscheduled pod with the name, template, owner and ordinal of *pod*, and return its row."""
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
     return create_trial_pod(state, state.pod_names[pod], template, owner=owner, ordinal=ordinal)
 

@@ -40,7 +40,7 @@ class ReschedulePrecheck:
         """
         state = self._state
         displaced = [pod for pod in pods_on_nodes(state, failed_nodes) if is_reschedulable(state, pod, failed_nodes)]
-        if not all(self._is_local(state.templates[state.pod_template[pod]]) for pod in displaced):
+        if not all(self._is_local(state.template_of(pod)) for pod in displaced):
             return len(displaced), 0
         remaining = np.ones(len(state.nodes), bool)
         remaining[list(failed_nodes)] = False

@@ -83,7 +83,7 @@ def _find_crash_losses_s(run: ObservedRun, holders: DataHolders, member: Member)
 
 def _may_lose_writes(holders: DataHolders, member: Member) -> bool:
     """Return True if a replica of unknown lag may take over, or if *member* is a Redis, which saves periodically."""
-    template = holders.state.templates[holders.state.pod_template[member.pods[0]]]
+    template = holders.state.template_of(member.pods[0])
     is_redis = identify_datastore(template).name == "Redis"
     has_siblings = any(other.key == member.key and other.claims != member.claims for other in holders.members)
     return any(is_redis or has_siblings or recovery.is_automatic for recovery in holders.plan([member]))

@@ -152,7 +152,7 @@ def _can_add_replicas(state: ClusterState, pod: int | None) -> bool:
     """Return True if more replicas could share the load of a pod. Those of a datastore do not, however many it has."""
     if pod is None or pod_top_owner(state, pod) == NO_OWNER:
         return False
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     software = find_software(template, state.cluster.software) or guess_datastore(template)
     is_datastore = software is not None and software.category is Category.DATASTORE
     return not is_datastore and check_scale_up(state, pod) is None

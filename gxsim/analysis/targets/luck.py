@@ -174,7 +174,7 @@ class _LuckFinder:
             count = len(rows)
             if workload in self._hpas:
                 count = min(count, max(self._hpas[workload].min_replicas, MIN_REDUNDANT))
-            groups.append(Replicas(state.templates[state.pod_template[rows[-1]]], count, len(rows) - count, nodes))
+            groups.append(Replicas(state.template_of(rows[-1]), count, len(rows) - count, nodes))
         return groups
 
     def _has_pdb_for_drain(self, groups: Sequence[Replicas]) -> bool:
@@ -200,7 +200,7 @@ class _LuckFinder:
         if not (control_plane.node_eviction_rate and is_reschedulable(state, pod, nodes, Unavailability.FAILURE)):
             return math.inf
         tainting_s = (len(nodes) - 1) / control_plane.node_eviction_rate  # the nodes of a zone are tainted in turn
-        eviction_s = toleration_s(state.templates[state.pod_template[pod]].tolerations, [UNREACHABLE])
+        eviction_s = toleration_s(state.template_of(pod).tolerations, [UNREACHABLE])
         return slowest_detection_s(control_plane) + tainting_s + eviction_s + start_s
 
     def _find_missed_targets(self, subject: Vertex, downtime_s: float) -> tuple[Judgement, ...]:

@@ -47,7 +47,7 @@ def find_growing_containers(cpu: CpuModel, growths: Mapping[int, MemoryGrowth]) 
     for row, growth in growths.items():
         if not (growth.bytes_per_milli and len(pods := np.flatnonzero(cpu.rows == row))):
             continue
-        workload, template = cpu.demand.entries[row].workload, state.templates[state.pod_template[pods[-1]]]
+        workload, template = cpu.demand.entries[row].workload, state.template_of(pods[-1])
         for name, peak in find_memory_peaks(state.cluster.measured.table[workload.key], template).items():
             slope = growth.bytes_per_milli.get(WHOLE_POD if peak.is_assumed else name)
             if slope and peak.limit_bytes < np.inf:

@@ -86,7 +86,7 @@ def index_variants(state: ClusterState, model: Model) -> dict[tuple[str, str], t
     # Bare pods and deleted workloads belong to no store, but their data can still be lost.
     keys = [(owner.namespace, owner.name) for owner in state.owners if owner.deleted and owner.parent == NO_OWNER]
     for pod in (state.pod_owner == NO_OWNER).nonzero()[0].tolist():
-        keys.append((state.templates[state.pod_template[pod]].namespace, state.pod_names[pod]))
+        keys.append((state.template_of(pod).namespace, state.pod_names[pod]))
     declarations = Declarations.from_model(model)
     variants = {key: declarations.find_variants(*key) for key in keys}
     for store in find_stores(state, model):

@@ -85,7 +85,7 @@ class DeviceAllocations:
         if self.journal_seen == len(state.journal):
             return
         bindings = [
-            entry for entry in state.journal[self.journal_seen :] if _template(state, entry.pod).resource_claims
+            entry for entry in state.journal[self.journal_seen :] if state.template_of(entry.pod).resource_claims
         ]
         self.journal_seen = len(state.journal)
         for pod, node, sign in bindings if self.inventory.claims_by_pod else ():  # before others can take the devices
@@ -93,7 +93,7 @@ class DeviceAllocations:
                 self._restore(state.pod_key(pod), pod, node)
         for pod, node, sign in bindings:
             if sign > 0 and pod not in self.keys_by_pod:
-                self.reserve(_template(state, pod), pod, node)
+                self.reserve(state.template_of(pod), pod, node)
             elif sign < 0:
                 self._release(pod)
 
@@ -174,7 +174,3 @@ def explain_unsimulated_claims(state: ClusterState, template: PodTemplate) -> st
     if allocations.unaccounted:
         return f"the devices of pod {state.pod_key(min(allocations.unaccounted))} are unknown"
     return ""
-
-
-def _template(state: ClusterState, pod: int) -> PodTemplate:
-    return state.templates[state.pod_template.item(pod)]

@@ -179,7 +179,7 @@ class DiskPressure:
         """
         pods = self.informer.live_on(state, node)
         pods = [pod for pod in pods if not state.pod_terminating[pod] and pod not in self.pressure.rejecting]
-        templates = [state.templates[state.pod_template[pod]] for pod in pods]
+        templates = [state.template_of(pod) for pod in pods]
         written_bytes = np.array([self.disks.written_bytes(pod, now) for pod in pods])
         requested = np.array([template.requests.get("ephemeral-storage", 0) for template in templates], float)
         priority = np.array([template.priority for template in templates])

@@ -312,7 +312,7 @@ class Disks:
                 continue
             is_live = bool(state.pod_exists[pod]) and state.pod_phase[pod] <= PHASE_RUNNING
             if is_live:
-                self._write(pod, node, state.templates[state.pod_template[pod]], now, bool(state.pod_running[pod]))
+                self._write(pod, node, state.template_of(pod), now, bool(state.pod_running[pod]))
             elif pod in self._pods:
                 fill = self._pods.pop(pod)
                 rate_bytes = fill.rate_bytes + self._claim_rates.pop(pod)

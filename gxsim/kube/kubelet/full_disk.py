@@ -88,10 +88,7 @@ def crash_on_full_disk(state: ClusterState, pod: int, full_s: float, now: float)
 
     A program that was already running may survive, but a new start always fails.
     """
-    if (
-        state.pod_started_s[pod] < full_s
-        and identify_datastore(state.templates[state.pod_template[pod]]).at_full != "ends"
-    ):
+    if state.pod_started_s[pod] < full_s and identify_datastore(state.template_of(pod)).at_full != "ends":
         return False
     state.emit(Event(now, "Pod", state.pod_key(pod), "NoSpaceLeft", NO_SPACE))
     state.crash(pod)

@@ -137,7 +137,7 @@ class ImagePulls:
 
     def mark_pulled(self, state: ClusterState, pod: int) -> None:
         """Record that *pod* is running, so its images are on its node."""
-        self.images.mark_pulled(state.templates[state.pod_template[pod]], int(state.pod_node[pod]))
+        self.images.mark_pulled(state.template_of(pod), int(state.pod_node[pod]))
         self._waiting.discard(pod)
         self.images.pulling.discard(pod)
 
@@ -166,7 +166,7 @@ class ImagePulls:
 
         Pulling the missing images takes *pull_s*. A pod that cannot pull is marked as waiting and gets an Event.
         """
-        images, node, template = self.images, int(state.pod_node[pod]), state.templates[state.pod_template[pod]]
+        images, node, template = self.images, int(state.pod_node[pod]), state.template_of(pod)
         if unpullable := images.unpullable(state, template, node):
             self._wait(state, pod, tries_s, unpullable.reason, unpullable.why)
             return math.inf

@@ -344,7 +344,7 @@ class Kubelet:
             return natural_exit_code(state, pod, timing.configured), natural_end_s
         if has_crashed:
             return int(details.pod_exit_code[pod]), crashed_s
-        grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
+        grace_s = state.template_of(pod).termination_grace_period_s
         is_killed = timing.stops_after_s(grace_s) < timing.stops_after_s(math.inf)
         return stop_exit_code(state, pod, timing.configured, is_killed=is_killed), now
 
@@ -359,7 +359,7 @@ class Kubelet:
         created_s, seen_s = float(state.pod_created_s[pod]), float(state.details.pod_seen_s[pod])
         if created_s >= 0 or created_s + timing.deadline_s < seen_s:
             created_s = seen_s
-        grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
+        grace_s = state.template_of(pod).termination_grace_period_s
         return created_s + timing.deadline_s + timing.stops_after_s(grace_s)
 
     def _stops_s(self, state: ClusterState, pod: int, timing: PodLifecycle, resumed_s: float) -> float:
@@ -483,7 +483,7 @@ class Kubelet:
             return math.inf
         if state.details.pod_waits[pod] > (IN_INIT_CONTAINER if state.details.pod_exits[pod] else NO_WAIT):
             return math.inf
-        node, template = int(state.pod_node[pod]), state.templates[state.pod_template[pod]]
+        node, template = int(state.pod_node[pod]), state.template_of(pod)
         if mount_error := find_mount_error(state, pod):
             if pod not in self._without_path:
                 self._without_path.add(pod)
@@ -572,7 +572,7 @@ class Kubelet:
         timing = self.timings.for_pod(state, pod)
         grace_s = self._probe_failure(state, pod, timing).grace_s
         if grace_s is None:
-            grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
+            grace_s = state.template_of(pod).termination_grace_period_s
         hangs = bool(state.pod_stalled[pod])
         state.details.pod_killed_s[pod] = now + (
             timing.hangs_for_s(grace_s) if hangs else timing.stops_after_s(grace_s)
@@ -613,7 +613,7 @@ class Kubelet:
 
 def _is_steady(state: ClusterState, pod: int) -> bool:
     """Return True if *pod* is serving normally and nothing is due to change that, so it needs no plan."""
-    details, template = state.details, state.templates[state.pod_template[pod]]
+    details, template = state.details, state.template_of(pod)
     serves = state.pod_ready[pod] and state.pod_running[pod] and state.pod_answering[pod] and not state.pod_stalled[pod]
     return bool(
         serves
@@ -633,7 +633,7 @@ def _has_no_container(state: ClusterState, pod: int) -> bool:
 
 def _may_finish(state: ClusterState, pod: int) -> bool:
     """Return True if the pod's restart policy lets it finish, so that its exit code and time matter."""
-    return state.templates[state.pod_template[pod]].restart_policy != "Always"
+    return state.template_of(pod).restart_policy != "Always"
 
 
 OFFLINE_ACTIONS = frozenset({"start", "notice", "exit", "kill"})  # Actions that need no API server.

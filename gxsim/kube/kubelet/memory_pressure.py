@@ -126,7 +126,7 @@ class MemoryPressure:
     def _evict(self, state: ClusterState, node: int, now: float, available_bytes: float) -> bool:
         """Evict the highest-ranked pod on *node* (rankMemoryPressure), and return True if there was one."""
         pods = [pod for pod in self.informer.live_on(state, node) if pod not in self.pressure.rejecting]
-        templates = [state.templates[state.pod_template[pod]] for pod in pods]
+        templates = [state.template_of(pod) for pod in pods]
         used = self.memory.pods_bytes(state, node, now)
         order = eviction_order(
             np.array([used.get(pod, 0.0) for pod in pods]),

@@ -45,7 +45,7 @@ def required_paths(state: ClusterState, pod: int, *, but: Collection[str] = ()) 
 
 def _sources(state: ClusterState, pod: int) -> Iterator[Mapping[str, Any]]:
     """Yield the hostPath sources of the pod's volumes and of its PVs that have no node affinity."""
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     yield from (volume["hostPath"] for volume in template.volumes if volume.get("hostPath"))
     for key in template.persistent_claim_keys:
         claim = state.storage.claims.get(key)
@@ -86,7 +86,7 @@ IN_CONTAINER = ""  # Stands for data in the container's filesystem rather than i
 
 def empty_dirs(state: ClusterState, pod: int, *, in_memory: bool = False) -> list[str]:
     """Return the names of the pod's emptyDir volumes, or with *in_memory* only those that a reboot empties."""
-    volumes = state.templates[state.pod_template[pod]].volumes
+    volumes = state.template_of(pod).volumes
     return [
         volume["name"] for volume in volumes if "emptyDir" in volume and (not in_memory or _medium(volume) == IN_MEMORY)
     ]
@@ -94,7 +94,7 @@ def empty_dirs(state: ClusterState, pod: int, *, in_memory: bool = False) -> lis
 
 def working_dirs(state: ClusterState, pod: int, *, in_memory: bool) -> list[str]:
     """Return the names of the pod's non-scratch emptyDirs: the tmpfs ones if *in_memory*, else those on disk."""
-    manifest, tmpfs = state.templates[state.pod_template[pod]].manifest, empty_dirs(state, pod, in_memory=True)
+    manifest, tmpfs = state.template_of(pod).manifest, empty_dirs(state, pod, in_memory=True)
     names = (name for name in empty_dirs(state, pod) if (name in tmpfs) == in_memory)
     return [name for name in names if not all(_is_scratch(path) for path in _mount_paths(manifest, name))]
 
@@ -115,7 +115,7 @@ def data_directories(state: ClusterState, pod: int, volumes: list[str]) -> list[
             return []
     if state.pod_static[pod] or has_persistent_data(state, pod):
         return []
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     software = find_software(template)
     if software and (software.is_background or software.category is Category.INGRESS):
         return []  # both rebuild their state from the API objects
@@ -127,7 +127,7 @@ def data_directories(state: ClusterState, pod: int, volumes: list[str]) -> list[
 
 def can_restore_data(state: ClusterState, pod: int, surviving: NDArray[np.bool_]) -> bool:
     """Return True if *pod* is a cache or a read replica, or if one in the mask *surviving* has a copy of its data."""
-    template, owner = state.templates[state.pod_template[pod]], state.pod_owner[pod]
+    template, owner = state.template_of(pod), state.pod_owner[pod]
     if is_cache(template, state.cluster.configurations) or is_read_replica(template):
         return True
     if owner == NO_OWNER or not shares_data_with_siblings(template):
@@ -162,14 +162,14 @@ def find_misplaced_data(state: ClusterState, pod: int) -> Coverage | None:
     if not _has_lasting_volume(state, pod):
         return None
     root = pod_top_owner(state, pod)  # A snapshot saves the answer on the workload.
-    template = state.templates[state.pod_template[pod]] if root == NO_OWNER else state.owners[root].template
+    template = state.template_of(pod) if root == NO_OWNER else state.owners[root].template
     coverage = find_coverage(template, state.cluster.configurations)
     return coverage if coverage and not coverage.is_covered else None
 
 
 def _has_lasting_volume(state: ClusterState, pod: int) -> bool:
     """Return True if *pod* has a volume that outlives it, other than one for backups."""
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     declared = {(volume.get("persistentVolumeClaim") or {}).get("claimName") for volume in template.volumes}
     if not declared.issuperset(template.persistent_claims):  # The others come from volumeClaimTemplates.
         return True

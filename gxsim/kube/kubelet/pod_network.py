@@ -35,7 +35,7 @@ def find_network_daemon_sets(state: ClusterState) -> dict[int, NetworkPlugin]:
 def find_missing_plugin(state: ClusterState, pod: int) -> int | None:
     """Return the owner row of the CNI DaemonSet that *pod* waits for, or None if its network can be set up."""
     plugins = find_network_daemon_sets(state)
-    if not plugins or state.templates[state.pod_template[pod]].host_network:
+    if not plugins or state.template_of(pod).host_network:
         return None
     node, missing = state.pod_node.item(pod), None
     neighbours = np.flatnonzero(state.pod_node == node)

@@ -169,7 +169,7 @@ class PodLifecycles:
         timing = self._draw_durations(state, pod, timing) if timing.ranges_s else timing
         if not self.recoveries_s:
             return timing
-        namespace = state.templates[state.pod_template[pod]].namespace
+        namespace = state.template_of(pod).namespace
         recovery_s = self.recoveries_s.get((namespace, owner_name(state, pod)), 0.0)
         is_later = recovery_s > timing.ready_s and _has_crashed(state, pod)
         return replace(timing, ready_s=recovery_s) if is_later else timing

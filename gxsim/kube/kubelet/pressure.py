@@ -88,7 +88,7 @@ class NodePressure:
             node = int(state.pod_node[pod])
             if node == PENDING or pod in self.rejecting or not self.condition[node]:
                 continue
-            template = state.templates[state.pod_template[pod]]
+            template = state.template_of(pod)
             is_new = state.pod_exists[pod] and state.pod_phase[pod] == PHASE_PENDING
             if is_new and template.priority < CRITICAL_PRIORITY and should_reject(template):
                 self.rejecting[pod] = now + self.parameters.admission_s

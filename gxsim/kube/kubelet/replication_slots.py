@@ -125,7 +125,7 @@ class ReplicationSlots:
             return bool(serving[self.volumes.users(state, self.volumes.rows[member.claim])].any())
         namespace, claim = split_key(member.claim)
         pods = self.informer.live_on(state, member.node)
-        templates = (state.templates[state.pod_template[pod]] for pod in pods if serving[pod])
+        templates = (state.template_of(pod) for pod in pods if serving[pod])
         return any(template.namespace == namespace and claim in template.claims for template in templates)
 
     def _update_retention(

@@ -63,7 +63,7 @@ class StorageLimits:
         ]
         over_limit = [pod for pod in over_limit if self._exceeds_s(state, pod, now) <= now]
         for pod in over_limit:
-            message = ephemeral_storage_limit(state.templates[state.pod_template[pod]]).message
+            message = ephemeral_storage_limit(state.template_of(pod)).message
             state.emit(Event(now, "Pod", state.pod_key(pod), "Evicted", message, resource=STORAGE))
             state.finish(pod, PHASE_FAILED)
         if over_limit:
@@ -87,12 +87,12 @@ class StorageLimits:
             if self.leases.online[state.pod_node[pod]]
             and state.pod_phase[pod] <= PHASE_RUNNING
             and not state.details.pod_static[pod]
-            and state.templates[state.pod_template[pod]].priority < CRITICAL_PRIORITY
+            and state.template_of(pod).priority < CRITICAL_PRIORITY
         ]
 
     def _exceeds_s(self, state: ClusterState, pod: int, now: float) -> float:
         """Return when *pod* exceeds its ephemeral storage limit: *now* if it already does, inf if never."""
-        limit = ephemeral_storage_limit(state.templates[state.pod_template[pod]])
+        limit = ephemeral_storage_limit(state.template_of(pod))
         return self.disks.exceeds_s(pod, limit.max_bytes, now)
 
     def _next_check_s(self, state: ClusterState, pod: int, time_s: float) -> float:

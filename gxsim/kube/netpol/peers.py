@@ -73,7 +73,7 @@ def pod_peer(state: "ClusterState", pod: int) -> NetworkPeer:
     """Return the endpoint of the pod row *pod*, with its node if it is bound and its IP if the input has one."""
     node, pods = int(state.pod_node[pod]), state.cluster.pods
     return replace(
-        template_peer(state.templates[state.pod_template[pod]]),
+        template_peer(state.template_of(pod)),
         pod=state.pod_names[pod],
         node=state.nodes[node].name if node >= 0 else "",
         address=_pod_ip(pods[pod]) if pod < len(pods) else "",

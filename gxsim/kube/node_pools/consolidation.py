@@ -70,7 +70,7 @@ def find_eviction_blockers(state: ClusterState, node: int, now: float = 0.0) -> 
         yield Blocker(KeepCause.NODE_ANNOTATION, setting=DO_NOT_DISRUPT)
     statuses = state.records.get_or_create(PDBStatuses)
     for pod in pods_on(state, [node]):
-        tolerations = state.templates[state.pod_template[pod]].tolerations
+        tolerations = state.template_of(pod).tolerations
         if forbids_disruption(state, pod, now):
             yield Blocker(KeepCause.DO_NOT_DISRUPT, pod)
         elif not (state.pod_static[pod] or is_tolerated(DISRUPTED, tolerations)) and check_eviction(
@@ -84,7 +84,7 @@ def forbids_disruption(state: ClusterState, pod: int, now: float = 0.0) -> bool:
 
     Source: IsDoNotDisruptActive in utils/pod/scheduling.go.
     """
-    value = state.templates[state.pod_template[pod]].annotations.get(DO_NOT_DISRUPT)
+    value = state.template_of(pod).annotations.get(DO_NOT_DISRUPT)
     if value in (None, "true"):
         return value == "true"
     try:

@@ -88,7 +88,7 @@ def _without_expendable_pods(state: ClusterState, flags: AutoscalerFlags) -> Clu
     """Return a copy of *state* without the pods below the priority cutoff (RunOnce in core/static_autoscaler.go)."""
     trial = trial_state(state, with_history=False)
     for pod in pods_on(state, range(len(state.nodes))):
-        if state.templates[state.pod_template[pod]].priority < flags.expendable_pods_priority_cutoff:
+        if state.template_of(pod).priority < flags.expendable_pods_priority_cutoff:
             trial.delete(pod, keep_claims=True)
     return trial
 
@@ -140,7 +140,7 @@ def find_eviction_blockers(state: ClusterState, node: int, autoscaler: NodeAutos
 
 def _find_pod_causes(state: ClusterState, pod: int, autoscaler: NodeAutoscaler) -> Iterator[KeepCause]:
     """Yield why *pod* blocks the drain (Default in simulator/drainability/rules/rules.go)."""
-    template, flags = state.templates[state.pod_template[pod]], autoscaler.flags
+    template, flags = state.template_of(pod), autoscaler.flags
     mark, pdbs = template.annotations.get(SAFE_TO_EVICT), pdbs_for_pod(state, pod)
     if mark == "true":
         return
@@ -182,7 +182,7 @@ def _has_outlived_protection(state: ClusterState, pod: int, autoscaler: NodeAuto
 
 
 def _is_daemon(state: ClusterState, pod: int) -> bool:
-    annotations = state.templates[state.pod_template[pod]].annotations
+    annotations = state.template_of(pod).annotations
     return pod_workload_kind(state, pod) == "DaemonSet" or annotations.get(DAEMON_SET_POD) == "true"
 
 

@@ -302,7 +302,7 @@ class NodeRemover:
             if self._setup.is_settling and state.pod_owner[pod] == NO_OWNER:
                 # Its owner is not simulated, and its disappearance must not count as a saving.
                 state.delete(pod)
-                create_trial_pod(state, state.pod_names[pod], state.templates[state.pod_template[pod]])
+                create_trial_pod(state, state.pod_names[pod], state.template_of(pod))
         self._evictions.drain(state, node, now)
 
     def _advance(self, state: ClusterState, node: int, now: float) -> bool:

@@ -97,7 +97,7 @@ def _trace_replacements(settled: ClusterState, initial_count: int) -> dict[int, 
 def _find_preferences(state: ClusterState, node: int, profile: SchedulerProfile) -> tuple[Blocker, ...]:
     """Return a blocker for each pod of *node* with a preference, if the node would be deleted without them."""
     pods = pods_to_move(state, [node])
-    choosy = [pod for pod in pods if any(harden(state.templates[state.pod_template[pod]]))]
+    choosy = [pod for pod in pods if any(harden(state.template_of(pod)))]
     if not choosy or not RemovalPrecheck(state).may_fit([node]) or evacuate(state, [node], pods, profile, ()).left:
         return ()
     return tuple(Blocker(KeepCause.PREFERENCE, pod) for pod in choosy)

@@ -134,7 +134,7 @@ def can_trigger_scale_up(state: ClusterState, pod: int) -> bool:
     """
     owner = int(state.pod_owner[pod])
     is_daemon = owner != NO_OWNER and state.owners[owner].kind == "DaemonSet"
-    return not (is_daemon or state.details.pod_static[pod] or state.templates[state.pod_template[pod]].scheduling_gates)
+    return not (is_daemon or state.details.pod_static[pod] or state.template_of(pod).scheduling_gates)
 
 
 def is_running(state: ClusterState, autoscaler: NodeAutoscaler) -> bool:

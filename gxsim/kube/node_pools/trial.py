@@ -169,7 +169,7 @@ class Trial:
     # ---- pods
 
     def template_of(self, pod: int) -> PodTemplate:
-        return self.state.templates[self.state.pod_template[pod]]
+        return self.state.template_of(pod)
 
     def unbind(self, pod: int) -> int:
         """Return *pod* if it is Pending. Otherwise delete it, and return the row of a Pending replacement."""

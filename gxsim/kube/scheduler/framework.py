@@ -109,7 +109,7 @@ class Framework:
 
     def decide(self, pod: int) -> Decision:
         """Choose a node for *pod* without binding it. If none fits, include the diagnosis and preemption result."""
-        template = self.state.templates[self.state.pod_template.item(pod)]
+        template = self.state.template_of(pod)
         if template.scheduling_gates and self.profile.scheduling_gates:
             return self._gated(pod, template)
         if template.node_affinity is not None and (node := self._pinned_node(pod, template)) != PENDING:
@@ -227,12 +227,12 @@ class Framework:
 
     def volumes_for(self, pod: int, node: int) -> PodVolumes:
         """Return the PVCs that binding *pod* to *node* would bind to existing PVs or provision."""
-        template = self.state.templates[self.state.pod_template.item(pod)]
+        template = self.state.template_of(pod)
         return self._plugins.binding.volumes_for(template, node) if template.claims else PodVolumes()
 
     def bind_volumes(self, pod: int, node: int) -> None:
         """Bind or provision the pod's unbound PVCs for *node*."""
-        if self.state.templates[self.state.pod_template.item(pod)].claims:
+        if self.state.template_of(pod).claims:
             bind_volumes(self.state, self.volumes_for(pod, node), node)
 
     def nominate(self, pod: int, node: int) -> None:
@@ -275,7 +275,7 @@ class Framework:
 
     def _schedule_batch(self, pods: list[int]) -> list[int]:
         """Return the nodes for a leading batch of the identical *pods*, or an empty list if they cannot be batched."""
-        template = self.state.templates[self.state.pod_template[pods[0]]]
+        template = self.state.template_of(pods[0])
         if template.claims or template.scheduling_gates or self._has_exceptions or self._redundancy:
             return []
         demand, cached = self._look_up(pods[0])
@@ -380,7 +380,7 @@ class Framework:
         return others
 
     def _priority(self, pod: int) -> int:
-        return self.state.templates[self.state.pod_template.item(pod)].priority
+        return self.state.template_of(pod).priority
 
     def _choose(self, pod: int, ranked: NDArray[np.int64], nodes: NDArray[np.intp] | None = None) -> int:
         """Return the index of a top-scoring node in *ranked*, breaking ties by name, redundancy or a random draw.

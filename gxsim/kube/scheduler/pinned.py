@@ -60,7 +60,7 @@ class PinnedPods:
 
         Return None if removing the affinity could change the result on that node.
         """
-        template, owner = self._state.templates[self._state.pod_template.item(pod)], self._state.pod_owner.item(pod)
+        template, owner = self._state.template_of(pod), self._state.pod_owner.item(pod)
         rest, known = _all_but_the_pin(template), self._demands.get(owner)
         if known is None or known[0] != rest:
             demand = build_demand(pod, replace(template, node_affinity=None)) if self._only_prunes(template) else None

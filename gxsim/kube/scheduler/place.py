@@ -2,12 +2,10 @@
 
 from collections.abc import Iterable
 
-import numpy as np
-
 from gxsim.kube.scheduler.decision import Decision
 from gxsim.kube.scheduler.framework import Framework
 from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
-from gxsim.kube.state import PENDING, ClusterState
+from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.rng import Streams
@@ -27,7 +25,7 @@ def place(
     """
     framework = Framework(state, profile, ties)
     if pods is None:
-        pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
+        pods = state.pending_pods()
     decisions = []
     with collector_paused():  # Garbage collection over all decisions would take a fifth of the time.
         for batch in framework.decide_batches(sorted_queue(state, pods)):

@@ -170,7 +170,7 @@ class Scheduler:
         """
         new = {pod for pod in pods if state.pod_created_s[pod] >= now - TOLERANCE_S}
         waiting = [pod for pod in pods if pod not in new]
-        waiting.sort(key=lambda pod: (-state.templates[state.pod_template[pod]].priority, pod))
+        waiting.sort(key=lambda pod: (-state.template_of(pod).priority, pod))
         return [*waiting, *self.framework.arrival_order([*new])]
 
     def _on_pod_updates(self, state: ClusterState, now: float) -> None:
@@ -297,7 +297,7 @@ class Scheduler:
         for pod, waiting in list(self._waiting.items()):
             while waiting.poll_s <= now + TOLERANCE_S:
                 waiting.poll_s += self.control_plane.volume_poll_s
-                template = state.templates[state.pod_template[pod]]
+                template = state.template_of(pod)
                 claims = [state.storage.claims.get(f"{template.namespace}/{name}") for name in template.claims]
                 if all(claim is not None and claim.bound for claim in claims):
                     del self._waiting[pod]
@@ -312,4 +312,4 @@ class Scheduler:
 
 
 def _is_gated(state: ClusterState, pod: int) -> bool:
-    return bool(state.templates[state.pod_template[pod]].scheduling_gates)
+    return bool(state.template_of(pod).scheduling_gates)

@@ -54,7 +54,7 @@ class RedundancyTieBreaker:
     def _templates_sharing_pvc(self, pod: int) -> list[int]:
         """Return the rows of the templates that mount a ReadWriteOnce PVC of *pod*, including its own."""
         state, claims = self._state, self._state.storage.claims
-        mounted = state.templates[state.pod_template[pod]].claim_keys
+        mounted = state.template_of(pod).claim_keys
         exclusive = {key for key in mounted if key in claims and is_exclusive(claims[key])}
         if not exclusive:
             return []
@@ -64,7 +64,7 @@ class RedundancyTieBreaker:
         state, owner = self._state, pod_top_owner(self._state, pod)
         if owner != NO_OWNER:
             return state.owners[owner].full_key
-        return "Pod", state.templates[state.pod_template[pod]].namespace, state.pod_names[pod]
+        return "Pod", state.template_of(pod).namespace, state.pod_names[pod]
 
     def _pods_of(self, workloads: set[WorkloadKey]) -> NDArray[np.bool_]:
         """Return a mask over all pods that selects those of *workloads*."""

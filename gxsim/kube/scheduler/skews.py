@@ -7,7 +7,7 @@ import numpy as np
 
 from gxsim.kube.scheduler.framework import Framework
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread, SpreadState
-from gxsim.kube.state import PENDING, ClusterState
+from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.pod import TopologySpreadConstraint
 
 
@@ -25,14 +25,14 @@ def measure_skews(state: ClusterState) -> Iterator[Skew]:
     Domains and pods are counted as the scheduler does, honoring nodeTaintsPolicy, nodeAffinityPolicy, minDomains and
     matchLabelKeys.
     """
-    bound = np.flatnonzero(state.pod_active & (state.pod_node != PENDING))
+    bound = state.bound_pods()
     pods = bound[np.unique(state.pod_template[bound], return_index=True)[1]].tolist()
-    pods = [pod for pod in pods if state.templates[state.pod_template[pod]].topology_spread_constraints]
+    pods = [pod for pod in pods if state.template_of(pod).topology_spread_constraints]
     if not pods:
         return
     framework, seen = Framework(state), set[tuple[str, TopologySpreadConstraint]]()
     for pod in pods:
-        namespace = state.templates[state.pod_template[pod]].namespace
+        namespace = state.template_of(pod).namespace
         spread: SpreadState | None = framework.prepared(pod, PodTopologySpread.name)
         for constraint in (*spread.hard, *spread.soft) if spread else ():
             rule = constraint.resolved

@@ -144,8 +144,12 @@ class ClusterState(PodColumns):
 
     @property
     def templates(self) -> list[PodTemplate]:
-        """The registered pod templates. A pod's template is ``templates[pod_template[pod]]``."""
+        """The registered pod templates, which the column ``pod_template`` indexes."""
         return self._templates.templates
+
+    def template_of(self, pod: int) -> PodTemplate:
+        """Return the template of *pod*."""
+        return self._templates.templates[self.pod_template[pod]]
 
     def templates_in(self, namespace: str) -> Sequence[int]:
         """Return the rows of the pod templates in *namespace*."""
@@ -387,7 +391,7 @@ class ClusterState(PodColumns):
         """
         self._touch_pod(pod, True, "")
         if grace_s is None:
-            grace_s = self.templates[self.pod_template[pod]].termination_grace_period_s
+            grace_s = self.template_of(pod).termination_grace_period_s
         if self.pod_terminating[pod]:
             self.pod_grace_s[pod] = min(self.pod_grace_s[pod], grace_s)
             return
@@ -434,7 +438,7 @@ class ClusterState(PodColumns):
 
     def release_ephemeral_claims(self, pod: int) -> None:
         """Delete the PVCs of the pod's generic ephemeral volumes."""
-        template = self.templates[self.pod_template[pod]]
+        template = self.template_of(pod)
         for name in template.ephemeral_claims:
             if (key := f"{template.namespace}/{name}") in self.storage.claims:
                 self.storage.release_claim(key)
@@ -443,6 +447,10 @@ class ClusterState(PodColumns):
     def pod_active(self) -> NDArray[np.bool_]:
         """A (pods,) mask of the pods that exist and are neither finished nor terminating."""
         return self.pod_exists & ~self.pod_terminating & (self.pod_phase <= PHASE_RUNNING)
+
+    def bound_pods(self) -> NDArray[np.intp]:
+        """Return the rows of the active pods that have a node."""
+        return np.flatnonzero(self.pod_active & (self.pod_node != PENDING))
 
     def pending_pods(self) -> list[int]:
         """Return the rows of the active pods that are not bound to a node."""
@@ -684,9 +692,13 @@ class ClusterState(PodColumns):
         if violating.any():
             raise InvariantError(f"pod {self.pod_key(int(np.flatnonzero(violating)[0]))} {problem}")
 
+    def node_name(self, node: int) -> str:
+        """Return the name of *node*, or an empty string for PENDING."""
+        return "" if node == PENDING else self.nodes[node].name
+
     def pod_key(self, pod: int) -> str:
         """Return the pod's ``namespace/name``."""
-        return f"{self.templates[self.pod_template[pod]].namespace}/{self.pod_names[pod]}"
+        return f"{self.template_of(pod).namespace}/{self.pod_names[pod]}"
 
     def _touch_pod(self, pod: int, allowed: bool, problem: str) -> None:
         """Log a change to *pod*.

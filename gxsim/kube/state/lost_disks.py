@@ -65,6 +65,6 @@ def find_lost_volumes(state: ClusterState, pod: int) -> dict[str, LostVolume]:
     lost = state.records.get_or_create(LostDisks).volumes
     if not lost:
         return {}
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     claims = map(state.storage.claims.get, template.claim_keys)
     return {claim.name: lost[claim.volume] for claim in claims if claim and claim.volume in lost}

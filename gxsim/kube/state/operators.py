@@ -54,7 +54,7 @@ def managed_pods(state: ClusterState) -> ManagedPods:
             index.operator_pods.setdefault(owner.template.operator_of.name, ())
     index.is_used = index.is_used or bool(index.operator_pods) or any(map(is_marked, state.templates[templates:]))
     for pod in range(pods, len(state.pod_names)) if index.is_used else ():
-        template = template_of(state, pod)
+        template = state.template_of(pod)
         if group := template.managed:
             index.groups[group.key] = group
             index.members[group.key] = (*index.members.get(group.key, ()), pod)
@@ -85,10 +85,6 @@ def has_operators(state: ClusterState) -> bool:
 def is_marked(template: PodTemplate) -> bool:
     """Return True if a profile describes the pods of *template*, as managed pods or as the operator."""
     return template.managed is not None or template.operator_of is not None
-
-
-def template_of(state: ClusterState, pod: int) -> PodTemplate:
-    return state.templates[state.pod_template[pod]]
 
 
 def managed_groups(state: ClusterState) -> Iterator[ManagedGroup]:
@@ -124,7 +120,7 @@ def is_available(state: ClusterState, pod: int) -> bool:
 def failure_domain(state: ClusterState, pod: int, label: str) -> str:
     """Return the value of the pod's *label*, or else the name of its node. A Pending pod is a domain of its own."""
     node = int(state.pod_node[pod])
-    return template_of(state, pod).labels.get(label) or (state.nodes[node].name if node >= 0 else state.pod_names[pod])
+    return state.template_of(pod).labels.get(label) or (state.nodes[node].name if node >= 0 else state.pod_names[pod])
 
 
 def returns_with_node(template: PodTemplate) -> bool:
@@ -134,7 +130,7 @@ def returns_with_node(template: PodTemplate) -> bool:
 
 def find_recreated_pod(state: ClusterState, pod: int) -> int | None:
     """Return the row of the next pod with the name of the bare *pod* that its operator has created, or None."""
-    group = template_of(state, pod).managed
+    group = state.template_of(pod).managed
     later = (other for other in (group_pods(state, group) if group else ()) if other > pod)
     return next((other for other in later if state.pod_names[other] == state.pod_names[pod]), None)
 

@@ -139,7 +139,7 @@ def owner_name(state: ClusterState, pod: int) -> str:
 
 def pod_workload_key(state: ClusterState, pod: int) -> str:
     """Return the ``namespace/name`` of the pod's top-level workload, or of the pod itself if it has none."""
-    return f"{state.templates[state.pod_template[pod]].namespace}/{owner_name(state, pod)}"
+    return f"{state.template_of(pod).namespace}/{owner_name(state, pod)}"
 
 
 def pod_workload_kind(state: ClusterState, pod: int) -> str:
@@ -163,4 +163,4 @@ def unsimulated_owner(state: ClusterState, pod: int) -> OwnerReference | None:
 def describe_unsimulated_owner(state: ClusterState, pod: int) -> str:
     """Name the ``unsimulated_owner`` of *pod*, such as ``Workflow ci/build``; empty if it has none."""
     owner = unsimulated_owner(state, pod)
-    return f"{owner.kind} {state.templates[state.pod_template[pod]].namespace}/{owner.name}" if owner else ""
+    return f"{owner.kind} {state.template_of(pod).namespace}/{owner.name}" if owner else ""

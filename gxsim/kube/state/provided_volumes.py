@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import PENDING
-from gxsim.kube.state.operators import failure_domain, group_pods, managed_groups, template_of
+from gxsim.kube.state.operators import failure_domain, group_pods, managed_groups
 from gxsim.model.base.notes import ASSUMED, NoGap, Note, missing_kind_note
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.operator_profile import AFTER_DETACH, REPLICAS, SERVER, ManagedGroup, ProvidedVolumes
@@ -82,7 +82,7 @@ def first_consumer_nodes(state: ClusterState) -> dict[str, str]:
     """Map the ``namespace/name`` of each PVC to the name of the first node on which a pod has used it."""
     nodes: dict[str, str] = {}
     for pod, node in enumerate(state.pod_node.tolist()):
-        for key in template_of(state, pod).claim_keys if node != PENDING else ():
+        for key in state.template_of(pod).claim_keys if node != PENDING else ():
             nodes.setdefault(key, state.nodes[node].name)
     return nodes
 

@@ -14,7 +14,7 @@ from msgspec import Struct
 from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
-from gxsim.kube.state.operators import group_pods, managed_groups, managed_pods, template_of
+from gxsim.kube.state.operators import group_pods, managed_groups, managed_pods
 from gxsim.model.k8s.cluster import Cluster, Service
 from gxsim.model.k8s.operator_profile import GroupKey, ManagedGroup, Role
 from gxsim.model.k8s.selectors import LabelSelector
@@ -38,7 +38,7 @@ def initial_leader(state: ClusterState, group: ManagedGroup) -> int | None:
     """Return the row of the first pod of *group* that has the leader's label, or None."""
     role = group.component.role
     pods = group_pods(state, group) if role else ()
-    return next((pod for pod in pods if role and role.marks_leader(template_of(state, pod).labels)), None)
+    return next((pod for pod in pods if role and role.marks_leader(state.template_of(pod).labels)), None)
 
 
 def group_terms(state: ClusterState, group: ManagedGroup) -> tuple[Term, ...]:
@@ -73,7 +73,7 @@ def count_terms(state: ClusterState) -> int:
 
 def pod_labels(state: ClusterState, pod: int) -> Mapping[str, str]:
     """Return the current labels of *pod*."""
-    template = template_of(state, pod)
+    template = state.template_of(pod)
     terms = template.managed and state.records.get_or_create(RoleHistory).terms.get(template.managed.key)
     if not terms:
         return template.labels
@@ -100,12 +100,12 @@ def with_current_roles(state: ClusterState, cluster: Cluster) -> Cluster:
 
 def labels_in_role(state: ClusterState, pod: int, *, is_leader: bool) -> Mapping[str, str]:
     """Return the labels that the managed *pod* would have as the leader, or as a standby."""
-    template = template_of(state, pod)
+    template = state.template_of(pod)
     assert template.managed is not None
     role, first = template.managed.component.role, initial_leader(state, template.managed)
     if role is None or first is None:
         return template.labels
-    leader_labels = template_of(state, first).labels
+    leader_labels = state.template_of(first).labels
     values = {key: leader_labels[key] if is_leader else role.standby for key in role.labels if key in leader_labels}
     others = {key: value for key, value in template.labels.items() if key not in values}
     return others | {key: value for key, value in values.items() if value}

@@ -13,7 +13,7 @@ from gxsim.kube.state.applied_objects import AppliedObjects, service_versions
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import NO_OWNER, ORIGIN_SCHEDULER, Owner
 from gxsim.kube.state.label_index import ServiceLookup
-from gxsim.kube.state.operators import group_pods, internal_pods, managed_pods, template_of
+from gxsim.kube.state.operators import group_pods, internal_pods, managed_pods
 from gxsim.kube.state.ownership import children_of, get_owner_index, owners_of_kind, pod_top_owners, pods_by_top_owner
 from gxsim.kube.state.roles import has_moved_roles, members_by_role, role_change_times_s
 from gxsim.kube.state.service_table import get_service_table
@@ -315,7 +315,7 @@ def long_running_services(state: ClusterState, services: Sequence[Service] | Non
             pods = all_member_pods(periods)
             if not pods or not internal[pods].all():
                 continue
-            groups = [group for pod in pods if (group := template_of(state, pod).managed)]
+            groups = [group for pod in pods if (group := state.template_of(pod).managed)]
             if all(group.component.has_internal_services for group in groups):
                 del members[name]
             else:

@@ -119,7 +119,7 @@ class PodUsage:
         for name, added_bytes in state.cluster.measured.loaded_memory_bytes.get(workload, {}).items():
             if name in usage.containers:
                 used[name] = (usage.containers[name].peak_memory_bytes or 0) + added_bytes
-        containers = state.templates[state.pod_template[pod]].containers
+        containers = state.template_of(pod).containers
         return any(used.get(container.name, 0) > container.limits.get("memory", math.inf) for container in containers)
 
     def _find_history(self, state: ClusterState, workload: str) -> MemoryHistory | None:

@@ -202,9 +202,7 @@ def list_targets(state: ClusterState) -> Iterator[ObjectTarget]:
         if service.selector is not None or service.endpoints:
             yield ObjectTarget(kind="Service", name=service.name, namespace=service.namespace)
     for pod in np.flatnonzero(state.pod_active).tolist():
-        yield ObjectTarget(
-            kind="Pod", name=state.pod_names[pod], namespace=state.templates[state.pod_template[pod]].namespace
-        )
+        yield ObjectTarget(kind="Pod", name=state.pod_names[pod], namespace=state.template_of(pod).namespace)
 
 
 def node_location(node: Node, kind: str) -> str:

@@ -27,7 +27,7 @@ def pod_ip(run: MonitoredRun, pod: int) -> str:
 
 def pod_template(run: MonitoredRun, pod: int) -> PodTemplate:
     """Return the template of the pod with row index *pod*."""
-    return run.state.templates[run.state.pod_template[pod]]
+    return run.state.template_of(pod)
 
 
 def join_host_port(host: str, port: int) -> str:

@@ -292,7 +292,7 @@ class InitialStateBuilder:
             if pod.template.ephemeral_volumes and not pod.node_name and is_active(state, row):
                 self.admission.create_ephemeral_claims(state, row, LONG_AGO_S)
                 if state.pod_node[row] != PENDING:
-                    self._provision(state.templates[state.pod_template[row]], int(state.pod_node[row]))
+                    self._provision(state.template_of(row), int(state.pod_node[row]))
 
     def _intern_template(self, owner: int, template: PodTemplate) -> PodTemplate:
         """Return *template*, or an equivalent earlier one of the same ReplicaSet.
@@ -313,7 +313,7 @@ class InitialStateBuilder:
         live = [row for row in self.pods_by_owner[owner] if is_active(state, row) and state.pod_node[row] != PENDING]
         if live:
             pod = max(live, key=lambda row: (float(state.pod_created_s[row]), row))
-            stored = state.templates[state.pod_template[pod]]
+            stored = state.template_of(pod)
             made = next_pod(state, owner, int(state.pod_ordinal[pod]), self.pods_by_owner[owner]).template
             learn_mutations(state, owner, made, stored)
 
@@ -423,7 +423,7 @@ class InitialStateBuilder:
         """
         if origin != ORIGIN_SNAPSHOT and self.has_free_volumes:
             bind_volumes(self.state, PodVolumes(matched=self.framework.volumes_for(pod, node).matched), node)
-        self._provision(self.state.templates[self.state.pod_template[pod]], node)
+        self._provision(self.state.template_of(pod), node)
         self.state.bind(pod, node)
         self.state.details.pod_origin[pod] = origin
 
@@ -441,8 +441,8 @@ class InitialStateBuilder:
         """
         state = self.state
         pending = np.flatnonzero((state.pod_node == PENDING) & state.pod_active).tolist()
-        pending.sort(key=lambda p: (p not in self.new_node_pods, -state.templates[state.pod_template[p]].priority, p))
-        pending = [pod for pod in pending if not state.templates[state.pod_template[pod]].scheduling_gates]
+        pending.sort(key=lambda p: (p not in self.new_node_pods, -state.template_of(p).priority, p))
+        pending = [pod for pod in pending if not state.template_of(pod).scheduling_gates]
         for was_unschedulable, group in groupby(pending, self._was_unschedulable):
             pods = list(group)
             runs = map(self._decide_unschedulable, pods) if was_unschedulable else self.framework.decide_batches(pods)
@@ -457,7 +457,7 @@ class InitialStateBuilder:
         pkg/scheduler/framework/plugins, interpodaffinity and podtopologyspread).
         """
         state = self.state
-        waiting = [pod for pod in pods if _may_wait_for_pods(state.templates[state.pod_template[pod]])]
+        waiting = [pod for pod in pods if _may_wait_for_pods(state.template_of(pod))]
         while waiting:
             for _, siblings in groupby(waiting, lambda pod: (state.pod_template[pod], state.pod_owner[pod])):
                 for pod in siblings:

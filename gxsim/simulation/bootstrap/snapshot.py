@@ -175,7 +175,7 @@ class VolumeRestorer:
         state, waiting = self.state, list[int]()
         placeholders = dict[str, Volume]()
         for pod in pods if state.cluster.lacks("PersistentVolume") else ():
-            for key in state.templates[state.pod_template[pod]].claim_keys:
+            for key in state.template_of(pod).claim_keys:
                 pvc = state.storage.claims.get(key)
                 if pvc and pvc.bound and pvc.volume not in state.storage.volumes:
                     placeholders[key] = Volume(
@@ -189,7 +189,7 @@ class VolumeRestorer:
             state.storage.delete_volume(volume.name)
         for pod in waiting:
             if (node := int(state.pod_node[pod])) != PENDING:
-                self.restore(Pod(name=state.pod_names[pod], template=state.templates[state.pod_template[pod]]), node)
+                self.restore(Pod(name=state.pod_names[pod], template=state.template_of(pod)), node)
 
     def _assume_pvc(self, pod: Pod, name: str) -> Claim:
         """Build the missing PVC *name* of the running *pod*, with the most likely StorageClass.
@@ -261,10 +261,10 @@ def unstick_volume_waiters(state: ClusterState) -> None:
     stuck = [pod for pod in waiting if state.details.pod_stuck[pod]]
     volumes, nodes = AttachedVolumes(Attachments()), defaultdict[str, set[int]](set)
     for pod in np.flatnonzero(state.pod_running & state.pod_exists).tolist() if stuck else ():
-        for name in volumes.attachable_volumes(state, state.templates[state.pod_template[pod]]):
+        for name in volumes.attachable_volumes(state, state.template_of(pod)):
             nodes[name].add(int(state.pod_node[pod]))
     for pod in stuck:
-        needed = volumes.attachable_volumes(state, state.templates[state.pod_template[pod]])
+        needed = volumes.attachable_volumes(state, state.template_of(pod))
         exclusive = [name for name in needed if volumes.is_exclusive(state, name)]
         elsewhere = any(nodes[name] - {int(state.pod_node[pod])} for name in exclusive)
         if elsewhere and state.cluster.pods[pod].waiting in ("", *STARTING):

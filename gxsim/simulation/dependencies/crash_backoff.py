@@ -66,7 +66,7 @@ class CrashBackoffs:
     def _find_pod_delay_s(self, pod: int, down: HealthInterval) -> float:
         """Return how long *pod* may need to serve again after its backend's outage *down*."""
         state, kubelet = self._state, self._health.model.kubelet
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         probe = find_deep_liveness_probe(template, state.cluster.find_services(template))
         if probe is None:
             return 0.0

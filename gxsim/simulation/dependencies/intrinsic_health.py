@@ -275,7 +275,7 @@ class IntrinsicHealth:
         replacement pod, counts as the named pod.
         """
         state = self.state
-        pvcs = {pod: state.templates[state.pod_template[pod]].persistent_claims for pod in self.pods(service)}
+        pvcs = {pod: state.template_of(pod).persistent_claims for pod in self.pods(service)}
         named = {pod for pod in pvcs if state.pod_names[pod] in names}
         volumes = {pvcs[pod] for pod in named if state.pod_ordinal[pod] < 0} - {()}
         pods = [pod for pod in pvcs if pod in named or pvcs[pod] in volumes]
@@ -470,7 +470,7 @@ class IntrinsicHealth:
         """Return DEGRADED while one of *pods* serves on a full disk and rejects or drops writes."""
         state, series = self.state, []
         for pod in pods if self._has_full_disk else ():
-            at_full = identify_datastore(state.templates[state.pod_template[pod]]).at_full
+            at_full = identify_datastore(state.template_of(pod)).at_full
             if at_full in ("refuses", "drops") and state.pod_node[pod] != PENDING:
                 disk = self._full_disk_state(state.nodes[state.pod_node[pod]].name)
                 times_s, states = align_series(

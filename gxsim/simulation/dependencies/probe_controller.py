@@ -324,7 +324,7 @@ class ProbeController:
         new, self._pod_count = range(max(0, self._pod_count), len(state.pod_names)), len(state.pod_names)
         for pod in new:
             self._workload_pods[pod_workload_vertex(state, pod, self._by_owner)].append(pod)
-        namespaces = {state.templates[state.pod_template[pod]].namespace for pod in new}
+        namespaces = {state.template_of(pod).namespace for pod in new}
         for vertex in (*self._watched, *self._pod_dependencies):
             is_local = vertex in self.graph.workloads or (vertex.kind == SERVICE and vertex.key in self._has_selector)
             if is_local and vertex in self._pods and vertex.namespace not in namespaces:

@@ -410,7 +410,7 @@ class RootCauseFinder:
         times_s, pods, steps = self.intrinsic.serving_changes
         stops = (steps < 0) & (times_s <= since_s) & bool(standby_pvcs)
         for stopped_s, pod in sorted(zip(times_s[stops].tolist(), pods[stops].tolist(), strict=True), reverse=True):
-            template = state.templates[state.pod_template[pod]]
+            template = state.template_of(pod)
             if any(key in standby_pvcs for key in template.claim_keys):
                 cause = self._pod_cause(pod, stopped_s)
                 wal = cause.reason.wrap(ReasonCode.FILLED_BY_WAL, state.pod_names[pod])
@@ -590,7 +590,7 @@ class RootCauseFinder:
         disk = Vertex(DISK, "", self.state.nodes[node].name) if node != PENDING else None
         if disk and self.intrinsic(disk).at(time_s) == FAILS:
             return disk
-        template = self.state.templates[self.state.pod_template[pod]]
+        template = self.state.template_of(pod)
         volumes = (Vertex(VOLUME, template.namespace, claim) for claim in template.claims)
         return next((volume for volume in volumes if self.intrinsic.full_pvc_state(volume).at(time_s)), None)
 

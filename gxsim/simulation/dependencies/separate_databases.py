@@ -173,7 +173,7 @@ def _find_database_pods(state: ClusterState, model: Model) -> dict[int, _Databas
         [bool(candidate.persistent_claims) or candidate.namespace in namespaces for candidate in state.templates], bool
     )
     for pod in np.flatnonzero(state.pod_active & is_candidate[state.pod_template]).tolist():
-        template, root, name = state.templates[state.pod_template[pod]], pod_top_owner(state, pod), state.pod_names[pod]
+        template, root, name = state.template_of(pod), pod_top_owner(state, pod), state.pod_names[pod]
         owner = None if root == NO_OWNER else state.owners[root]
         workload = (
             Vertex(owner.kind, template.namespace, owner.name) if owner else Vertex(POD, template.namespace, name)
@@ -197,7 +197,7 @@ def _find_database_pods(state: ClusterState, model: Model) -> dict[int, _Databas
 
 def _non_pvc_locations(state: ClusterState, pod: int) -> list[str]:
     """Return keys for where a pod without a PVC keeps data: NFS exports, hostPaths, or the pod itself."""
-    spec, node = state.templates[state.pod_template[pod]].manifest.get("spec") or {}, int(state.pod_node[pod])
+    spec, node = state.template_of(pod).manifest.get("spec") or {}, int(state.pod_node[pod])
     volumes = spec.get("volumes") or ()
     locations = [
         f"nfs {volume['nfs'].get('server')} {volume['nfs'].get('path')}" for volume in volumes if volume.get("nfs")

@@ -54,7 +54,7 @@ class VoterLinks:
     def peering(self) -> Peering:
         """The way members connect, derived from the first member's template."""
         state = self._timeline.state
-        return detect_peering(state.templates[state.pod_template[self.pods[0]]], state.cluster.services, self._group)
+        return detect_peering(state.template_of(self.pods[0]), state.cluster.services, self._group)
 
     @property
     def ports(self) -> Sequence[int | None]:
@@ -206,7 +206,7 @@ def _denied_since_s(denials: Sequence[TimedDenial], time_s: float) -> float:
 
 def _resolves_peers(state: ClusterState, pod: int) -> bool:
     """Return True if *pod* resolves its peers via cluster DNS. Deployment members are assumed to use cluster IPs."""
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     quorums = (store.quorum for store in find_datastores(template, has_volume=True))
     return uses_cluster_dns(template) and not any(quorum and quorum.deployments for quorum in quorums)
 
@@ -267,7 +267,7 @@ def find_isolated_members(state: ClusterState, pods: Sequence[int], group: Conse
     """
     if len(pods) < 2 or not (policies := get_network_policies(state.cluster)):
         return frozenset()
-    peering = detect_peering(state.templates[state.pod_template[pods[0]]], state.cluster.services, group)
+    peering = detect_peering(state.template_of(pods[0]), state.cluster.services, group)
     record = state.records.get_or_create(MemberDnsDenials)
     started_s = np.fmax(state.pod_started_s[list(pods)], [record.back_s.get(pod, -math.inf) for pod in pods])
     initial_start_s = np.where(state.pod_origin[list(pods)] == ORIGIN_SNAPSHOT, -math.inf, 0.0)

@@ -89,4 +89,4 @@ def pod_workload_vertex(state: ClusterState, pod: int, workloads: Mapping[int, V
 
 
 def _bare_pod_vertex(state: ClusterState, pod: int) -> Vertex:
-    return Vertex(POD, state.templates[state.pod_template[pod]].namespace, state.pod_names[pod])
+    return Vertex(POD, state.template_of(pod).namespace, state.pod_names[pod])

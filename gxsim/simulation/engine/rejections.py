@@ -20,7 +20,7 @@ def check_preemption_loop(state: ClusterState, events: Sequence[Event]) -> None:
     """Raise ScenarioError if *events*, from a late reconcile round, preempt a pod that sets ``nodeName``."""
     for event in (event for event in events if event.reason == "Preempted"):
         pod = next(pod for pod in reversed(range(len(state.pod_names))) if state.pod_key(pod) == event.name)
-        if node := state.templates[state.pod_template[pod]].node_name:
+        if node := state.template_of(pod).node_name:
             problem = f"its pods are preempted in an endless loop because nodeName binds each replacement to {node}"
             raise ScenarioError(pod_workload_key(state, pod), f"{problem}; use a nodeSelector instead")
 

@@ -171,7 +171,7 @@ def _delete_stranded(context: FaultContext, owner: int, *, with_claims: bool) ->
     for pod in np.flatnonzero(state.pod_exists & ~state.pod_running & (pod_top_owners(state) == owner)).tolist():
         is_stranded[pod] |= with_claims and bool(find_lost_volumes(state, pod))
     for pod in np.flatnonzero(is_stranded & (pod_top_owners(state) == owner)).tolist():
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         delete_pod(state, pod, context.now, 0.0)
         keys = template.persistent_claim_keys if with_claims else []
         for pvc in (state.storage.claims[key] for key in keys if key in state.storage.claims):

@@ -7,7 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError, raise_all
-from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASES, ClusterState
+from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, PHASES, ClusterState
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.problems import raise_if_left_out
 from gxsim.loader.scenario.targets import check_node_labels, matches_workload
@@ -80,7 +80,7 @@ def _matches_template(selector: FaultSelector, template: PodTemplate) -> bool:
 
 def _matches_pod(state: ClusterState, pod: int, selector: FaultSelector) -> bool:
     """Return True if *pod* matches the pod names, workloads and field selectors of *selector*."""
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     if selector.pods and state.pod_names[pod] not in selector.pods.get(template.namespace, ()):
         return False
     if selector.workloads and not any(_belongs_to(state, pod, name) for name in selector.workloads):
@@ -93,8 +93,8 @@ def _pod_field(state: ClusterState, pod: int, key: str) -> str:
     node = int(state.pod_node[pod])
     fields = {
         "metadata.name": state.pod_names[pod],
-        "metadata.namespace": state.templates[state.pod_template[pod]].namespace,
-        "spec.nodeName": state.nodes[node].name if node != PENDING else "",
+        "metadata.namespace": state.template_of(pod).namespace,
+        "spec.nodeName": state.node_name(node),
         "status.phase": PHASES[min(state.pod_phase[pod], PHASE_RUNNING)],
     }
     return fields.get(key, "")

@@ -57,7 +57,7 @@ class LostVoters:
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for group in self.groups:
             for pod in voter_logs(state, group).pods.read_new(state.touched):
-                template = state.templates[state.pod_template[pod]]
+                template = state.template_of(pod)
                 if not group.selects_pod(template.namespace, template.labels):
                     continue
                 if state.pod_terminating[pod] or not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
@@ -100,7 +100,7 @@ def _log_location(state: ClusterState, pod: int, *, rebooted: bool) -> LogLocati
     *rebooted* says whether the pod's host has stopped, which clears a memory-backed emptyDir. Source:
     kubernetes.io/docs/concepts/storage/volumes.
     """
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     if has_persistent_data(state, pod):
         deletions = tuple(state.storage.deletions[key] for key in template.persistent_claim_keys)
         if host_paths(state, pod):

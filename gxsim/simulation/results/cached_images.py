@@ -35,7 +35,7 @@ def find_cached_image_recoveries(timeline: Timeline, fates: Iterable[Mapping[str
 
 def _unpullable_images(state: ClusterState, pod: int) -> Iterator[str]:
     """Yield the images of *pod* that cannot be pulled. That is all of them if the registry is down at the end."""
-    images, template = state.records.get_or_create(Images), state.templates[state.pod_template[pod]]
+    images, template = state.records.get_or_create(Images), state.template_of(pod)
     is_down = images.registry_back_s == math.inf
     containers = (*template.init_containers, *template.containers) if is_down else images.never_pulled(template)
     return (container.image for container in containers)

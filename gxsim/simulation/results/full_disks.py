@@ -34,7 +34,7 @@ def full_disk_table(health: Health) -> Table:
                 continue
             until = float(to_s) if np.isfinite(to_s) else None
             for pod in _pods_on(timeline, node, float(from_s)):
-                software = identify_datastore(state.templates[state.pod_template[pod]])
+                software = identify_datastore(state.template_of(pod))
                 if software.at_full != "runs":
                     rows.append(
                         {

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 
 import numpy as np
 
-from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
+from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import HOSTNAME
 
@@ -69,7 +69,7 @@ def _nodes_by_workload(state: ClusterState) -> Mapping[str, dict[str, str]]:
         key = pod_workload_key(state, int(pod))
         node = int(state.pod_node[pod])
         workloads[key]["kind"] = kind
-        workloads[key][state.pod_names[pod]] = state.nodes[node].name if node != PENDING else ""
+        workloads[key][state.pod_names[pod]] = state.node_name(node)
     return workloads
 
 

@@ -83,7 +83,7 @@ def admission_reason(message: str, denial: Denial | None) -> Reason:
 def missing_pvc_reason(timeline: Timeline, pod: int) -> Reason | None:
     """Return a reason if the pod mounts a PVC that does not exist at the end of the run."""
     state = timeline.state
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     for name in template.persistent_claims:
         if (key := f"{template.namespace}/{name}") in state.storage.claims:
             continue
@@ -98,7 +98,7 @@ def owner_blocker(state: ClusterState, pod: int) -> Reason | None:
     """Return a reason if no controller would recreate the pod on another node."""
     if state.details.pod_static[pod]:
         return Reason(ReasonCode.STATIC_POD)
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     if template.managed and returns_with_node(template):
         return Reason(ReasonCode.OPERATOR_POD_ON_NODE, template.managed.profile.title)
     if (owner := int(state.pod_owner[pod])) == NO_OWNER:
@@ -112,7 +112,7 @@ def volume_blocker(state: ClusterState, pod: int, nodes: Collection[int] | None 
 
     Local volumes come first. A network volume that all nodes reach pins nothing, since a new node would reach it too.
     """
-    template, zonal = state.templates[state.pod_template[pod]], None
+    template, zonal = state.template_of(pod), None
     for name in template.persistent_claims:
         pvc = state.storage.claims.get(f"{template.namespace}/{name}")
         volume = state.storage.volumes.get(pvc.volume) if pvc else None
@@ -145,7 +145,7 @@ class PodReasons:
         """Explain why *pod* does not serve or, if it is gone, why it has no replacement. None if it serves."""
         state, node = self.state, int(self.state.pod_node[pod])
         if not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
-            if returns_with_node(state.templates[state.pod_template[pod]]):
+            if returns_with_node(state.template_of(pod)):
                 return owner_blocker(state, pod)
             return self.explain_missing_pod(int(state.pod_owner[pod]))
         if volume := self._volume_reason(pod):
@@ -227,7 +227,7 @@ class PodReasons:
     def _volume_reason(self, pod: int) -> Reason | None:
         """Return a reason if a volume of *pod* is lost, or is on or being provisioned by a failed node."""
         state = self.state
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         for name in template.claims:
             pvc = state.storage.claims.get(f"{template.namespace}/{name}")
             if pvc is not None and not pvc.bound and pvc.selected_node in state.node_index:
@@ -254,7 +254,7 @@ class PodReasons:
 
     def _pending_reason(self, pod: int) -> Reason | None:
         """Explain why *pod* has not been scheduled."""
-        if self.state.templates[self.state.pod_template[pod]].scheduling_gates:
+        if self.state.template_of(pod).scheduling_gates:
             return Reason(ReasonCode.SCHEDULING_GATED)
         if halted := self._control_plane_reason():
             return halted
@@ -277,7 +277,7 @@ class PodReasons:
             return Reason(ReasonCode.DAEMON_SET_POD)
         if halted := self._control_plane_reason():
             return halted
-        if state.templates[state.pod_template[pod]].node_name:
+        if state.template_of(pod).node_name:
             return Reason(ReasonCode.NODE_NAME, name)
         if state.pod_terminating[pod]:
             return Reason(ReasonCode.STUCK_TERMINATING, name)
@@ -286,7 +286,7 @@ class PodReasons:
         taints = [taint for taint in state.taints[node] if taint.effect == "NoExecute"]
         if not taints:
             return Reason(ReasonCode.EVICTIONS_PAUSED, name)
-        wait_s = toleration_s(state.templates[state.pod_template[pod]].tolerations, taints)
+        wait_s = toleration_s(state.template_of(pod).tolerations, taints)
         return Reason(ReasonCode.TOLERATES_FAILURE, details={"toleration_s": wait_s})
 
     def _dependency_reason(self, pod: int) -> Reason | None:
@@ -351,7 +351,7 @@ class PodReasons:
     def _not_running(self, pod: int) -> Reason:
         """Explain why the containers of a bound pod are not running."""
         state = self.state
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         if message := find_mount_error(state, pod):
             return Reason(ReasonCode.HOST_PATH_NOT_MOUNTED, details={"message": message})
         if (plugin := find_missing_plugin(state, pod)) is not None:
@@ -392,7 +392,7 @@ def _has_withdrawn_revision(state: ClusterState, pod: int) -> bool:
     if pod_workload_kind(state, pod) != "StatefulSet":
         return False
     owner = state.owners[state.pod_owner[pod]]
-    label = state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL)
+    label = state.template_of(pod).labels.get(REVISION_LABEL)
     wanted = (None, revision_label(owner), revision_label(owner, owner.current_template))
     return owner.current_template is not None and label not in wanted
 

@@ -160,13 +160,13 @@ def _pod_row(
         "workload": pod_workload_key(state, pod),
         "kind": pod_workload_kind(state, pod),
         "pod": state.pod_names[pod],
-        "node": _node_name(state, node),
+        "node": state.node_name(node),
         "lost_s": lost_s,
         "noticed_s": noticed_s,
         "undetected_s": known_s - lost_s,
         "evicted_s": evicted_s,
         "successor": state.pod_names[replacement] if replacement != PENDING else "",
-        "successor_node": _node_name(state, new_node),
+        "successor_node": state.node_name(new_node),
         "created_s": float(state.pod_created_s[replacement]) if is_replaced else None,
         "bound_s": _bound_s(timeline, replacement) if is_replaced else None,
         "serving_s": serving_s,
@@ -363,10 +363,6 @@ def _readiness(timeline: Timeline, row: int) -> Iterator[tuple[float, bool]]:
     for time_s in sorted(serving | ready):
         is_serving, is_ready = serving.get(time_s, is_serving), ready.get(time_s, is_ready)
         yield time_s, bool(is_serving and is_ready)
-
-
-def _node_name(state: ClusterState, node: int) -> str:
-    return state.nodes[node].name if node != PENDING else ""
 
 
 def pod_count_table(timeline: Timeline) -> Table:

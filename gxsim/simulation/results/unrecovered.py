@@ -170,14 +170,14 @@ def _down_pod(timeline: Timeline, pod: int, reasons: PodReasons) -> DownReplica:
     """Describe *pod*, which does not serve at the end of the run: since when, why, and how to fix it."""
     state = timeline.state
     node = int(state.pod_node[pod])
-    node_name = state.nodes[node].name if node != PENDING else ""
+    node_name = state.node_name(node)
     answered_s = _last_served_s(timeline, pod)
     since_s = max(0.0, float(state.pod_created_s[pod])) if answered_s is None else answered_s
     workload, kind, name = pod_workload_key(state, pod), pod_workload_kind(state, pod), state.pod_names[pod]
     reason = reasons.explain_pod(pod)
     is_running = node != PENDING and state.pod_running[pod] and not state.node_down[node]
-    is_writing = bool(is_running and state.templates[state.pod_template[pod]].persistent_claims)
-    if reason and node == PENDING and state.templates[state.pod_template[pod]].names_its_nodes:
+    is_writing = bool(is_running and state.template_of(pod).persistent_claims)
+    if reason and node == PENDING and state.template_of(pod).names_its_nodes:
         reason = reason.with_details(names_its_nodes=True)
     remedy = _remedy(state, pod_top_owner(state, pod), reason, is_writing=is_writing)
     return DownReplica(workload, kind, name, 1, node_name, since_s, reason, remedy, answered_s is not None)

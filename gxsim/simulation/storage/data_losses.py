@@ -107,7 +107,7 @@ def record_cleared_databases(timeline: Timeline, model: Model) -> None:
 
 def _is_database(holders: DataHolders, member: Member) -> bool:
     """Return True if *member* is useless without its data. Monitoring works without its history."""
-    template = holders.state.templates[holders.state.pod_template[member.pods[0]]]
+    template = holders.state.template_of(member.pods[0])
     software = find_software(template) or identify_datastore(template)
     if software.category is Category.MONITORING:
         return False

@@ -53,7 +53,7 @@ def restart_times_by_pvc(state: ClusterState, model: Model) -> dict[str, float]:
     """Map each PVC key to the seconds from deleting its pod until the replacement serves, excluding any copy."""
     by_pvc, timings = {}, PodLifecycles(model.kubelet, model.pod_timings)
     for pod in np.flatnonzero(state.pod_exists).tolist():
-        template, timing = state.templates[state.pod_template[pod]], timings.for_pod(state, pod)
+        template, timing = state.template_of(pod), timings.for_pod(state, pod)
         for key in template.persistent_claim_keys:
             restart_s = timing.stop_s + timing.start_s + max(timing.ready_s, timing.min_ready_s)
             by_pvc[key] = restart_s

@@ -58,7 +58,7 @@ def unknown_wal_notes(start: ClusterState, model: Model, nodes: Collection[int],
     """
     lost = set[str]()
     for pod in np.flatnonzero(start.pod_active & np.isin(start.pod_node, list(nodes))).tolist():
-        lost.update(start.templates[start.pod_template[pod]].claim_keys)
+        lost.update(start.template_of(pod).claim_keys)
     for slotted in stores_with_slots(start, model):
         left = [member for member in slotted.members if member.claim not in lost]
         if slotted.streaming.retains_all_wal and not slotted.wal and 0 < len(left) < len(slotted.members):

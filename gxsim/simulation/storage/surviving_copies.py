@@ -82,7 +82,7 @@ class DataHolders:
         self._stores = index_declared_stores(state, model)
         members: dict[Member, Member] = {}
         for pod in range(len(state.pod_names)):
-            template = state.templates[state.pod_template[pod]]
+            template = state.template_of(pod)
             if pod_workload_kind(state, pod) not in WITHOUT_OWN_DATA:
                 claims, name = tuple(template.persistent_claim_keys), state.pod_names[pod]
                 member = Member(template.namespace, owner_name(state, pod) or name, claims, "" if claims else name)
@@ -113,7 +113,7 @@ class DataHolders:
         if store is None and not has_disk and self._infers_replica(members, missing, backups):
             bound_s = loss.lost_s if loss.copy is Copy.BACKUP else None  # its lag is unknown
             return Recovery(members=tuple(members), copy=Copy.INFERRED_REPLICA, lost_s=bound_s)
-        template = self.state.templates[self.state.pod_template[first.pods[0]]]
+        template = self.state.template_of(first.pods[0])
         is_store = bool(store or backups) or keeps_data(template)
         is_separate = loss.copy is Copy.NONE and len(members) == 1 and self._has_intact_sibling(first, missing)
         separate_pod = self.state.pod_names[first.pods[0]] if is_separate else ""
@@ -138,7 +138,7 @@ class DataHolders:
         pod, store = member.pods[0], self.find_store(member)
         if store:
             return not store.lacks_data(self.state.pod_names[pod], member.workload)
-        template = self.state.templates[self.state.pod_template[pod]]
+        template = self.state.template_of(pod)
         if not member.claims and has_disposable_files(template):
             return False
         return not is_cache(template, self.state.cluster.configurations)

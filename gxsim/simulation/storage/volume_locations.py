@@ -11,7 +11,7 @@ from gxsim.kube.datastores.catalog import UNKNOWN, identify_datastore, saves_on_
 from gxsim.kube.datastores.resolution import index_stores
 from gxsim.kube.datastores.store import DataLimits, ResolvedStore
 from gxsim.kube.kubelet.disks import NETWORK, count_disk_empty_dirs
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, owner_name
+from gxsim.kube.state import NO_OWNER, ClusterState, Owner, owner_name
 from gxsim.kube.state.volume_nodes import LOCAL_SOURCES, disk_nodes
 from gxsim.model.catalogue.software import Datastore
 from gxsim.model.k8s.pod import PodTemplate
@@ -150,22 +150,22 @@ def requested_pvcs(state: ClusterState) -> dict[str, RequestedPvc]:
 def container_counts(state: ClusterState) -> NDArray[np.int64]:
     """Count the containers of the active pods on each node."""
     counts = np.zeros(len(state.nodes), np.int64)
-    for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING)):
-        counts[state.pod_node[pod]] += len(state.templates[state.pod_template[pod]].containers)
+    for pod in state.bound_pods():
+        counts[state.pod_node[pod]] += len(state.template_of(pod).containers)
     return counts
 
 
 def empty_dir_counts(state: ClusterState) -> NDArray[np.int64]:
     """Count the emptyDirs of the active pods on each node."""
     counts = np.zeros(len(state.nodes), np.int64)
-    for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING)):
-        counts[state.pod_node[pod]] += count_disk_empty_dirs(state.templates[state.pod_template[pod]])
+    for pod in state.bound_pods():
+        counts[state.pod_node[pod]] += count_disk_empty_dirs(state.template_of(pod))
     return counts
 
 
 def _users(state: ClusterState) -> Iterator[tuple[str, tuple[str, int, PodTemplate]]]:
     """Yield each PVC key with the workload name, ordinal and template of each pod that uses it, oldest first."""
     for pod in range(len(state.pod_names)):
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         for key in template.claim_keys:
             yield key, (owner_name(state, pod), int(state.pod_ordinal[pod]), template)

@@ -190,7 +190,7 @@ def _row(traffic: Traffic, state: ClusterState, key: StopCause, requests: int, l
     pods = (
         replicas.pod[np.isin(replicas.owner, locations)] if cause in (STOPPING, NOT_READY) else replicas.pod
     ).tolist()
-    templates = [state.templates[state.pod_template[pod]] for pod in pods]
+    templates = [state.template_of(pod) for pod in pods]
     serving = (
         [(stop.service.serving_container(template), template) for template in templates]
         if stop.service is not None

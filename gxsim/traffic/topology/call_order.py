@@ -51,7 +51,7 @@ def _count_queries(path: Path, call: PathCall, state: ClusterState) -> int:
     pods = service_membership(state, caller).ever.nonzero()[0].tolist() if caller else []
     if not pods:
         return 1
-    return count_dns_queries(path.lookup, state.templates[state.pod_template[pods[0]]], services)
+    return count_dns_queries(path.lookup, state.template_of(pods[0]), services)
 
 
 def count_dns_queries(name: str, template: PodTemplate, services: Mapping[str, object]) -> int:

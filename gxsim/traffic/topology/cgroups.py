@@ -170,7 +170,7 @@ class _CpuPlanner:
         state, replicas, added = self.timeline.state, called.endpoints.replicas, []
         shares = endpoint_shares(called.endpoints, self.times_s).T
         for node, pod, share, cost in zip(replicas.node.tolist(), replicas.pod.tolist(), shares, costs, strict=True):
-            template = state.templates[state.pod_template[pod]]
+            template = state.template_of(pod)
             name = called.service.serving_container(template).name
             if (pod, name) not in self.containers[node]:
                 # Usage includes the sidecars.

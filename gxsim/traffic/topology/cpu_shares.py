@@ -39,7 +39,7 @@ def replica_cores(
     for node, pod, begin_s, end_s in zip(replicas.node, replicas.pod, replicas.begin_s, replicas.end_s, strict=True):
         times_s = np.unique(np.concatenate([[begin_s], stressed_s, moved_s]))
         times_s = times_s[(times_s >= begin_s) & (times_s < end_s)]
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         ceiling = float(min(cpu_limit_milli(template, serving(template).name), demand.capacity[node]))
         ceiling = ceiling if ceiling < np.inf else 1000.0 * threads  # no limit or capacity: one core per thread
         cores = []

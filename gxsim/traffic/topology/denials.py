@@ -313,7 +313,7 @@ class _HopEvaluator:
     def denied_lookups(self) -> tuple[NDArray, Mask, list[CallDenial]]:
         """Return change times from 0 on, a (times, callers) mask of denied DNS lookups, and the reasons."""
         pods, state = self.callers.pod.tolist(), self.state
-        uses_dns = [pod != OUTSIDE and uses_cluster_dns(state.templates[state.pod_template[pod]]) for pod in pods]
+        uses_dns = [pod != OUTSIDE and uses_cluster_dns(state.template_of(pod)) for pod in pods]
         if not self.hop.lookups or not any(uses_dns):
             return self.times_s[:1], np.zeros((1, len(pods)), bool), []
         times_s, denied, at_risk = self._dns_denial_masks()

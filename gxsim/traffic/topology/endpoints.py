@@ -255,7 +255,7 @@ def terminated_templates(state: ClusterState, replicas: ReplicaLifetimes) -> tup
     """Return the distinct pod templates of the *replicas* that receive SIGTERM during the run."""
     signals_s = state.records.get_or_create(StopSignals).signal_s
     pods = (pod for pod in replicas.pod.tolist() if pod in signals_s)
-    return tuple(dict.fromkeys(state.templates[state.pod_template[pod]] for pod in pods))
+    return tuple(dict.fromkeys(state.template_of(pod) for pod in pods))
 
 
 def _read_service_history(
@@ -306,7 +306,7 @@ def _stops_listening_s(state: ClusterState, service: Service, pod: int) -> float
     last_s = state.records.get_or_create(StopSignals).signal_s.get(pod, np.inf)
     if last_s == np.inf:
         return last_s
-    template, grace_s = state.templates[state.pod_template[pod]], float(state.pod_grace_s[pod])
+    template, grace_s = state.template_of(pod), float(state.pod_grace_s[pod])
     serving_s = service.serving_container(template).listens_for_s
     longest_s = max((container.pre_stop_s for container in template.containers), default=0.0)
     return last_s - (min(longest_s, grace_s) - min(serving_s, grace_s))

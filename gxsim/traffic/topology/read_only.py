@@ -21,7 +21,7 @@ def replica_writable_windows(timeline: Timeline, replicas: ReplicaLifetimes) -> 
     state = timeline.state
     by_replica: dict[int, Windows] = {}
     for replica, (pod, node) in enumerate(zip(replicas.pod.tolist(), replicas.node.tolist(), strict=True)):
-        if pod == OUTSIDE or identify_datastore(state.templates[state.pod_template[pod]]).at_full != "refuses":
+        if pod == OUTSIDE or identify_datastore(state.template_of(pod)).at_full != "refuses":
             continue
         windows = writable_windows(timeline, timeline.node_names[node])
         if not bool(np.isinf(windows).all()):

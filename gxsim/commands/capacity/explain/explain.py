@@ -126,7 +126,7 @@ def explain(
     unready = _find_unready_reasons(state, named_pods)
     pod = min(named_pods, key=lambda pod: (state.pod_node[pod] != PENDING, pod not in unready, pod))
     key, node_before = state.pod_key(pod), int(state.pod_node[pod])
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
     state.delete(pod, keep_claims=True)
     row = state.create(state.pod_names[pod], template, owner=owner, ordinal=ordinal)
@@ -141,7 +141,7 @@ def explain(
         fix = propose_fix(Unschedulable.of_pod(state, row, decision.fit_error), state, placed.case.model)
     return Explained(
         pod=key,
-        runs_on=state.nodes[node_before].name if node_before != PENDING else "",
+        runs_on=state.node_name(node_before),
         chosen=state.nodes[decision.node].name if decision.node != PENDING else "",
         message=str(pending_reason(decision) or ""),
         nodes=_build_explain_table(state, framework, row, only_node),

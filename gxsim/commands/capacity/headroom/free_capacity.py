@@ -475,7 +475,7 @@ def _count_copies(
     framework = Framework(trial, profile)
     by_filter, attachable = framework.pods_per_node(pod), np.full(len(trial.nodes), math.inf)
     if by_filter.pop(VOLUME_LIMITS, None) is not None:
-        attachable = attachable_copies(trial, trial.templates[trial.pod_template[pod]])
+        attachable = attachable_copies(trial, trial.template_of(pod))
     per_node = min(by_filter.values(), default=math.inf)
     if not per_node or (feasible := framework.feasible(pod))[list(failed_nodes)].any():
         return None
@@ -551,7 +551,7 @@ def _place_copies(
                 workload = name_in(pod_workload_key(trial, pod))
                 return Capacity(fits=number - 1, by_node=by_node, codes=codes, reasons=reasons, workload=workload)
             framework.bind(pod, decision.node)
-            if trial.templates[trial.pod_template[pod]].claims and holders().take(pod) is not None:
+            if trial.template_of(pod).claims and holders().take(pod) is not None:
                 codes = np.where(np.arange(len(no_codes)) == decision.node, 0, no_codes)
                 return Capacity(fits=number - 1, by_node=by_node, codes=codes, reasons=((MULTI_ATTACH,),))
             chosen_nodes.append(decision.node)

@@ -19,7 +19,7 @@ from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 
 def is_representative(state: ClusterState, pod: int, profile: SchedulerProfile) -> bool:
     """Return True if every later copy would be scheduled like *pod*, the first copy, which has no node yet."""
-    template, row = state.templates[state.pod_template[pod]], int(state.pod_owner[pod])
+    template, row = state.template_of(pod), int(state.pod_owner[pod])
     promises = state.records.get_or_create(NodeReservations)
     if promises.nominated or promises.assumed or state.records.get_or_create(ObservedRejections).requested:
         return False

@@ -59,9 +59,7 @@ def measure_quality(
         "spread_violations": sum(skew > max_skew for _, skew, max_skew in skews(state)),
         "replicas_together": _count_colocated_replicas(state),
         "on_one_node": _count_single_node_workloads(state),
-        "guarded": sum(
-            _has_hard_spread_rule(state.templates[state.pod_template[pod]]) for pod in np.flatnonzero(state.pod_active)
-        ),
+        "guarded": sum(_has_hard_spread_rule(state.template_of(pod)) for pod in np.flatnonzero(state.pod_active)),
         **survival,
     }
     groups = quorum_tolerance(state, placed.case.model)
@@ -125,7 +123,7 @@ def _stranded_percent(state: ClusterState, pods: NDArray[np.intp], resource: int
 def skews(state: ClusterState) -> Iterator[tuple[PodTemplate, int, int]]:
     """Yield (pod template, current skew, maxSkew) for each topology spread constraint of a template that has pods."""
     for pod, constraint, skew in measure_skews(state):
-        yield state.templates[state.pod_template[pod]], skew, constraint.max_skew
+        yield state.template_of(pod), skew, constraint.max_skew
 
 
 def _count_colocated_replicas(state: ClusterState) -> int:
@@ -136,7 +134,7 @@ def _count_colocated_replicas(state: ClusterState) -> int:
     replicas_per_node: Counter[tuple[str, str, int]] = Counter()
     for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & (state.pod_owner != NO_OWNER)).tolist():
         if state.owners[state.pod_owner[pod]].kind != "DaemonSet":
-            namespace = state.templates[state.pod_template[pod]].namespace
+            namespace = state.template_of(pod).namespace
             replicas_per_node[namespace, owner_name(state, pod), int(state.pod_node[pod])] += 1
     return sum(count - 1 for count in replicas_per_node.values())
 

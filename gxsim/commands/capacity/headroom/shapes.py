@@ -229,7 +229,7 @@ def _build_smallest_node(state: ClusterState, increment: Increment) -> list[tupl
     total = daemons + trial.template_requests[trial.pod_template[pods]].sum(axis=0)
     extended = Counter(dict(zip(bare.resources, daemons.tolist(), strict=True)))
     for pod in pods:  # by name, because the cluster may not have this resource yet
-        extended.update(trial.templates[trial.pod_template[pod]].requests)
+        extended.update(trial.template_of(pod).requests)
     others = {name: amount for name, amount in extended.items() if is_extended(name)}
     amounts = {
         "cpu": 100 * math.ceil(max(total[CPU], MIN_CPU_MILLI) / 100),

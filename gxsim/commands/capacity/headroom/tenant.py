@@ -80,9 +80,7 @@ def _find_long_running(state: ClusterState) -> tuple[list[Workload], list[Pod]]:
     others = sorted(
         pod for owner_pods in rows.values() for pod in owner_pods if state.pod_active[pod] and not state.pod_static[pod]
     )
-    return workloads, [
-        Pod(name=state.pod_names[pod], template=state.templates[state.pod_template[pod]]) for pod in others
-    ]
+    return workloads, [Pod(name=state.pod_names[pod], template=state.template_of(pod)) for pod in others]
 
 
 def _unbound(pod: Pod) -> Pod:

@@ -121,7 +121,7 @@ def _measure_goal(state: ClusterState, before: ClusterState, pods: MovablePods, 
     if goal == LOAD:
         return ceil_percent((100 * state.requested[:, [CPU, MEMORY]] / layout.allocatable)[state.node_exists].max())
     if goal == NODES:
-        running = np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist()
+        running = state.bound_pods().tolist()
         others = [pod for pod in running if not belongs_to_node(state, pod)]
         return layout.metric(goal, state.pod_node[others].astype(np.int64))
-    return sum(not state.templates[state.pod_template[pod]].scheduling_gates for pod in state.pending_pods())
+    return sum(not state.template_of(pod).scheduling_gates for pod in state.pending_pods())

@@ -9,7 +9,6 @@ from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.runs.reschedule import belongs_to_node
 from gxsim.commands.capacity.optimise.optimum import lower_bound
 from gxsim.commands.capacity.size.repacking import unbind_movable_pods
-from gxsim.kube.state import PENDING
 
 
 def measure_optimality_gap(placed: Placed) -> dict[str, float]:
@@ -17,12 +16,9 @@ def measure_optimality_gap(placed: Placed) -> dict[str, float]:
     state, unbound_state = placed.state, unbind_movable_pods(placed.case)
     nodes = {state.pod_key(pod): int(state.pod_node[pod]) for pod in np.flatnonzero(state.pod_active).tolist()}
     for pod in unbound_state.pending_pods():
-        if (
-            unbound_state.pod_key(pod) not in nodes
-            or unbound_state.templates[unbound_state.pod_template[pod]].scheduling_gates
-        ):
+        if unbound_state.pod_key(pod) not in nodes or unbound_state.template_of(pod).scheduling_gates:
             unbound_state.delete(pod)
-    bound = np.flatnonzero(unbound_state.pod_active & (unbound_state.pod_node != PENDING)).tolist()
+    bound = unbound_state.bound_pods().tolist()
     removable = find_removable_nodes(
         unbound_state, placed.case.model, (pod for pod in bound if not belongs_to_node(unbound_state, pod))
     )

@@ -302,8 +302,8 @@ def _build_result(
         planned_moves=PLANNED_MOVES.table(_move_rows(state, pods.rows, plan, run)),
         disrupted=run.disrupted,
         node_loads=NODE_LOADS.table(_node_rows(layout, plan.places)),
-        staying=STAYING.table({"pod": pod, "node": _node_name(state, node), "why": why} for pod, node, why in staying),
-        best_placement=BEST_PLACEMENT.table({"pod": pod, "node": _node_name(state, node)} for pod, node in best),
+        staying=STAYING.table({"pod": pod, "node": state.node_name(node), "why": why} for pod, node, why in staying),
+        best_placement=BEST_PLACEMENT.table({"pod": pod, "node": state.node_name(node)} for pod, node in best),
         beginning=_summarise_moves(placed, [pods.rows[move.pod] for move in plan.moves]),
         goal=goal,
         are_steered=plan.is_steered,
@@ -339,7 +339,7 @@ def _notes_on_requests(state: ClusterState, pods: Sequence[int]) -> Iterator[Not
 
     Its replacement is assumed to match the pod.
     """
-    entries = ((pod, state.templates[state.pod_template[pod]], state.owners[state.pod_owner[pod]]) for pod in pods)
+    entries = ((pod, state.template_of(pod), state.owners[state.pod_owner[pod]]) for pod in pods)
     differing = (
         pod
         for pod, template, owner in entries
@@ -348,10 +348,6 @@ def _notes_on_requests(state: ClusterState, pods: Sequence[int]) -> Iterator[Not
     if names := sorted({pod_workload_key(state, pod) for pod in differing}):
         reason = "set by a webhook, not by a resize"
         yield Note(category=ASSUMED, subject=f"requests of {listed(names, 3)}", reason=reason, first=True)
-
-
-def _node_name(state: ClusterState, node: int) -> str:
-    return "" if node == PENDING else state.nodes[node].name
 
 
 def _goal_row(result: Optimum) -> dict[str, Any]:
@@ -383,7 +379,7 @@ def _move_rows(
             "to_node": state.nodes[move.target].name,
             "evicted_s": None if evicted_s is None else evicted_s - BEGIN_S,
             "without_s": None if evicted_s is None or ready_s is None else ready_s - evicted_s,
-            "loses_files": has_local_volume(state.templates[state.pod_template[pod]]),
+            "loses_files": has_local_volume(state.template_of(pod)),
         }
 
 

@@ -64,7 +64,7 @@ def simulate_plan(start: SimulationStart, plan: MovePlan, rows: Sequence[int]) -
         timeline = run.run(math.inf, is_over=lambda _: operator.over_s is not None)
     assert operator.over_s is not None
     disrupted = _build_disrupted_table(RunSubjects(ObservedRun(start, Health(timeline, start.case.model), BEGIN_S)))
-    pending = sum(not state.templates[state.pod_template[pod]].scheduling_gates for pod in state.pending_pods())
+    pending = sum(not state.template_of(pod).scheduling_gates for pod in state.pending_pods())
     return MoveSimulation(operator.outcomes, operator.over_s - BEGIN_S, pending, disrupted)
 
 

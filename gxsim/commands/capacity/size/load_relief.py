@@ -354,7 +354,7 @@ class _Chooser:
         if excess.pod_milli * excess.ceiling.saturation > MARGIN * even_milli:  # Requests are routed to nearby pods.
             return True
         # Under a hard spread, one full node keeps all others to about as few replicas as it has.
-        rules = state.templates[state.pod_template[pods[-1]]].topology_spread_constraints
+        rules = state.template_of(pods[-1]).topology_spread_constraints
         is_spread = any(rule.topology_key == HOSTNAME and rule.when_unsatisfiable == "DoNotSchedule" for rule in rules)
         return is_spread and (replicas >= len(state.nodes) or self._free_milli.min() < self._cpu.weight[pods[-1]])
 
@@ -414,7 +414,7 @@ class _Chooser:
     def _is_admitted(self, relief: Relief, workload: Workload, pod: int) -> bool:
         """Return True if *workload* may be edited, and no LimitRange rejects its resized pods."""
         state = self._state
-        resized = relief.resize(state.templates[state.pod_template[pod]])
+        resized = relief.resize(state.template_of(pod))
         return not (check_edit(workload) or Admission(state).template_denial(state, resized, state.pod_owner[pod]))
 
 
@@ -426,7 +426,7 @@ def list_active_pods(state: ClusterState) -> Mapping[tuple[str, str, str], list[
 
 def is_tied_to_node(state: ClusterState, pod: int) -> bool:
     """Return True if the replacement of the scheduled *pod* can run only on the same node, or beside given pods."""
-    if state.templates[state.pod_template[pod]].pod_affinity.required:
+    if state.template_of(pod).pod_affinity.required:
         return True
     return belongs_to_node(state, pod) or is_pinned_to_nodes(state, pod, [int(state.pod_node[pod])])
 

@@ -380,7 +380,7 @@ class _ReplacementAdmission:
             self._admission.check_pod(trial, name, template, now=0.0, owner=owner)
         except AdmissionError as rejection:
             denial = rejection.denial
-        trial.create(name, state.templates[state.pod_template[pod]] if denial else stored, now=0.0, owner=owner)
+        trial.create(name, state.template_of(pod) if denial else stored, now=0.0, owner=owner)
         return denial
 
 

@@ -396,7 +396,7 @@ def _build_probe(offers: Offers, stuck: Collection[str]) -> tuple[PackingProblem
     state = unbind_movable_pods(case)
     is_on_existing_node = state.pod_ordinal < offers.present
     rows = [pod for pod in state.pending_pods() if belongs_to_node(state, pod) and is_on_existing_node[pod]]
-    rows += [pod for pod in state.pending_pods() if state.templates[state.pod_template[pod]].scheduling_gates]
+    rows += [pod for pod in state.pending_pods() if state.template_of(pod).scheduling_gates]
     problem = build_packing_problem(state, case.profile)
     unschedulable = (pod for group in problem.groups if not group.allowed.any() for pod in group.pods)
     rows += [pod for pod in unschedulable if state.pod_key(pod) in stuck]

@@ -30,7 +30,7 @@ from gxsim.commands.capacity.size.node_removal_search import RemovalPlan
 from gxsim.commands.capacity.size.offers import Offer, Offers
 from gxsim.commands.capacity.size.request_holds import HoldReason
 from gxsim.commands.capacity.size.verification import Verification, Violation
-from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
+from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.usage import Overuse, UsageCoverage
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.machine_types import machine_type_of
@@ -436,7 +436,7 @@ def _build_reserve_table(levels: Sequence[ReserveLevel]) -> Table:
 
 def _packing_table(packing: ClusterState | None) -> Table:
     """Build the table of each pod's node in *packing*. It is empty for None."""
-    bound = np.flatnonzero(packing.pod_active & (packing.pod_node != PENDING)).tolist() if packing else []
+    bound = packing.bound_pods().tolist() if packing else []
     places = sorted((packing.pod_key(pod), packing.nodes[packing.pod_node[pod]].name) for pod in bound if packing)
     return PACKING.table({"pod": pod, "node": node} for pod, node in places)
 

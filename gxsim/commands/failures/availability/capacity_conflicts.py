@@ -110,7 +110,7 @@ class CapacityConflicts:
         land on a node that rejects it today. That node is added to its failover nodes.
         """
         for row in range(len(self._state.pod_names), len(rescheduling.state.pod_names)):
-            template = rescheduling.state.templates[rescheduling.state.pod_template[row]]
+            template = rescheduling.state.template_of(row)
             if template.priority > self._lowest_priority or template.pod_affinity.required:
                 self._failover_nodes.add(
                     self._rows[rescheduling.state.pod_key(row)], int(rescheduling.state.pod_node[row])

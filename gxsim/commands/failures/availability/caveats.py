@@ -359,9 +359,7 @@ def _check_external_dependencies(single_failures: SingleFailures) -> Iterator[Ca
         if vertex.kind == EXTERNAL or (vertex in without_pods and not graph.direct_dependencies(vertex))
     )
     state = single_failures.state
-    hosts = {
-        host for pod in single_failures.pods for host in nfs_hosts(state, state.templates[state.pod_template[pod]])
-    }
+    hosts = {host for pod in single_failures.pods for host in nfs_hosts(state, state.template_of(pod))}
     nfs_servers = (
         f"NFS server {host or 'of unknown address'}"
         for host in hosts
@@ -400,11 +398,11 @@ def _check_replication(single_failures: SingleFailures) -> Iterator[Caveat]:
     ):
         pod = single_failures.replica_slots[workload][0].pod
         store = stores.get((workload.namespace, workload.name))
-        if (group := state.templates[state.pod_template[pod]].managed) and group.component.role:
+        if (group := state.template_of(pod).managed) and group.component.role:
             continue  # its failover is simulated
         if store and store.replicas and (store.failover_s[1] if store.failover_s else pod not in voters):
             with_failover.append(workload.key)
-        elif not store and pod not in voters and keeps_data(state.templates[state.pod_template[pod]]):
+        elif not store and pod not in voters and keeps_data(state.template_of(pod)):
             unknown.append(workload.key)
     if with_failover:
         yield Caveat(CaveatCode.FAILOVER_TIME, f"the failover time of {listed(with_failover, 2)} is not counted")

@@ -45,7 +45,7 @@ def find_node_local_data(
         [backup for backup in backups if backup.off_node or backup.replicated],
     )
     for pod in pods:
-        template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
+        template, node = state.template_of(pod), int(state.pod_node[pod])
         has_volume = any(node in nodes_by_pvc.get(pvc, ()) for pvc in persistent_pvc_keys(state, pod))
         if node != PENDING and (has_volume or has_data_in_host_path(state, pod)):
             backup = next(

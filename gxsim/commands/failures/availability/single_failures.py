@@ -117,7 +117,7 @@ class SingleFailures:
     def webhook_dependencies(self, pod: int) -> Iterator[Dependency]:
         """Yield a startup dependency on the Service of each admission webhook that a replacement of *pod* must pass."""
         workload, cluster = self.points.workloads[pod], self.state.cluster
-        template = self.state.templates[self.state.pod_template[pod]]
+        template = self.state.template_of(pod)
         for webhook in cluster.webhooks:
             if webhook.matches(template.namespace, template.labels, cluster.namespaces):
                 yield Dependency(source=workload, target=service_vertex(webhook.service), start=True)

@@ -38,7 +38,7 @@ def choose_scaffold_targets(state: ClusterState) -> ScaffoldTargets:
         if len(nodes) == 1:
             sole_host_of[min(nodes)].append(service)
     counts = Counter(int(state.pod_node[pod]) for pod in pods)
-    stateful = [pod for pod in pods if state.templates[state.pod_template[pod]].persistent_claims]
+    stateful = [pod for pod in pods if state.template_of(pod).persistent_claims]
     volumes = Counter(int(state.pod_node[pod]) for pod in stateful)
     row = min(
         (state.node_index[name] for name in sorted(state.node_index)),

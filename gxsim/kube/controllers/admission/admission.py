@@ -291,9 +291,7 @@ class Admission:
         if verdict.denial or not any(verdict.demands.values()):
             return verdict.denial
         self._update_usage(state, namespace, 0.0)
-        used = subtract_usage(
-            self.used[namespace], self._validate_template(state.templates[state.pod_template[pod]]).demands
-        )
+        used = subtract_usage(self.used[namespace], self._validate_template(state.template_of(pod)).demands)
         return check_exceeded(self.quotas[namespace].values(), used, verdict.demands)
 
     def create_ephemeral_claims(self, state: ClusterState, pod: int, now: float) -> None:
@@ -472,7 +470,7 @@ class Admission:
         if not self._new_pods:
             self._pods.seen = len(state.touched)
         for pod in self._pods.read_new(state.touched):
-            queued = self._new_pods.get(state.templates[state.pod_template.item(pod)].namespace)
+            queued = self._new_pods.get(state.template_of(pod).namespace)
             if queued is not None:
                 queued[pod] = None
 

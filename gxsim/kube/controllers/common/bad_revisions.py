@@ -60,7 +60,7 @@ def pod_revision(state: ClusterState, pod: int) -> Revision | None:
     owner, root = state.owners[state.pod_owner[pod]], pod_top_owner(state, pod)
     if owner.kind == "ReplicaSet":
         return root, template_hash(owner.template)
-    label = state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL)
+    label = state.template_of(pod).labels.get(REVISION_LABEL)
     return (
         (root, _revision_hash(label)) if label and owner.kind in REVISION_LABEL_KINDS else current_revision(state, root)
     )

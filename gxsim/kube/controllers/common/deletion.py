@@ -66,7 +66,7 @@ def make_uid_generator(streams: Streams, state: ClusterState) -> Callable[[int],
 def _make_candidate(state: ClusterState, pod: int, colocated: int, now: float, new_uid: str) -> DeletionCandidate:
     """Collect the attributes that rank *pod* for deletion. *colocated* counts the related pods on its node."""
     ready = bool(state.pod_ready[pod])
-    cost = deletion_cost(state.templates[state.pod_template[pod]].annotations)
+    cost = deletion_cost(state.template_of(pod).annotations)
     bound, running = state.pod_node[pod] != PENDING, state.pod_phase[pod] == PHASE_RUNNING
     return DeletionCandidate(
         usefulness=(bound, running, ready, cost, -colocated),

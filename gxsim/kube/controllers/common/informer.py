@@ -86,7 +86,7 @@ class Informer:
             if pod not in self.by_owner.get(owner, ()):
                 self.by_owner.edit(owner)[pod] = None
             if node != PENDING and pod not in self.on_node.get(node, ()):
-                namespace = state.templates[state.pod_template[pod]].namespace
+                namespace = state.template_of(pod).namespace
                 self.on_node.edit(node)[pod] = (namespace, state.pod_names[pod])
 
     def pods_of(self, owner: int) -> list[int]:

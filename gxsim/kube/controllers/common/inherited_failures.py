@@ -41,7 +41,7 @@ def inherit_failures(state: ClusterState, pod: int) -> None:
     """Make the new *pod* fail if its template is known to fail or if it replaces a pod held down by a fault."""
     _inherit_stall(state, pod)
     fail_by_revision(state, pod)
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     if _cannot_start(template) or missing_configuration(state.cluster, template):
         state.details.pod_stuck[pod] = True
     owner = int(state.pod_owner[pod])

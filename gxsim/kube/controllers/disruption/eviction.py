@@ -175,7 +175,7 @@ def check_eviction(state: ClusterState, pod: int, pdb_statuses: PDBStatuses) -> 
 def _guarding_pdbs(state: ClusterState, pod: int, pdb_statuses: PDBStatuses) -> tuple[PodDisruptionBudget, ...]:
     """Return the PDBs that an eviction of the pod counts against."""
     pdbs = () if can_ignore_pdb(state, pod) else tuple(pdbs_for_pod(state, pod))
-    group = state.templates[state.pod_template[pod]].managed
+    group = state.template_of(pod).managed
     if group and pod in state.records.get_or_create(ReleasedPDBs).pods:
         pdbs = tuple(pdb for pdb in pdbs if not group.maintains(pdb.namespace, pdb.name))
     if len(pdbs) == 1 and not state.pod_ready[pod] and can_evict_unready(pdbs[0], pdb_statuses.status(state, pdbs[0])):

@@ -98,7 +98,7 @@ class PDBIndex:
 
 def pdbs_for_pod(state: ClusterState, pod: int) -> list[PodDisruptionBudget]:
     """Return the PDBs whose selector matches *pod*."""
-    return pdbs_for_labels(state, state.templates[state.pod_template[pod]].namespace, pod_labels(state, pod))
+    return pdbs_for_labels(state, state.template_of(pod).namespace, pod_labels(state, pod))
 
 
 def pdbs_for_labels(state: ClusterState, namespace: str, labels: Mapping[str, str]) -> list[PodDisruptionBudget]:

@@ -153,7 +153,7 @@ class ConfiguredLoad:
         if problem := self._hpa_problem(state, hpa, owner):
             return WorkloadLoad(unknown=(problem,))
         pods = active_pods_of(state, owner)
-        template = state.templates[state.pod_template[pods[-1]]] if len(pods) else state.owners[owner].template
+        template = state.template_of(pods[-1]) if len(pods) else state.owners[owner].template
         memory = get_demand(state, self.model.usage).memory.get(state.owners[owner].key)
         on_memory = [(metric, 0.0) for metric in hpa.metrics if watched_bytes(memory, template, metric)]
         others = tuple(metric for metric in hpa.metrics if not watched_bytes(memory, template, metric))

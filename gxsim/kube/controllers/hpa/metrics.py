@@ -91,7 +91,7 @@ class PodMetrics:
                 is_young = old_s > now + TOLERANCE_S
                 self.changes_s = min(self.changes_s, old_s if is_young else math.inf)
                 group = STARTING if is_young or pod not in record.were_ready else IDLE
-            self.groups[state.templates[state.pod_template[pod]], group] += 1
+            self.groups[state.template_of(pod), group] += 1
 
     def recommendation(self, rate: float, tolerances: Tolerances) -> Recommendation | None:
         """Return the highest recommendation at *rate* user requests per second, or None if the sync fails.

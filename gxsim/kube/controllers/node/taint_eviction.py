@@ -100,7 +100,7 @@ class TaintEviction:
                 message = f"Cancelling deletion of Pod {state.pod_key(pod)}"
                 state.emit(Event(now, "Pod", state.pod_key(pod), "TaintManagerEviction", message))
             return
-        wait_s = toleration_s(state.templates[state.pod_template[pod]].tolerations, self.taints[node])
+        wait_s = toleration_s(state.template_of(pod).tolerations, self.taints[node])
         since_s = self._timer_start_s(state, pod, now)
         self._cancel(state, pod)
         if since_s == -math.inf:
@@ -163,7 +163,7 @@ def is_overdue(state: ClusterState, pod: int, now: float = 0.0) -> bool:
     taints = no_execute_taints(state, int(state.pod_node[pod]))
     if not taints or state.pod_terminating[pod] or state.details.pod_static[pod]:
         return False
-    wait_s = toleration_s(state.templates[state.pod_template[pod]].tolerations, taints)
+    wait_s = toleration_s(state.template_of(pod).tolerations, taints)
     return _tolerates_s(state, pod) + wait_s < now - OVERDUE_S
 
 

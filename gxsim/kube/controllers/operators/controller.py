@@ -8,7 +8,7 @@ from gxsim.kube.controllers.operators.pdb_release import PDBRelease
 from gxsim.kube.controllers.operators.replacement import PodReplacement
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.operators import is_marked, managed_groups, template_of
+from gxsim.kube.state.operators import is_marked, managed_groups
 from gxsim.kube.state.records import TOLERANCE_S, LogCursor
 
 
@@ -46,6 +46,6 @@ class Operators:
             state.node_down.tobytes(),
             state.degradations.revision,
         )
-        templates = [template_of(state, pod) for pod in self._pods.read_new(state.touched)]
+        templates = [state.template_of(pod) for pod in self._pods.read_new(state.touched)]
         has_node_changes, self._nodes = nodes != self._nodes, nodes
         return has_node_changes or any(template.claims or is_marked(template) for template in templates)

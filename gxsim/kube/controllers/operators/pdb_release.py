@@ -13,7 +13,6 @@ from gxsim.kube.state.operators import (
     group_pods,
     is_available,
     is_operator_running,
-    template_of,
 )
 from gxsim.kube.state.provided_volumes import VolumeProvider, find_volume_providers, first_consumer_nodes
 from gxsim.kube.state.roles import current_leader
@@ -68,7 +67,7 @@ def _has_attached_volumes(state: ClusterState, group: ManagedGroup, node: int, p
         if own and not serving:
             direct.add(pvc)
     pods = np.flatnonzero(state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING))
-    templates = (template_of(state, pod) for pod in pods.tolist())
+    templates = (state.template_of(pod) for pod in pods.tolist())
     return any(template.managed in servers or not direct.isdisjoint(template.claim_keys) for template in templates)
 
 
@@ -79,7 +78,7 @@ def find_last_copies(
 
     A single copy whose node is unknown is assumed to be where the volume is used.
     """
-    group = template_of(state, pod).managed
+    group = state.template_of(pod).managed
     pdbs = group and group.component.pdbs
     if not (group and pdbs) or pdbs.release != AFTER_DETACH or pdbs.last_copy == ALLOW or state.pod_node[pod] < 0:
         return
@@ -115,12 +114,12 @@ def _find_open_domain(state: ClusterState, group: ManagedGroup) -> set[int]:
 
 
 def _has_domain(state: ClusterState, pod: int, label: str) -> bool:
-    return state.pod_node[pod] >= 0 or label in template_of(state, pod).labels
+    return state.pod_node[pod] >= 0 or label in state.template_of(pod).labels
 
 
 def is_released_on_cordon(state: ClusterState, pod: int) -> bool:
     """Predict whether its operator lets *pod* go once its node is cordoned and drained, although a PDB protects it."""
-    group = template_of(state, pod).managed
+    group = state.template_of(pod).managed
     if group is None or not is_operator_running(state, group):
         return False
     if not all(group.maintains(pdb.namespace, pdb.name) for pdb in pdbs_for_pod(state, pod)):

@@ -13,7 +13,7 @@ from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event, pod_workload_kind
-from gxsim.kube.state.operators import group_pods, is_operator_running, returns_with_node, template_of
+from gxsim.kube.state.operators import group_pods, is_operator_running, returns_with_node
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.model.k8s.operator_profile import GroupKey, ManagedGroup, ProvidedVolumes
 
@@ -39,7 +39,7 @@ class PodReplacement:
             for owner in sorted({int(state.pod_owner[pod]) for pod in pods} - {NO_OWNER}):
                 state.touch_owner(owner)
         for pod in {state.pod_names[pod]: pod for pod in pods}.values():  # the newest of each name
-            template = template_of(state, pod)
+            template = state.template_of(pod)
             if returns_with_node(template):
                 due_s = min(due_s, self._recreate_on_node(state, pod, now))
             elif template.recreation and template.recreation.force_delete and _is_stranded(state, pod):
@@ -59,7 +59,7 @@ class PodReplacement:
         if created_s > 0 and now + TOLERANCE_S < created_s + RECREATE_INTERVAL_S:
             return created_s + RECREATE_INTERVAL_S
         delete_pod(state, pod, now)
-        template = template_of(state, pod)
+        template = state.template_of(pod)
         pinned = template if template.node_name else replace(template, node_name=state.nodes[node].name)
         with suppress(AdmissionError):
             self._admission.create_pod(state, state.pod_names[pod], pinned, now=now)
@@ -72,7 +72,7 @@ class PodReplacement:
         for pod in np.flatnonzero(state.pod_exists & state.pod_terminating).tolist():
             if not _is_stranded(state, pod) or pod_workload_kind(state, pod) not in volumes.force_delete:
                 continue
-            pvcs = filter(None, map(state.storage.claims.get, template_of(state, pod).claim_keys))
+            pvcs = filter(None, map(state.storage.claims.get, state.template_of(pod).claim_keys))
             bound = filter(None, (state.storage.volumes.get(pvc.volume) for pvc in pvcs))
             held = [volume.name for volume in bound if volumes.has_driver(volume.csi_driver)]
             overdue_s, node = float(state.pod_deleted_s[pod] + state.pod_grace_s[pod]), int(state.pod_node[pod])

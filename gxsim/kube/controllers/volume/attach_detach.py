@@ -154,7 +154,7 @@ class AttachDetach:
 
     def _on_pod_update(self, state: ClusterState, pod: int, now: float) -> None:
         """Update which attachments *pod* needs, and emit a Multi-Attach error if another node holds one of its PVs."""
-        template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
+        template, node = state.template_of(pod), int(state.pod_node[pod])
         if pod in self._wants:
             before, volumes = self._wants.pop(pod)
             self._pending_pods.pop(pod, None)
@@ -286,7 +286,7 @@ class VolumeHolders:
         If another node holds one, return that node instead.
         """
         state, node = self.state, int(self.state.pod_node[pod])
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         volumes = self._volumes.attachable_volumes(state, template) if template.claims else []
         names = [name for name in volumes if self._is_exclusive(name)]
         other = next((self.nodes[name] for name in names if self.nodes.get(name, node) != node), None)

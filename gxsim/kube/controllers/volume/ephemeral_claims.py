@@ -39,7 +39,7 @@ def claim_from_template(state: ClusterState, template: ClaimTemplate, namespace:
 
 def missing_ephemeral_claims(state: ClusterState, pod: int) -> list[Claim]:
     """Return the PVCs of the pod's ephemeral volumes that do not exist yet."""
-    template = state.templates[state.pod_template[pod]]
+    template = state.template_of(pod)
     return [
         replace(claim_from_template(state, volume, template.namespace, name), pod=state.pod_names[pod], pod_row=pod)
         for volume, name in zip(template.ephemeral_volumes, template.ephemeral_claims, strict=True)

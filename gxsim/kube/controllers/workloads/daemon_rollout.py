@@ -96,4 +96,4 @@ class DaemonRollout:
 
 def pod_revision_hash(state: ClusterState, pod: int) -> str:
     """Return the pod's ``controller-revision-hash`` label, or an empty string."""
-    return state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL, "")
+    return state.template_of(pod).labels.get(REVISION_LABEL, "")

@@ -169,7 +169,7 @@ def _matches(state: ClusterState, rule: FailureRule, pod: int) -> bool:
     """Return True if *rule* matches the failed *pod*, whose containers share an exit code (matchPodFailurePolicy)."""
     if not rule.operator:
         return rule.on_disruption and bool(state.details.pod_disrupted[pod])
-    code, containers = int(state.details.pod_exit_code[pod]), state.templates[state.pod_template[pod]].containers
+    code, containers = int(state.details.pod_exit_code[pod]), state.template_of(pod).containers
     if math.isnan(state.details.pod_finished_s[pod]) or code == 0:
         return False
     container_matches = not rule.container or any(container.name == rule.container for container in containers)

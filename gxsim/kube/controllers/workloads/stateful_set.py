@@ -131,7 +131,7 @@ class StatefulSet:
             pod = pods.get(ordinal)
             if pod is None:
                 return False
-            template = state.templates[state.pod_template[pod]]
+            template = state.template_of(pod)
             current = template.labels.get(REVISION_LABEL, "") == revision_label(stateful_set)
             if not current and not state.pod_terminating[pod]:
                 delete_pod(state, pod, now)
@@ -163,7 +163,7 @@ class StatefulSet:
             for ordinal, pod in sorted(pods.items(), reverse=True)
             if ordinal >= first
             and not state.pod_terminating[pod]
-            and state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL, "") != revision
+            and state.template_of(pod).labels.get(REVISION_LABEL, "") != revision
         ]
         available = [pod for pod in old if pod not in unavailable]
         to_delete = [pod for pod in old if pod in unavailable] + available[: max(0, max_unavailable - len(unavailable))]
@@ -219,7 +219,7 @@ def _versioned_template(state: ClusterState, stateful_set: Owner, ordinal: int, 
 def _current_replicas(state: ClusterState, stateful_set: Owner, pods: Sequence[int]) -> int:
     """Compute ``status.currentReplicas``, the number of non-terminating pods of the current revision."""
     label = revision_label(stateful_set, stateful_set.current_template)
-    templates = (state.templates[state.pod_template[pod]] for pod in pods if not state.pod_terminating[pod])
+    templates = (state.template_of(pod) for pod in pods if not state.pod_terminating[pod])
     return sum(template.labels.get(REVISION_LABEL, "") == label for template in templates)
 
 

@@ -74,7 +74,7 @@ class DynamicResources(PreFilter, PodFilter):
         state = self._state
         assumed = state.records.get_or_create(NodeReservations).assumed
         waiting = (pod for pod in assumed if state.pod_exists[pod] and state.pod_node[pod] == PENDING)
-        pods = ((pod, state.templates[state.pod_template[pod]], assumed[pod]) for pod in waiting)
+        pods = ((pod, state.template_of(pod), assumed[pod]) for pod in waiting)
         return [(pod, template, node) for pod, template, node in pods if template.resource_claims]
 
 

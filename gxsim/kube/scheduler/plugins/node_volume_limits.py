@@ -74,7 +74,7 @@ class NodeVolumeLimits(PodFilter):
         new: frozenset[CSIVolume] = demand.prepared[self.name]
         state, nodes = self._nodes.state, self._nodes.rows[rows]
         self._claims.catch_up()
-        added = len(new) + sum(len(state.templates[state.pod_template[pod]].claims) for pod in situation.nominated)
+        added = len(new) + sum(len(state.template_of(pod).claims) for pod in situation.nominated)
         rejected = self._claims.counts[nodes] + added > self._lowest_limits[nodes]
         for row in np.flatnonzero(rejected).tolist():
             node = int(nodes[row])
@@ -91,7 +91,7 @@ class NodeVolumeLimits(PodFilter):
         state = self._nodes.state
         on_node = (state.pod_node == node) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
         pods = set(np.flatnonzero(on_node).tolist()).union(situation.nominated) - situation.gone
-        return {volume for pod in pods for volume in self._attachments(state.templates[state.pod_template[pod]])}
+        return {volume for pod in pods for volume in self._attachments(state.template_of(pod))}
 
     def _attachments(self, template: PodTemplate) -> Iterable[CSIVolume]:
         """Yield the CSI volume of each of the template's PVCs. An unbound PVC counts as one future volume."""

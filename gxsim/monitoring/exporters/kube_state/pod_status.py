@@ -51,7 +51,7 @@ class PodHistory:
     def __init__(self, run: MonitoredRun, row: int):
         state = run.state
         self.run, self.row, self.owner = run, row, int(state.pod_owner[row])
-        self.template = state.templates[state.pod_template[row]]
+        self.template = state.template_of(row)
         self.input_pod: Pod | None = state.cluster.pods[row] if row < len(state.cluster.pods) else None
         self.phase, self.ready, self.node = (run.column(f"pod_{name}", row) for name in ("phase", "ready", "node"))
         self.exists = run.column("pod_exists", row)

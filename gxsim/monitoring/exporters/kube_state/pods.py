@@ -7,7 +7,7 @@ from operator import attrgetter
 import numpy as np
 
 from gxsim.kube.apiserver.pod_requests import qos_class
-from gxsim.kube.state import PENDING, PHASES
+from gxsim.kube.state import PHASES
 from gxsim.model.k8s.pod import Container
 from gxsim.monitoring.base.addresses import node_ip, pod_ip
 from gxsim.monitoring.base.exporter import ExposedSeries
@@ -40,7 +40,7 @@ PodMetric = Callable[[PodHistory], Iterable[ExposedSeries]]
 def _by_node(pod: PodHistory) -> Iterator[tuple[str, Signal]]:
     """Yield each value of the ``node`` label of *pod* ("" while Pending), with a signal that is 1 meanwhile."""
     for node in dict.fromkeys(pod.node.values.astype(int).tolist()):
-        yield "" if node == PENDING else pod.run.state.nodes[node].name, equal_to(pod.node, node)
+        yield pod.run.state.node_name(node), equal_to(pod.node, node)
 
 
 def _info(pod: PodHistory) -> Iterator[ExposedSeries]:

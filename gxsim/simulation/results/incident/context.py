@@ -83,7 +83,7 @@ class IncidentContext:
         return self._services[kind, names]
 
     def node_name(self, node: int) -> str:
-        return self.state.nodes[node].name if node != PENDING else ""
+        return self.state.node_name(node)
 
     def node_names(self, nodes: Iterable[int]) -> list[str]:
         """Return the distinct names of the node rows *nodes*, in order, skipping PENDING."""

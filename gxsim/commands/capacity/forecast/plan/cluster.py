@@ -62,7 +62,7 @@ class PlannedCluster:
         self.pools = {pool.name: pool for pool in find_pools(self.state)}
         self.pool_of = {row: pool.name for pool in self.pools.values() for row in pool.nodes}
         self.offers, self.notes = self._build_offers(shapes)
-        bound = np.flatnonzero(self.state.pod_active & (self.state.pod_node != PENDING)).tolist()
+        bound = self.state.bound_pods().tolist()
         self._homes = {
             pod_workload_key(self.state, pod): self.pool_of.get(self.state.pod_node.item(pod)) for pod in bound
         }

@@ -13,7 +13,7 @@ from gxsim.commands.capacity.forecast.plan.cluster import PlannedCluster, PoolOf
 from gxsim.commands.capacity.size.feasibility import Shortage, enumerate_failures, find_shortage_after
 from gxsim.kube.node_pools.repair import assume_repairs
 from gxsim.kube.scheduler import SchedulerProfile, trial_state
-from gxsim.kube.state import CPU, MEMORY, PENDING, PODS, ClusterState
+from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState
 from gxsim.kube.state.node_pools import PoolActivity
 
 MAX_EXHAUSTIVE_WORK = 4000  # failures times pods, up to which all are checked in every month
@@ -39,7 +39,7 @@ def sample_failures(
 def _score_nodes(state: ClusterState, rows: Sequence[int]) -> np.ndarray:
     """Score how hard the pods of the nodes *rows* are to reschedule, with one column for each way of being hard."""
     resources = [CPU, MEMORY, PODS]
-    pods = np.flatnonzero(state.pod_active & (state.pod_node != PENDING))
+    pods = state.bound_pods()
     shares = state.requested[rows][:, resources] / np.maximum(state.allocatable[rows][:, resources].sum(axis=0), 1)
     if len(pods) > MAX_SAMPLED_PODS:
         return np.asarray(shares[:, [shares.sum(axis=0).argmax()]])

@@ -148,11 +148,7 @@ class Planner:
         self.first_shortage = self._month if self.first_shortage is None else self.first_shortage
 
     def _select_helpable(self, state: ClusterState, pods: Iterable[int], failure: str) -> list[int]:
-        waiting = (
-            pod
-            for pod in pods
-            if not (belongs_to_node(state, pod) or state.templates[state.pod_template[pod]].scheduling_gates)
-        )
+        waiting = (pod for pod in pods if not (belongs_to_node(state, pod) or state.template_of(pod).scheduling_gates))
         return [pod for pod in waiting if (pod_workload_key(state, pod), failure) not in self._unhelped]
 
     def _relieve(self, shortage: Shortage, *, may_buy: bool) -> None:

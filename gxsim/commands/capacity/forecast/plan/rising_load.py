@@ -136,7 +136,7 @@ class RisingLoad:
         self._surging |= {workload.full_key} if workload.kind == "Deployment" else set()
         resize = cache(relief.resize)
         for pod in pods:
-            node, template = int(state.pod_node[pod]), resize(state.templates[state.pod_template[pod]])
+            node, template = int(state.pod_node[pod]), resize(state.template_of(pod))
             stays = node != PENDING and (relief.lever is not Lever.CPU_REQUEST or is_tied_to_node(state, pod))
             state.delete(pod, keep_claims=True)
             owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
@@ -184,7 +184,7 @@ class RisingLoad:
         for namespace in list(admission.quotas):
             usage = admission.quota_usage(state, namespace, 0.0)
             for key in (key for key in self._surging if key[1] == namespace):
-                usage = add_usage(usage, admission.pod_demands(state.templates[state.pod_template[pods[key][-1]]]))
+                usage = add_usage(usage, admission.pod_demands(state.template_of(pods[key][-1])))
             for name, amounts in usage.items():
                 self._quota_usage[f"{namespace}/{name}"][month] = dict(amounts)
 
@@ -214,5 +214,5 @@ def _list_replicas(state: ClusterState, owner: int, count: int) -> Iterator[NewP
         if controller.kind == "StatefulSet":
             yield next_pod(state, owner, controller.workload.first_ordinal + number)
         elif pods:
-            name, template = f"{controller.name}-load-{number}", state.templates[state.pod_template[pods[-1]]]
+            name, template = f"{controller.name}-load-{number}", state.template_of(pods[-1])
             yield NewPod(owner=int(state.pod_owner[pods[-1]]), name=name, template=template)

@@ -433,7 +433,7 @@ def _fixes(result: Sizing) -> Iterator[Fix]:
         yield Fix(f"Raise the priority of DaemonSet {shortage.workload}; other pods take its capacity.")
     if result.state is not None:
         return
-    selector = state.templates[state.pod_template[pod]].node_selector
+    selector = state.template_of(pod).node_selector
     if not (selector and shortage.constraints & NODE_AFFINITY_CONSTRAINTS):
         yield Fix(_shape_fix(result, shortage))
     elif HOSTNAME in selector:

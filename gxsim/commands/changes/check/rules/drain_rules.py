@@ -64,7 +64,7 @@ def _evictable_workloads(side: ClusterView) -> Iterator[tuple[Key, PdbCoverage, 
         if key[0] in SCALABLE_KINDS and owner.replicas:
             yield key, workload_pdb_coverage(side, key), side.pods[key]
     for pod in np.flatnonzero(state.pod_active & (state.pod_owner == NO_OWNER) & ~state.pod_static).tolist():
-        key = "Pod", state.templates[state.pod_template[pod]].namespace, state.pod_names[pod]
+        key = "Pod", state.template_of(pod).namespace, state.pod_names[pod]
         yield key, pod_pdb_coverage(side, [pod]), [pod]
 
 

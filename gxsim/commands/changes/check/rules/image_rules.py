@@ -37,7 +37,7 @@ def _missing_image_finding(inspection: Inspection, workload: Key, pods: list[int
     obstacles = {
         pod: obstacle
         for pod in pods
-        if (obstacle := images.unpullable(state, state.templates[state.pod_template[pod]], state.pod_node.item(pod)))
+        if (obstacle := images.unpullable(state, state.template_of(pod), state.pod_node.item(pod)))
     }
     if not obstacles:
         return None
@@ -53,7 +53,7 @@ def _missing_image_finding(inspection: Inspection, workload: Key, pods: list[int
 def _no_failover_finding(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
     """Return a warning if no other node has the image. DaemonSet and static pods never move and are exempt."""
     state, images = inspection.state, inspection.state.records.get_or_create(Images)
-    template, current_nodes = state.templates[state.pod_template[pods[-1]]], set(state.pod_node[pods].tolist())
+    template, current_nodes = state.template_of(pods[-1]), set(state.pod_node[pods].tolist())
     others = [node for node in range(len(state.nodes)) if node not in current_nodes]
     if not others or pod_workload_kind(state, pods[0]) == "DaemonSet" or state.pod_static[pods[0]]:
         return None

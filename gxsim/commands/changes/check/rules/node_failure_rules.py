@@ -208,5 +208,5 @@ def _shortages(error: FitError | None) -> list[str]:
 
 def _lacks_capacity(state: ClusterState, decision: Decision) -> bool:
     """Return True if the pod is Pending for lack of resources. Placeholders with a negative priority do not count."""
-    is_placeholder = state.templates[state.pod_template[decision.pod]].priority < 0
+    is_placeholder = state.template_of(decision.pod).priority < 0
     return not is_placeholder and bool(_shortages(decision.fit_error))

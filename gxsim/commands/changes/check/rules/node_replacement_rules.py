@@ -21,7 +21,6 @@ from gxsim.commands.changes.review.findings import WARNING, Finding, Key, qualif
 from gxsim.kube.decode.pods import epoch_s
 from gxsim.kube.node_pools.drift import EXPIRED, Drift
 from gxsim.kube.node_pools.upgrades import find_drain_policy
-from gxsim.kube.state.operators import template_of
 from gxsim.loader.source_locations import ObjectField
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node_pool import Cloud, NodePool, Scaler
@@ -137,7 +136,7 @@ def _find_unprotected(inspection: Inspection, replacement: Replacement) -> list[
             unprotected.append(Unprotected(subject, pods, coverage))
 
     def rank(entry: Unprotected) -> tuple[bool, float, int]:
-        containers = template_of(state, entry.pods[0]).containers
+        containers = state.template_of(entry.pods[0]).containers
         probes = (probe for container in containers for probe in (container.startup_probe, container.readiness_probe))
         nodes = len(set(state.pod_node[entry.pods].tolist()))
         return nodes > 1, -sum(probe.initial_delay_s for probe in probes if probe) / nodes, nodes

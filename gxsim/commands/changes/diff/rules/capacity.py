@@ -76,9 +76,7 @@ def _daemons_on_added_nodes(change: Change) -> np.ndarray | int:
     """Sum the requests of the DaemonSet and static pods of new nodes, which take no capacity from the others."""
     state = change.new.state
     added = [row for name, row in state.node_index.items() if name not in change.old.state.node_index]
-    templates = (
-        state.templates[state.pod_template[pod]] for pod in pods_on_nodes(state, added) if belongs_to_node(state, pod)
-    )
+    templates = (state.template_of(pod) for pod in pods_on_nodes(state, added) if belongs_to_node(state, pod))
     return sum(state.request_vector(template, template.requests) for template in templates)
 
 

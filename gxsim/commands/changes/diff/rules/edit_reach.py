@@ -150,7 +150,7 @@ class EditReach:
             return True  # It was scheduled only just before the failure.
         if not is_reschedulable(state, pod, failure.nodes, Disruption.FAILURE):
             return False
-        template = state.templates[state.pod_template[pod]]
+        template = state.template_of(pod)
         if template.claims or host_paths(state, pod) or state.records.read(Images).never_pulled(template):
             return True
         if any(explain_disk_shortage(state, template, node) for node in self._fillable_disks):
@@ -176,8 +176,8 @@ class EditReach:
         nodes, old = defaultdict[str, set[int]](set), self._old
         for node, image in self._sweep.baseline.timeline.state.records.read(Images).pulled:
             nodes[image].add(node)
-        for pod in np.flatnonzero(old.pod_active & (old.pod_node != PENDING)).tolist():
-            for image in _list_images(old.templates[old.pod_template[pod]]):
+        for pod in old.bound_pods().tolist():
+            for image in _list_images(old.template_of(pod)):
                 nodes[image].add(int(old.pod_node[pod]))
         return nodes
 
@@ -190,5 +190,5 @@ def _count_pods(sweep: FailureSweep) -> Counter[tuple[Vertex, str]]:
     """Count the scheduled pods by workload and node name."""
     state = sweep.start.state
     workloads = pod_workload_vertices(state, sweep.classifier.graph)
-    pods = np.flatnonzero(state.pod_active & (state.pod_node != PENDING)).tolist()
+    pods = state.bound_pods().tolist()
     return Counter((workloads[pod], state.nodes[state.pod_node[pod]].name) for pod in pods)

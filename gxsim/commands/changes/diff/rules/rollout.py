@@ -94,7 +94,7 @@ def _erased_data_findings(change: Change) -> Iterator[Finding]:
     state = change.old.state
     for key in change.replaced:
         for pod in change.old.pods.get(change.old_key(key), [])[:1]:
-            is_store = has_store_files(state.templates[state.pod_template[pod]])
+            is_store = has_store_files(state.template_of(pod))
             is_erased = is_store and data_directories(state, pod, empty_dirs(state, pod))
             if is_erased and not can_restore_data(state, pod, state.pod_active):
                 name, text = qualified_name(key), "the rollout erases its data, which is on no persistent volume"

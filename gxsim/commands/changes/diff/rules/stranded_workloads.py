@@ -100,7 +100,7 @@ def find_tight_failures(old: ClusterView, new: ClusterView) -> Iterator[FailureK
     for key, pods in new.pods.items():
         if not pods or key[0] == "DaemonSet":
             continue
-        template, nodes = state.templates[state.pod_template[pods[-1]]], state.pod_node[pods].tolist()
+        template, nodes = state.template_of(pods[-1]), state.pod_node[pods].tolist()
         slots, total = after.count(template)
         if total >= before.count(old.workloads[key].template if key in old.workloads else template)[1]:
             continue

@@ -34,7 +34,7 @@ from gxsim.commands.changes.review.source.sides import ChangeInputs
 from gxsim.kube.apiserver.pod_references import find_absent_references, is_missing
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.state import NO_OWNER, PENDING, Owner, pod_top_owners
+from gxsim.kube.state import NO_OWNER, Owner, pod_top_owners
 from gxsim.loader.apply.immutable_fields import RejectedUpdate, find_left_out_objects, find_rejected_updates
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.objects.precedence import identity_of
@@ -139,7 +139,7 @@ class ClusterView:
     def pods(self) -> dict[Key, list[int]]:
         """The row indices of each workload's scheduled pods."""
         state, pods = self.state, {key: list[int]() for key in self.workloads}
-        rows = np.flatnonzero(state.pod_active & (state.pod_node != PENDING))
+        rows = state.bound_pods()
         for pod, root in zip(rows.tolist(), pod_top_owners(state)[rows].tolist(), strict=True):
             if root != NO_OWNER:
                 pods.setdefault(state.owners[root].full_key, []).append(pod)
@@ -269,7 +269,7 @@ class Change:
         rows = build_still_waiting_rows(self.old.placed, self.new.placed) if podless else ()
         reasons = {row["workload"].key: brief_text(row["why"]) for row in rows}
         state = self.new.state
-        pending = self.new.owning_workloads(np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist())
+        pending = self.new.owning_workloads(state.pending_pods())
         waiting = {
             key: ("no node fits its pods, before or after the change", "") for key in podless if key[0] == "DaemonSet"
         }

@@ -127,14 +127,14 @@ class NodeFilter:
         There is one entry per distinct set of PVCs.
         """
         state, masks = self.state, self.filter_template(template)
-        pod_claims = (state.templates[state.pod_template[pod]].persistent_claims for pod in self.side.pods[key])
+        pod_claims = (state.template_of(pod).persistent_claims for pod in self.side.pods[key])
         claims = dict.fromkeys(pod_claims) or ({template.persistent_claims: None} if key[0] == "CronJob" else {})
         return [masks | {VOLUME: self._nodes_reaching(key[1], names)} for names in claims]
 
     def unschedulable_replacements(self, key: Key, template: PodTemplate) -> list[int]:
         """Return the workload's pods whose replacement from *template* would fit on no node."""
         state, eligible = self.state, combine_filters(self.filter_template(template))
-        claims = {pod: state.templates[state.pod_template[pod]].persistent_claims for pod in self.side.pods[key]}
+        claims = {pod: state.template_of(pod).persistent_claims for pod in self.side.pods[key]}
         return [pod for pod, names in claims.items() if not (eligible & self._nodes_reaching(key[1], names)).any()]
 
     @cached_property

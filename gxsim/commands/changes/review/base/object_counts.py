@@ -50,7 +50,7 @@ class ObjectCounts:
         revisions = Counter((key[1], REVISIONS) for key in inspection.documents if key[0] == "ControllerRevision")
         self._total |= revisions
         for pod in np.flatnonzero(state.pod_exists).tolist():
-            key = state.templates[state.pod_template[pod]].namespace, PODS
+            key = state.template_of(pod).namespace, PODS
             self._total[key] += 1
             self._transient[key] += bool(state.pod_terminating[pod])
 

@@ -35,7 +35,7 @@ def find_shortage(state: ClusterState, rescheduling: Rescheduling) -> Shortage:
     after, pending = rescheduling.state, []
     for decision in rescheduling.pending:
         if (error := decision.fit_error) and error.constraints & CAPACITY_CONSTRAINTS:
-            pending.append(after.templates[after.pod_template[decision.pod]])
+            pending.append(after.template_of(decision.pod))
     return Shortage(_find_shortfalls(state, rescheduling), pending)
 
 

@@ -76,7 +76,7 @@ def _pods_by_workload(subject: AuditSubject) -> dict[str, list[DesiredPod]]:
         pod = DesiredPod(
             pod_workload_key(state, row),
             pod_workload_kind(state, row),
-            state.templates[state.pod_template[row]],
+            state.template_of(row),
             row,
             node,
         )

@@ -64,7 +64,7 @@ class PodDepartures:
             return []
         framework, new = Framework(self.state, self.runs.start.case.profile), list[tuple[int, int]]()
         for row in self._unreplaced_pods(min(change.since_unix_s or 0.0 for change in emptied.values())):
-            name, template = self.state.pod_names[row], self.state.templates[self.state.pod_template[row]]
+            name, template = self.state.pod_names[row], self.state.template_of(row)
             created = create_trial_pod(self.state, name, template, owner=int(self.state.pod_owner[row]))
             explanation = framework.explain(created)
             node = max(emptied, key=lambda node: int(explanation.total[node]))

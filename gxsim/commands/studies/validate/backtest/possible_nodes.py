@@ -308,7 +308,7 @@ class _OrderSearch:
         pod.row = create_trial_pod(state, state.pod_names[row], self._template(pod), owner=int(state.pod_owner[row]))
 
     def _template(self, pod: _ObservedPod) -> PodTemplate:
-        return self.state.templates[self.state.pod_template[pod.row]]
+        return self.state.template_of(pod.row)
 
 
 def _judge_node(state: ClusterState, explanation: SchedulingExplanation, node: int) -> PlacementVerdict:

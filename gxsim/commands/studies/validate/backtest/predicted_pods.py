@@ -344,7 +344,7 @@ class ChangeSimulator:
         columns = [timeline.at(name, time_s).tolist() for name in names]
         new = Counter[PodSlot]()
         for row, (exists, terminating, ready, phase, node) in enumerate(zip(*columns, strict=True)):
-            node_name = _node_name(state, node)
+            node_name = state.node_name(node)
             if row >= count:
                 if exists and not terminating and phase <= PHASE_RUNNING:
                     new[pod_slot(state, int(state.pod_owner[row]), state.pod_key(row), node_name)] += 1
@@ -368,13 +368,9 @@ class ChangeSimulator:
         volumes = AttachedVolumes(state.records.get_or_create(Attachments))
         for row in np.flatnonzero(state.pod_active).tolist():
             if row >= len(self.pair.pods):
-                node_name = _node_name(state, int(state.pod_node[row]))
+                node_name = state.node_name(int(state.pod_node[row]))
                 slot = pod_slot(state, int(state.pod_owner[row]), state.pod_key(row), node_name)
                 result.not_ready_reasons[slot].append("" if ready[row] else _not_ready_reason(state, row, volumes))
-
-
-def _node_name(state: ClusterState, node: int) -> str:
-    return "" if node == PENDING else state.nodes[node].name
 
 
 def _not_ready_reason(state: ClusterState, row: int, volumes: AttachedVolumes) -> str:
@@ -384,7 +380,7 @@ def _not_ready_reason(state: ClusterState, row: int, volumes: AttachedVolumes) -
         return NO_NODE
     if state.details.pod_stuck[row]:
         return "other pods of its template also fail"
-    for volume in volumes.attachable_volumes(state, state.templates[state.pod_template[row]]):
+    for volume in volumes.attachable_volumes(state, state.template_of(row)):
         if volumes.is_attached_elsewhere(state, volume, node):
             holder = next(iter(volumes.since_s[volume]))
             if state.node_ready[holder] != READY:

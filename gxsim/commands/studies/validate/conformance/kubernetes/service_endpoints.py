@@ -75,7 +75,7 @@ def _endpoints(state: ClusterState, service: Service, port: ServicePort) -> Iter
     """Yield (pod, port, ready, serving, terminating) for each endpoint of the Service *port*."""
     for pod, endpoint in enumerate(state.pod_endpoint.tolist()):
         number = pod_peer(state, pod).resolve_target_port(port)
-        if endpoint != NO_ENDPOINT and number and service.reaches(state.templates[state.pod_template[pod]]):
+        if endpoint != NO_ENDPOINT and number and service.reaches(state.template_of(pod)):
             ready = endpoint == ENDPOINT_READY or service.publish_not_ready_addresses
             serving = endpoint in (ENDPOINT_READY, ENDPOINT_SERVING)
             yield state.pod_key(pod), number, ready, serving, endpoint in (ENDPOINT_SERVING, ENDPOINT_TERMINATING)
