@@ -25,7 +25,7 @@ def read_examples(page):
         ("failures", "locked out for the whole time", r"users in emea .* ~6h"),
         ("failures", "that node holds a majority", r"orderers +5/5 +2 +\d\.\d-\d+ms .* srv1089618"),
         ("capacity", "The ResourceQuota of the namespace runs out", r" 4 +backend-mainnet +limits\.cpu"),
-        ("capacity", "no load is low enough", r"its assumed load, and nothing without srv1089618"),
+        ("capacity", "no load is low enough", r"losing srv1089618 stops all requests"),
         ("capacity", "fills first, but much sooner", r"srv1089618 is full in 10 months.*\n.*is full in 2 months"),
         ("capacity", "the nodes last for over a year", r"--start 2027-01-01\n.*add 1 node in \w+ 2028"),
         ("failures", "no request succeeds until it is repaired", r"srv1089618 stops all requests until repair"),
