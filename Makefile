@@ -37,7 +37,7 @@ check: $(READY)  ## lint, format, import layers, types
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports --no-cache
-	$(BIN)/mypy gxsim
+	$(BIN)/mypy gxsim docs/json_schema.py
 	$(BIN)/python docs/check_types.py
 
 e2e: $(READY)  ## random trials against a real control plane; or SEEDS=0-39 JOBS=3 LOAD=1

@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 import typer.main
+from json_schema import SPECS, describe_field, schema_text
 
 import gxsim
 from gxsim.cli import app
@@ -38,7 +39,6 @@ from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.study import Study
 from gxsim.model.spec.suite import ALL_FIGURES, EXPECTATION_METRICS, FAILURES, POOL_METRICS, BenchSuite
 from gxsim.notebook.reply import VERDICT_ATTRIBUTES
-from gxsim.report.json_schema import SPECS, describe_field, schema_text
 from gxsim.simulation.faults.kinds import list_fault_kinds
 from gxsim.util.units import duration_argument, listed
 

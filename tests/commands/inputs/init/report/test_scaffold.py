@@ -13,6 +13,7 @@ from check_jsonschema.formats import FormatOptions
 from check_jsonschema.parsers import ParserSet
 from check_jsonschema.regex_variants import RegexImplementation, RegexVariantName
 from check_jsonschema.schema_loader import SchemaLoader
+from json_schema import SPECS, schema_text
 from typer.testing import CliRunner
 
 import gxsim
@@ -20,7 +21,6 @@ from gxsim.cli import app
 from gxsim.commands.inputs.init.report.scaffold_files import schema_name
 from gxsim.loader.files.reader import read_one
 from gxsim.loader.scenario.kinds import read_kind
-from gxsim.report.json_schema import SPECS, schema_text
 from tests.support.paths import ROOT
 
 SHOP = ROOT / "docs" / "example" / "shop.yaml"
