@@ -230,19 +230,18 @@ def parse_table(
     *,
     is_header: HeaderTest | None = None,
     field: str = "",
-    pads_rows: bool = True,
 ) -> CsvTable:
     """Parse the CSV *text* of *file*. Raises ScenarioError with the line.
 
     The header is the first line that passes *is_header*, or that names most of *columns*, and decides the separator.
-    Lines above it are skipped. A short row gets empty cells if *pads_rows* is set, and is an error otherwise.
+    Lines above it are skipped. A short row gets empty cells.
     """
 
     def count_columns(cells: Sequence[str]) -> int:
         return sum(bool(_find_column(cells, column)) for column in columns)
 
     table = _start_table(file, text, is_header or count_columns, columns, field)
-    table.rows.extend(_rows_under(table, text, pads_rows=pads_rows))
+    table.rows.extend(_rows_under(table, text, pads_rows=True))
     if columns and not table.rows:
         raise table.error(table.header_line, "the table has no data rows" if table.header else "the file is empty")
     return table

@@ -16,6 +16,7 @@ from gxsim.kube.scheduler.plugins.node_volume_limits import NodeVolumeLimits
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.scheduler.registry import enabled_filters
 from gxsim.kube.state import NO_OWNER, ClusterState
+from gxsim.kube.state.selection import term_selects
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 
@@ -80,12 +81,6 @@ class PackingProblem(NamedTuple):
         return (bool(template.host_ports) and key == HOSTNAME) or any(
             self.selects(term, template, template) for term in terms
         )
-
-
-def term_selects(state: ClusterState, term: PodAffinityTerm, source: PodTemplate, other: PodTemplate) -> bool:
-    """Return True if the affinity *term* of the template *source* selects pods of *other*, by namespace and labels."""
-    labels = state.cluster.namespaces.get(other.namespace, {})
-    return term.covers(other.namespace, labels) and term.selects(source.labels, other.labels)
 
 
 def build_packing_problem(state: ClusterState, profile: SchedulerProfile) -> PackingProblem:

@@ -7,7 +7,7 @@ from ipaddress import ip_network
 from itertools import product
 from typing import Any, NamedTuple
 
-from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator, ExposedPort, is_proxied, resolve_target_port
+from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator, ExposedPort, is_proxied
 from gxsim.analysis.connectivity.peers import ConnectionPeer
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.default_values import DEFAULT_PROTOCOL
@@ -189,7 +189,7 @@ def _attempts(source: ConnectionPeer, target: ConnectionPeer, asked: PortSet | N
         if not is_proxied(target):
             yield _Attempt(source_end, target_end, asked or ALL_PORTS)
             continue
-        numbers = ((port.protocol, resolve_target_port(target_end, port)) for port in service_ports(target, asked))
+        numbers = ((port.protocol, target_end.resolve_target_port(port)) for port in service_ports(target, asked))
         if ports := PortSet.union(PortSet.of(protocol, number) for protocol, number in numbers if number):
             yield _Attempt(source_end, target_end, ports)
 
@@ -236,9 +236,7 @@ def _entrances(
     """
     for entrance in connections.entrances(target):
         service, port, _ = entrance
-        if any(
-            (number := resolve_target_port(end, port)) and at_pods.has(number, port.protocol) for end in target.ends
-        ):
+        if any((number := end.resolve_target_port(port)) and at_pods.has(number, port.protocol) for end in target.ends):
             yield entrance, locations.node_ports(service.namespace, service.name).get((port.port, port.protocol), 0)
 
 

@@ -101,13 +101,6 @@ def uniform_blocks(codes: NDArray[np.integer]) -> Iterator[tuple[list[int], list
         yield sorted(rows), np.frombuffer(columns, np.intp).tolist(), code
 
 
-def resolve_target_port(end: NetworkPeer, port: ServicePort) -> int | None:
-    """Return the port on the pod *end* that a Service *port* leads to, or None if it lacks the named targetPort."""
-    if isinstance(port.target_port, int):
-        return port.target_port
-    return next((number for *name, number in end.named_ports if name == [port.target_port, port.protocol]), None)
-
-
 def is_proxied(party: ConnectionPeer) -> bool:
     """Return True if *party* is a Service that maps its ports to targetPorts: it has ports and is not headless."""
     return bool(party.service and party.service.ports and not party.service.headless)
@@ -137,7 +130,7 @@ class ConnectionEvaluator:
         direct = self._between_ends(source.ends, target.ends)
         entrances = self.entrances(target) if source.is_outside else []
         numbers = (
-            (resolve_target_port(end, entrance.port), entrance.port.protocol)
+            (end.resolve_target_port(entrance.port), entrance.port.protocol)
             for entrance in entrances
             for end in target.ends
         )
@@ -192,7 +185,7 @@ class ConnectionEvaluator:
         """Return a mask of the *sources* that use the cluster DNS and whose UDP lookups are all denied."""
         ports = (port for port in self.dns.service.ports if port.protocol == "UDP") if self.dns.service else ()
         number = next(
-            (resolve_target_port(self.dns.ends[0], port) for port in ports if port.port == DNS_PORT.port), None
+            (self.dns.ends[0].resolve_target_port(port) for port in ports if port.port == DNS_PORT.port), None
         )
         arrives = pod_port_matrix(self.policies, sources, [self.dns]).where(PortSet.of("UDP", number or DNS_PORT.port))[
             :, 0
@@ -236,7 +229,7 @@ class ConnectionEvaluator:
 
     def _is_admitted(self, source: ConnectionPeer, target: ConnectionPeer, port: ServicePort) -> tuple[bool, bool]:
         """Return (certainly, possibly) for whether the pods of *target* admit a connection to the Service *port*."""
-        numbers = [(end, number) for end in target.ends if (number := resolve_target_port(end, port))]
+        numbers = [(end, number) for end in target.ends if (number := end.resolve_target_port(port))]
         answers = [(self._between_ends(source.ends, [end]), number) for end, number in numbers]
         is_certain = bool(answers) and all(ports.certain.has(number, port.protocol) for ports, number in answers)
         return is_certain, any(ports.possible.has(number, port.protocol) for ports, number in answers)

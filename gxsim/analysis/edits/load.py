@@ -24,9 +24,8 @@ from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.metrics import LoadChange, LoadFactors
-from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.model import Model
-from gxsim.model.spec.rates import scale_paths, visits_by_step, writing_paths
+from gxsim.model.spec.rates import scale_paths, visits_by_step
 from gxsim.util.units import listed
 
 MAX_FACTOR = 1000.0
@@ -89,14 +88,6 @@ class LoadScope(NamedTuple):
                 others[key] = calls / sum(visits[step] for step in sorted(steps))
         shares = {step: calls / visits[step] for step, calls in scoped.items() if calls}
         return self._replace(requests=RequestScope(frozenset(path.name for path in paths), shares, others))
-
-    def find_write_share(self, model: Model, ledger: Ledger) -> float:
-        """Return the share of the writes to *ledger* that follows this load. Its own rate follows its submitter."""
-        if ledger.rate is not None:
-            return float(self.has(ledger.submitter))
-        paths = writing_paths(model, ledger)
-        scoped = sum(path.share for path in paths if path.name in self.requests.paths)
-        return scoped / sum(path.share for path in paths) if scoped else 0.0
 
     def build_load(self, meter: LoadMeter, factor: float) -> Load:
         """Return today's load on *meter*, with that in this scope multiplied by *factor*."""

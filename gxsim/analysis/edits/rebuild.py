@@ -89,7 +89,7 @@ def build_edited_cluster(
     workloads = {workload.full_key: workload for workload in cluster.workloads}
     deleted = edited - workloads.keys()
     unchanged = {
-        key: workload for key, workload in current.items() if key not in edited and _owner_key(workload) not in deleted
+        key: workload for key, workload in current.items() if key not in edited and workload.owner_key not in deleted
     }
     workloads |= unchanged
     scaled = _find_manually_scaled(before, after)
@@ -211,10 +211,6 @@ def _find_servicelb_daemonsets(edited: Container[Key], workloads: Iterable[Workl
     """Return the keys of the K3s ServiceLB DaemonSets among *workloads* whose Services are *edited*."""
     served = ((workload, service_of_lb_pod(workload.template.labels)) for workload in workloads)
     return {workload.full_key for workload, service in served if service and ("Service", *service) in edited}
-
-
-def _owner_key(workload: Workload) -> Key | None:
-    return (workload.owner.kind, workload.namespace, workload.owner.name) if workload.owner else None
 
 
 def _notes_on_runtime_classes(before: Sequence[Document], after: Sequence[Document]) -> Iterator[Note]:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.groups import build_packing_problem, term_selects
+from gxsim.analysis.binpacking.groups import build_packing_problem
 from gxsim.analysis.binpacking.layout import PodLayout
 from gxsim.analysis.runs.reschedule import Disruption, belongs_to_node, recreate, rescheduling_blocker
 from gxsim.analysis.runs.runner import SimulationStart
@@ -19,6 +19,7 @@ from gxsim.kube.scheduler import trial_state
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON
 from gxsim.kube.state import PENDING, PHASE_RUNNING, READY, ClusterState, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.selection import term_selects
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.model.k8s.pod import PodTemplate, is_tolerated
 from gxsim.model.k8s.volume_drivers import is_exclusive

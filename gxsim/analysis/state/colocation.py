@@ -17,10 +17,11 @@ from numpy.typing import NDArray
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import NO_OWNER, ClusterState
+from gxsim.kube.state.selection import term_selects
 from gxsim.kube.state.volume_nodes import pinning_volumes, volume_nodes
 from gxsim.loader.nodes.assumed_nodes import is_assumed
 from gxsim.model.k8s.node import HOSTNAME
-from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate, TopologySpreadConstraint
+from gxsim.model.k8s.pod import PodTemplate, TopologySpreadConstraint
 
 Counts = NDArray[np.float64]  # (domains,) inf stands for no limit
 
@@ -82,7 +83,7 @@ class Colocation:
         soft = (rule for rule in template.topology_spread_constraints if rule.when_unsatisfiable == "ScheduleAnyway")
         if any(_counts(rule, template, template) for rule in soft):
             return True
-        return any(self._selects(term, template, template) for term in template.pod_anti_affinity.preferred)
+        return any(term_selects(self._state, term, template, template) for term in template.pod_anti_affinity.preferred)
 
     def _find_limits(self, group: Replicas, counted: Sequence[Replicas]) -> Counts:
         """Return how many of the *counted* pods the rules of *group* allow in each domain."""
@@ -102,7 +103,7 @@ class Colocation:
         """Yield the topology key of each hard rule on all *counted* pods, and its limit per value."""
         pods = sum(group.pods for group in counted)
         for term in template.pod_anti_affinity.required:
-            if all(self._selects(term, template, group.template) for group in counted):
+            if all(term_selects(self._state, term, template, group.template) for group in counted):
                 yield term.topology_key, 1
         for rule in template.topology_spread_constraints:
             is_hard = rule.when_unsatisfiable == "DoNotSchedule"
@@ -119,14 +120,10 @@ class Colocation:
         """Return True if an anti-affinity of *group* keeps its pods out of every domain with a pod of *other*."""
         anti_affinity, eligible = group.template.pod_anti_affinity, self._find_eligible_nodes(group.template)
         return any(
-            self._selects(term, group.template, other.template)
+            term_selects(self._state, term, group.template, other.template)
             and self._find_topology(term.topology_key, eligible).per_domain.max() == 1
             for term in anti_affinity.required
         )
-
-    def _selects(self, term: PodAffinityTerm, owner: PodTemplate, other: PodTemplate) -> bool:
-        namespace_labels = self._state.cluster.namespaces.get(other.namespace, {})
-        return term.covers(other.namespace, namespace_labels) and term.selects(owner.labels, other.labels)
 
     def _count_selected(self, rule: TopologySpreadConstraint, template: PodTemplate) -> int:
         """Count the pods that *rule* of *template* selects. Those of other workloads can even out the skew."""

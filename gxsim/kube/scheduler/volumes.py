@@ -134,12 +134,22 @@ class VolumeFinder:
 def bind_volumes(state: ClusterState, volumes: PodVolumes, node: int) -> None:
     """Bind the matched PVCs in *volumes*, and provision and bind the others on *node*."""
     for claim, volume in volumes.matched:
-        state.storage.put_volume(replace(volume, claim=claim.key, claim_uid=claim.uid, phase="Bound"))
-        state.storage.put_claim(replace(claim, volume=volume.name, bound=True))
+        bind_claim(state, claim, volume)
     for claim in volumes.provisioned:
-        volume = provisioned_volume(state, claim, node)
-        state.storage.put_volume(volume)
-        state.storage.put_claim(replace(claim, volume=volume.name, bound=True, selected_node=state.nodes[node].name))
+        provision(state, claim, node)
+
+
+def bind_claim(state: ClusterState, claim: Claim, volume: Volume) -> None:
+    """Bind *claim* and *volume* to each other."""
+    state.storage.put_volume(replace(volume, claim=claim.key, claim_uid=claim.uid, phase="Bound"))
+    state.storage.put_claim(replace(claim, volume=volume.name, bound=True))
+
+
+def provision(state: ClusterState, claim: Claim, node: int) -> None:
+    """Provision a PV for *claim* on *node*, and bind the PVC to it."""
+    volume = provisioned_volume(state, claim, node)
+    state.storage.put_volume(volume)
+    state.storage.put_claim(replace(claim, volume=volume.name, bound=True, selected_node=state.nodes[node].name))
 
 
 def provisioned_volume(state: ClusterState, claim: Claim, node: int) -> Volume:

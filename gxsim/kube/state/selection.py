@@ -19,6 +19,7 @@ from gxsim.kube.state.roles import has_moved_roles, members_by_role, role_change
 from gxsim.kube.state.service_table import get_service_table
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.k8s.cluster import Cluster, Service
+from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 
 # Reason for a Service that has neither a selector nor endpoints.
 NO_ENDPOINTS = "it has no selector, so its pods are unknown"
@@ -406,3 +407,9 @@ def services_with_unknown_pods(state: ClusterState) -> dict[str, str]:
         elif service.endpoints and not service.outside_endpoints and not service_pod_mask(state, service).any():
             reasons[name] = "it has no selector, and its endpoints refer to pods that are not in the input"
     return reasons
+
+
+def term_selects(state: ClusterState, term: PodAffinityTerm, source: PodTemplate, other: PodTemplate) -> bool:
+    """Return True if the affinity *term* of the template *source* selects pods of *other*, by namespace and labels."""
+    labels = state.cluster.namespaces.get(other.namespace, {})
+    return term.covers(other.namespace, labels) and term.selects(source.labels, other.labels)

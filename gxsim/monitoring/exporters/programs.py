@@ -3,6 +3,7 @@
 import re
 
 from gxsim.kube.datastores.container_settings import ContainerSettings, SettingsReader, objects_in
+from gxsim.model.k8s.pod import Container
 from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
 from gxsim.monitoring.base.run import MonitoredRun
@@ -38,7 +39,7 @@ def flag_value(settings: ContainerSettings, name: str) -> str:
 
 def image_name(endpoint: ScrapeEndpoint) -> str:
     """Return the last path segment of the image without its tag, with underscores replaced by hyphens."""
-    return endpoint.image.rsplit("/", 1)[-1].split("@")[0].split(":")[0].replace("_", "-")
+    return Container(name="", image=endpoint.image).image_name.replace("_", "-")
 
 
 def image_version(endpoint: ScrapeEndpoint) -> tuple[int, int] | None:

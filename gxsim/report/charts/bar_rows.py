@@ -56,13 +56,13 @@ def count_lines(rows: int) -> float:
     return max(3, 2 * min(rows, FEW_ROWS), 1.15 * rows)
 
 
-def draw_bar_chart(canvas: Canvas, rows: Sequence[BarRow], xlabel: str, *, unit: float = 1) -> Axes:
+def draw_bar_chart(canvas: Canvas, rows: Sequence[BarRow], xlabel: str) -> Axes:
     """Draw the leading *rows* that fit as the only panel of *canvas*."""
     shown = rows[: canvas.max_rows]
     if len(shown) < len(rows):
         canvas.notes.append(f"Showing {len(shown)} of {len(rows)} rows.")
     (ax,) = canvas.add_panels([count_lines(len(shown))])
-    draw_rows(canvas, ax, shown, xlabel, unit=unit)
+    draw_rows(canvas, ax, shown, xlabel)
     return ax
 
 

@@ -27,14 +27,14 @@ from gxsim.kube.controllers.node.taint_eviction import is_overdue, no_execute_ta
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.controllers.volume.ephemeral_claims import delete_ownerless_claims, missing_ephemeral_claims
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
-from gxsim.kube.controllers.volume.volume_binder import has_class, provision
+from gxsim.kube.controllers.volume.volume_binder import has_class
 from gxsim.kube.controllers.workloads.daemon_set import ensure_daemon_tolerations
 from gxsim.kube.controllers.workloads.missing_pods import missing_pods, next_pod
 from gxsim.kube.controllers.workloads.replica_set import is_active
 from gxsim.kube.scheduler.decision import Decision
 from gxsim.kube.scheduler.observed_failures import record_observed_rejection
 from gxsim.kube.scheduler.queue import Framework
-from gxsim.kube.scheduler.volumes import PodVolumes, bind_volumes
+from gxsim.kube.scheduler.volumes import PodVolumes, bind_volumes, provision
 from gxsim.kube.state import (
     NO_OWNER,
     ORIGIN_PLACEMENT,

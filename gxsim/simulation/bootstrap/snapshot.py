@@ -16,12 +16,12 @@ import numpy as np
 from gxsim.kube.apiserver.pod_references import has_missing_reference
 from gxsim.kube.controllers.common.inherited_failures import CRASHES_AFTER_S, FailingTemplates
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
-from gxsim.kube.controllers.volume.volume_binder import provision
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.controllers.workloads.replica_set import is_active
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups
 from gxsim.kube.scheduler.volume_topology import provisioned_node_affinity, topology_keys
+from gxsim.kube.scheduler.volumes import provision
 from gxsim.kube.state import (
     PENDING,
     PHASE_FAILED,

@@ -196,7 +196,7 @@ def target_ports(service: Service, target: NetworkPeer, service_port: int = 0) -
     is_listed = any(port.port == service_port for port in service.ports)
     if service_port and (service.external_name or (service.headless and not is_listed)):
         return [(service_port, "TCP")]
-    ports = [(_resolve_target_port(port, target), port.protocol) for port in _candidate_ports(service, service_port)]
+    ports = [(target.resolve_target_port(port), port.protocol) for port in _candidate_ports(service, service_port)]
     return list(dict.fromkeys(port for port in ports if port[0] is not None)) or [ANY_PORT]
 
 
@@ -214,10 +214,3 @@ def _candidate_ports(service: Service, service_port: int) -> list[ServicePort]:
     named = [port for port in ports if port.port in service.called_ports or port.name in service.called_ports]
     for_users = [port for port in named or ports if port.is_user_facing]
     return sorted(for_users or named or ports, key=lambda port: port.port not in WEB_PORTS)
-
-
-def _resolve_target_port(port: ServicePort, target: NetworkPeer) -> int | None:
-    """Resolve the ``targetPort`` of *port* to a number on *target*; None if it has no port with that name."""
-    if isinstance(port.target_port, int):
-        return port.target_port
-    return next((number for *name, number in target.named_ports if name == [port.target_port, port.protocol]), None)

@@ -23,6 +23,7 @@ from gxsim.analysis.placement.resource_measures import (
 from gxsim.analysis.placement.unschedulable import limiting_reason
 from gxsim.analysis.runs.reschedule import Rescheduling
 from gxsim.commands.capacity.headroom.identical_replicas import attachable_copies, is_representative
+from gxsim.commands.capacity.headroom.preemption import admitted_templates
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.kubelet.image_disk import explain_disk_shortage, has_small_disks
@@ -423,7 +424,7 @@ def _fit_copies(
     *lost* and *held* are as for ``count_capacity``. *count_admitted* returns how many copies the quotas admit, and may
     stop at the limit that it is given.
     """
-    is_full = _find_full_disks(trial, _templates_of_copy(trial, increment, recount) if has_small_disks(trial) else [])
+    is_full = _find_full_disks(trial, admitted_templates(trial, increment, recount) if has_small_disks(trial) else [])
     trial.allocatable[is_full, PODS] = 0
     capacity = None
     if not search.by_node and not isinstance(increment, Tenant):
@@ -433,18 +434,6 @@ def _fit_copies(
         return capacity
     codes = np.where(is_full, len(capacity.reasons), capacity.codes)
     return replace(capacity, codes=codes, reasons=(*capacity.reasons, NO_IMAGE_DISK))
-
-
-def _templates_of_copy(state: ClusterState, increment: Increment, recount: RequestRewriter) -> list[PodTemplate]:
-    """Return the pod templates of one copy of *increment*, or none if admission rejects it."""
-    trial = trial_state(state)
-    admission = Admission(trial)
-    admission.quotas.clear()
-    try:
-        pods = increment.create(trial, admission, 1, recount)
-    except AdmissionError:
-        return []
-    return [trial.templates[row] for row in np.unique(trial.pod_template[pods]).tolist()]
 
 
 def _count_copies(

@@ -20,7 +20,7 @@ def evict_preemptible_pods(state: ClusterState, increment: Increment, profile: S
     The victims' replacements still count against quotas. PDBs do not prevent preemption, and the scheduler does not
     preempt across nodes: kubernetes.io/docs/concepts/scheduling-eviction/pod-priority-preemption.
     """
-    preemptors = _admitted_templates(state, increment) if profile.preemption else []
+    preemptors = admitted_templates(state, increment, RequestRewriter(REQUESTS)) if profile.preemption else []
     if not preemptors:
         return None
     is_preemptible = np.array([_can_preempt(preemptors, template) for template in state.templates], bool)
@@ -33,13 +33,13 @@ def evict_preemptible_pods(state: ClusterState, increment: Increment, profile: S
     return trial
 
 
-def _admitted_templates(state: ClusterState, increment: Increment) -> list[PodTemplate]:
+def admitted_templates(state: ClusterState, increment: Increment, recount: RequestRewriter) -> list[PodTemplate]:
     """Return the pod templates of one copy of *increment* after admission, or an empty list if it is rejected."""
     trial = trial_state(state)
     admission = Admission(trial)
     admission.quotas.clear()
     try:
-        pods = increment.create(trial, admission, 1, RequestRewriter(REQUESTS))
+        pods = increment.create(trial, admission, 1, recount)
     except AdmissionError:
         return []
     return [trial.templates[row] for row in np.unique(trial.pod_template[pods]).tolist()]

@@ -35,7 +35,6 @@ from gxsim.analysis.connectivity.open_ports import (
     ConnectionEvaluator,
     PortMatrix,
     is_proxied,
-    resolve_target_port,
 )
 from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
@@ -301,7 +300,7 @@ def _disambiguate_by_port(parties: ConnectionPeers, workload: ConnectionPeer, as
         return workload
     ports = service_ports(service, None)
     service_port_set = PortSet.union(PortSet.of(port.protocol, port.port) for port in ports)
-    numbers = ((port.protocol, resolve_target_port(end, port)) for port in ports for end in workload.ends)
+    numbers = ((port.protocol, end.resolve_target_port(port)) for port in ports for end in workload.ends)
     pod_port_set = PortSet.union(PortSet.of(protocol, number) for protocol, number in numbers if number)
     return service if asked <= service_port_set - pod_port_set else workload
 

@@ -3,11 +3,9 @@
 PVCs that are unbound in a snapshot stay unbound, because something that the input does not show is blocking them.
 """
 
-from dataclasses import replace
-
 from gxsim.kube.scheduler.free_volumes import can_bind
 from gxsim.kube.scheduler.volume_topology import selector_from_labels, topology_keys
-from gxsim.kube.scheduler.volumes import NO_PROVISIONER, new_volume
+from gxsim.kube.scheduler.volumes import NO_PROVISIONER, bind_claim, new_volume
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.cluster import Claim, StorageClass, Volume
 from gxsim.model.k8s.node import HOSTNAME
@@ -30,12 +28,6 @@ def bind_immediately(state: ClusterState) -> None:
         volume = find_matching_volume(state, claim) or build_immediate_volume(state, claim)
         if volume is not None:
             bind_claim(state, claim, volume)
-
-
-def bind_claim(state: ClusterState, claim: Claim, volume: Volume) -> None:
-    """Bind *claim* and *volume* to each other."""
-    state.storage.put_volume(replace(volume, claim=claim.key, claim_uid=claim.uid, phase="Bound"))
-    state.storage.put_claim(replace(claim, volume=volume.name, bound=True))
 
 
 def find_matching_volume(state: ClusterState, claim: Claim) -> Volume | None:

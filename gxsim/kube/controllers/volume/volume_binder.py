@@ -1,17 +1,15 @@
 """Provision PVs for new PVCs, either immediately or on the node selected for their first consumer."""
 
 import math
-from dataclasses import replace
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.volume.immediate_claims import (
-    bind_claim,
     build_immediate_volume,
     find_matching_volume,
     immediate_claims,
 )
-from gxsim.kube.scheduler.volumes import provisioned_volume
+from gxsim.kube.scheduler.volumes import bind_claim, provision
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.control_plane import ProvisionedClaims
 from gxsim.kube.state.storage import RELEASED
@@ -91,10 +89,3 @@ def _is_orphan(volume: Volume) -> bool:
 def has_class(state: ClusterState, claim: Claim) -> bool:
     """Return True if the PVC's StorageClass exists, which dynamic provisioning requires."""
     return any(storage_class.name == claim.storage_class for storage_class in state.cluster.storage_classes)
-
-
-def provision(state: ClusterState, claim: Claim, node: int) -> None:
-    """Provision a PV for *claim* on *node*, and bind the PVC to it."""
-    volume = provisioned_volume(state, claim, node)
-    state.storage.put_volume(volume)
-    state.storage.put_claim(replace(claim, volume=volume.name, bound=True, selected_node=state.nodes[node].name))

@@ -275,10 +275,6 @@ CASE_SETTINGS: Settings = {
     "trace_nodes": ("traceNodes", _is_changed),
     "trace_pods": ("tracePods", _is_changed),
 }
-# The fields that have a comparison of their own, and those that cannot loosen anything.
-OTHER_SUITE_FIELDS = ("expect", "error_share_fraction", "exceptions", "cases", "tolerance")
-OTHER_CASE_FIELDS = ("expect", "tolerance")
-NEUTRAL_FIELDS = ("name", "reason", "values", "releases")
 
 
 def _compare_files(old: Suite, new: Suite) -> Iterator[Loosening]:

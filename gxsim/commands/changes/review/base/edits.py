@@ -5,11 +5,11 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from gxsim.commands.changes.review.findings import FieldPath, Finding, Key
+from gxsim.commands.changes.review.source.drift import index_by_key
 from gxsim.commands.changes.review.source.sides import ChangeInputs
 from gxsim.loader.custom_resources.generated import is_stand_in
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import WORKLOADS
-from gxsim.loader.objects.precedence import identity_of
 from gxsim.util.nested_fields import field_at
 
 # Edits of these kinds affect the pods of other objects, so the first one is blamed if a finding has no cause.
@@ -28,7 +28,7 @@ class ObjectEdits(dict[Key, ObjectEdit]):
     """The objects whose documents differ between *sides*. A manifest takes precedence over a snapshot's copy."""
 
     def __init__(self, sides: ChangeInputs):
-        old, new = _by_key(sides.old.objects), _by_key(sides.new.objects)
+        old, new = index_by_key(sides.old.objects), index_by_key(sides.new.objects)
         keys = sorted(key for key in old | new if old.get(key) is not new.get(key))
         pairs = ((key, ObjectEdit(old.get(key), new.get(key))) for key in keys)
         super().__init__(
@@ -83,10 +83,6 @@ class ObjectEdits(dict[Key, ObjectEdit]):
         assert document is not None
         file, line = self.sides.locate(document, path if new and (old or is_stand_in(new)) else ())
         return replace(finding, cause=cause, file=file, line=line)
-
-
-def _by_key(documents: Iterable[Document]) -> dict[Key, Document]:
-    return {identity[1:]: document for document in documents if (identity := identity_of(document))}
 
 
 def pod_spec_path(kind: str) -> FieldPath:

@@ -45,12 +45,12 @@ def reconcile_with_snapshot(old: Case, new: Case) -> tuple[Case, Case, Drift]:
         return old, new, Drift()
     files = snapshot_files(old.objects)  # all their objects are live, even if a tool stripped the metadata
     before, after = (
-        _by_key(document for document in side.objects if not (document.is_live or document.file in files))
+        index_by_key(document for document in side.objects if not (document.is_live or document.file in files))
         for side in (old, new)
     )
     if not before:
         return old, new, Drift()
-    live = _by_key(document for document in new.objects if document.is_live or document.file in files)
+    live = index_by_key(document for document in new.objects if document.is_live or document.file in files)
     drift = _find_drift(old, before, live)
     drifted = {*drift.different, *drift.only_in_manifests}
     old, new = (
@@ -65,7 +65,7 @@ def reconcile_with_snapshot(old: Case, new: Case) -> tuple[Case, Case, Drift]:
 def align_redactions(case: Case, other: Case) -> Case:
     """Return *case* with the same values redacted as in a different snapshot in *other*, so they compare equal."""
     files = {document.file for document in case.objects}
-    snapshot = _by_key(document for document in other.objects if document.is_live and document.file not in files)
+    snapshot = index_by_key(document for document in other.objects if document.is_live and document.file not in files)
     aligned = {}
     for document in case.objects if snapshot else ():
         counterpart = snapshot.get(document.identity[1:]) if document.identity else None
@@ -88,7 +88,8 @@ def drop_duplicate_notes(notes: Sequence[Note], case: Case) -> tuple[Note, ...]:
     return tuple(note for note in notes if note not in expected)
 
 
-def _by_key(documents: Iterable[Document]) -> dict[Key, Document]:
+def index_by_key(documents: Iterable[Document]) -> dict[Key, Document]:
+    """Index *documents* by kind, namespace and name, leaving out those without an identity."""
     return {identity[1:]: document for document in documents if (identity := identity_of(document))}
 
 

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from gxsim.analysis.scenario.quorum_tables import FAILOVER, MODELLED, ROUND_TRIPS
+from gxsim.analysis.scenario.traffic_problems import table_rows
 from gxsim.model.base.table import Table
 from gxsim.report.text.formatting import duration, latency, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
@@ -26,7 +27,7 @@ def groups_grid(tables: Tables) -> Grid:
             latency(group["forwarded_s"]),
             *(failover_cell(group[name]) for name in ("mean_gap_s", "p99_gap_s")),
         )
-        for group in _rows(tables, "consensus_groups")
+        for group in table_rows(tables, "consensus_groups")
     )
     columns = (
         Heading("Group"),
@@ -49,7 +50,7 @@ def subsets_grid(tables: Tables, losing: str) -> Grid:
             Cell("kept", "good") if subset["quorum"] else Cell("lost", "bad"),
             *(str(subset[name]) if subset["quorum"] else "–" for name in ("tolerates_members", "tolerates_nodes")),
         )
-        for subset in _rows(tables, "quorum_subsets")
+        for subset in table_rows(tables, "quorum_subsets")
         if subset["losing"] == losing
     )
     columns = (Heading("Group"), Heading(f"Failed {losing}"), *_numeric("Up", "Quorum", "Spare members", "Spare nodes"))
@@ -69,7 +70,7 @@ def round_trip_grid(tables: Tables) -> Grid:
             failover_cell(network["mean_gap_s"]),
             _repeated_elections(network),
         )
-        for network in _rows(tables, "round_trips")
+        for network in table_rows(tables, "round_trips")
     )
     columns = (
         *headings(ROUND_TRIPS, "group", "network", "round_trip_s"),
@@ -91,7 +92,7 @@ def failover_grid(tables: Tables) -> Grid:
             *(failover_cell(timers[name]) for name in times),
             _repeated_elections(timers),
         )
-        for timers in _rows(tables, "failover")
+        for timers in table_rows(tables, "failover")
     )
     columns = (*headings(FAILOVER, "group", "timers", "heartbeat_s", "election_timeout_s", *times), REPEATED_ELECTIONS)
     return Grid(name="failover", title="Time to a new leader, by timer settings", columns=columns, rows=rows)
@@ -99,7 +100,7 @@ def failover_grid(tables: Tables) -> Grid:
 
 def timing_assumptions(tables: Tables) -> str:
     """Return a sentence on what the latencies assume, or an empty string."""
-    assumed = dict.fromkeys(group["assumes"] for group in _rows(tables, "consensus_groups") if group["assumes"])
+    assumed = dict.fromkeys(group["assumes"] for group in table_rows(tables, "consensus_groups") if group["assumes"])
     return f"Times assume {'; or '.join(assumed)}." if assumed else ""
 
 
@@ -134,7 +135,3 @@ def _repeated_elections(failovers: Mapping[str, Any]) -> str:
 
 def _numeric(*titles: str) -> list[Heading]:
     return [Heading(title, numeric=True) for title in titles]
-
-
-def _rows(tables: Tables, name: str) -> list[dict[str, Any]]:
-    return list(tables[name].rows()) if name in tables else []

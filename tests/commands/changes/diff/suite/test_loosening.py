@@ -15,6 +15,11 @@ NODES = [b.node(name, zone=name) for name in "abc"]
 BACKGROUND = {"gxsim/impact-class": "background"}
 ANYWHERE = SimpleNamespace(locate=lambda document, path: (document.file, None))
 
+# The fields that have a comparison of their own, and those that cannot loosen anything.
+OTHER_SUITE_FIELDS = ("expect", "error_share_fraction", "exceptions", "cases", "tolerance")
+OTHER_CASE_FIELDS = ("expect", "tolerance")
+NEUTRAL_FIELDS = ("name", "reason", "values", "releases")
+
 
 def suite(*expect, kind="Suite", **spec):
     return b.document(kind, "shop", expect=list(expect), **spec)
@@ -36,14 +41,14 @@ def compare(old, new):
 @pytest.mark.parametrize(
     ("kind", "compared"),
     [
-        (BenchSuite, {*loosening.SUITE_SETTINGS, *loosening.OTHER_SUITE_FIELDS}),
-        (BenchCase, {*loosening.CASE_SETTINGS, *loosening.OTHER_CASE_FIELDS}),
+        (BenchSuite, {*loosening.SUITE_SETTINGS, *OTHER_SUITE_FIELDS}),
+        (BenchCase, {*loosening.CASE_SETTINGS, *OTHER_CASE_FIELDS}),
         (Accepted, {*loosening.EXCEPTION_FIELDS}),
     ],
 )
 def test_the_comparison_knows_every_field_of_a_suite(kind, compared):
     """A new field needs an entry in ``loosening.py``, or else a change to it would pass unnoticed."""
-    assert {field.name for field in fields(kind)} - set(loosening.NEUTRAL_FIELDS) == compared
+    assert {field.name for field in fields(kind)} - set(NEUTRAL_FIELDS) == compared
 
 
 LOOSER = [

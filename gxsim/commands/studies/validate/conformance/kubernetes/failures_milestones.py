@@ -30,7 +30,6 @@ from gxsim.kube.state import (
     Event,
 )
 
-Object = dict[str, Any]
 Milestones = dict[str, list[float]]  # sorted times in seconds of the recording's clock, by milestone
 
 SINGLE_MILESTONES = {  # fields of a recorded pod that have a single time

@@ -202,9 +202,7 @@ def _differences(cluster: _ReplayCluster, step: SchedulingAttempt) -> Iterator[s
     decision = framework.decide(pod)
     if step.preEnqueue:
         rejection = decision.diagnosis.pod if decision.gated and decision.diagnosis else None
-        yield from _describe_difference(
-            "preEnqueue", _rejection_key(rejection), _recorded_rejection_key(step.preEnqueue)
-        )
+        yield from _describe_difference("preEnqueue", _rejection_key(rejection), _rejection_key(step.preEnqueue))
     else:
         explanation = framework.explain(pod)
         yield from _filter_differences(cluster, step, explanation)
@@ -226,9 +224,7 @@ def _filter_differences(
     names = [node.name for node in cluster.state.nodes]
     diagnosis = explanation.diagnosis
     recorded = step.preFilterFailure
-    yield from _describe_difference(
-        "preFilterFailure", _rejection_key(diagnosis.pod), _recorded_rejection_key(recorded)
-    )
+    yield from _describe_difference("preFilterFailure", _rejection_key(diagnosis.pod), _rejection_key(recorded))
     feasible = sorted(names[i] for i in np.flatnonzero(explanation.feasible))
     if step.feasibleCount is not None:
         yield from _describe_difference("feasibleCount", len(feasible), step.feasibleCount)
@@ -240,7 +236,7 @@ def _filter_differences(
             for i, name in enumerate(names)
             if (rejection := diagnosis.rejection_for(i)) is not None
         }
-        expected = {name: _recorded_rejection_key(rejection) for name, rejection in step.rejections.items()}
+        expected = {name: _rejection_key(rejection) for name, rejection in step.rejections.items()}
         yield from _describe_difference("rejections", actual, expected)
 
 
@@ -297,12 +293,8 @@ def _preemption_differences(cluster: _ReplayCluster, nomination: Any, recorded: 
     yield from _describe_difference("candidates", actual, expected)
 
 
-def _rejection_key(rejection: Rejection | None) -> object:
+def _rejection_key(rejection: Rejection | RecordedRejection | None) -> object:
     return None if rejection is None else (rejection.plugin, rejection.code, sorted(rejection.reasons))
-
-
-def _recorded_rejection_key(recorded: RecordedRejection | None) -> object:
-    return None if recorded is None else (recorded.plugin, recorded.code, sorted(recorded.reasons))
 
 
 def _describe_difference(what: str, actual: Any, expected: Any) -> Iterator[str]:
