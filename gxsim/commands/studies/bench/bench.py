@@ -19,7 +19,14 @@ from gxsim.commands.changes.review.suite.downtimes import Observation
 from gxsim.commands.changes.review.suite.expectations import rank_observations
 from gxsim.commands.changes.review.suite.suite import locate_case_errors
 from gxsim.commands.studies.bench.bench_baseline import format_node_counts, read_baseline, reference_pods
-from gxsim.commands.studies.bench.bench_measurement import QUORUM, CaseMeasurement, PodSize, PodsPerNode, measure
+from gxsim.commands.studies.bench.bench_measurement import (
+    QUORUM,
+    RESERVE_FIGURES,
+    CaseMeasurement,
+    PodSize,
+    PodsPerNode,
+    measure,
+)
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.in_memory import Document, File, accepts_in_memory
@@ -101,6 +108,7 @@ def direction_and_title(metric: str) -> tuple[str, str]:
     name, _, group = metric.partition(" ")
     others = {QUORUM: (HIGHER, f"node failures that {group} tolerates"), "speed": (LOWER, "time, in calibration loops")}
     others |= {f"{measure}_ms": (LOWER, f"{measure}({group}), in ms") for measure in ("p50", "p99")}
+    others |= {metric: (LOWER, f"{measure}({group})") for measure, metric in RESERVE_FIGURES.items()}
     others["answered_percent"] = HIGHER, f"answered({group}), in percent"
     return {**ALL_FIGURES, **others}.get(name, (NEITHER, metric))
 

@@ -40,6 +40,7 @@ REPEATS, MAX_REPEATED_PODS = 5, 1000  # timing repeats for up to this many pods;
 FULL_POOL_PERCENT = 90  # from which a pool is named, unless the suite has a reserve for that resource
 QUORUM = "quorum"  # followed by a group's name, it names a metric
 OBJECTIVE_FIGURES = {"p50": ("p50_ms", 1000), "p99": ("p99_ms", 1000), ANSWERED: ("answered_percent", 1)}
+RESERVE_FIGURES = {measure: f"pool_{measure}" for measure in POOL_METRICS}
 PodsPerNode = Mapping[str, Counter[str]]  # pods per node, by pod or by workload of interchangeable pods
 
 
@@ -57,7 +58,8 @@ class CaseMeasurement:
     ``speed`` is None if not measured. ``beginning`` summarises the input, and ``observed`` has the value of each
     expectation per object. A baseline stores neither of those two. ``reference_pod`` is the unit of the headroom
     metrics, which older baselines lack. ``hidden_pools`` are full, although the cluster as a whole is not.
-    ``objectives`` has their values under names such as ``p99_ms all``, which stay the same if a bound changes.
+    ``objectives`` has their values and those of reserves, under names such as ``p99_ms all`` and
+    ``pool_cpu_percent *, node``, which stay the same if a bound changes.
     """
 
     name: str
@@ -129,12 +131,16 @@ def measure(
 
 
 def _list_objective_values(observed: Mapping[Expectation, Mapping[str, Observation]]) -> Iterator[tuple[str, float]]:
-    """Yield the name and value of each objective that has a finite one."""
+    """Yield the name and value of each objective, and of each reserve in its fullest pool, if it is finite."""
     for objective, observations in observed.items():
+        subject = ", ".join(filter(None, (objective.argument, objective.failure)))
+        if is_reserve(objective) and subject:  # A reserve of the whole cluster is one of the metrics.
+            percent = max((observation.value for observation in observations.values()), default=math.inf)
+            if math.isfinite(percent):
+                yield f"{RESERVE_FIGURES[objective.measure]} {subject}", round(percent, 3)
         for result in (observation.objective for observation in observations.values()):
             if result and result.estimate and math.isfinite(result.estimate.value):
                 metric, scale = OBJECTIVE_FIGURES[objective.measure]
-                subject = ", ".join(filter(None, (objective.argument, objective.failure)))
                 yield f"{metric} {subject}", round(scale * result.estimate.value, 3)
 
 

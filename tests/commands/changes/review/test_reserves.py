@@ -1,9 +1,15 @@
 """A reserve by pool in ``check``, ``diff``, ``whatif`` and ``bench``."""
 
+from dataclasses import replace
+
 import pytest
 
 import gxsim
 from gxsim.commands.report.render import render
+from gxsim.commands.studies.bench.bench_baseline import write_baseline
+from gxsim.commands.studies.bench.bench_history import make_entry
+from gxsim.commands.studies.bench.report.bench import metric_title
+from gxsim.commands.studies.bench.report.metric_files import format_openmetrics
 from tests.support.builders import deployment, document, node, write_yaml
 
 GROUP = "eks.amazonaws.com/nodegroup"
@@ -30,8 +36,9 @@ def broken(result):
     return [(row["object"], row["after"]) for row in result.tables["findings"].rows() if row["rule"] == "expectation"]
 
 
-def bench(replicas, *expect):
-    return gxsim.bench(suite(*expect, cases=[{"name": "shop", "files": [str(cluster(replicas))]}]), speed=False)
+def bench(replicas, *expect, baseline=None):
+    cases = [{"name": "shop", "files": [str(cluster(replicas))]}]
+    return gxsim.bench(suite(*expect, cases=cases), baseline=baseline, speed=False)
 
 
 def test_check_judges_each_pool_and_rejects_an_unknown_one():
@@ -63,6 +70,23 @@ def test_whatif_judges_the_reserve_after_a_node_is_removed():
 def test_bench_fails_a_full_pool():
     result = bench(9, "cpu_percent(*) < 70")
     assert [(failure.now, failure.detail) for failure in result.failures] == [(75, "75.0% for pool/apps")]
+
+
+def test_bench_stores_each_known_reserve_of_the_fullest_pool():
+    measured = bench(6, "cpu_percent(*, node) < 80", "cpu_percent(apps, zone) < 80", "cpu_percent < 80").measured
+    assert measured[0].objectives == {"pool_cpu_percent *, node": 75}
+    assert make_entry("s", measured, "abc").cases["shop"]["pool_cpu_percent *, node"] == 75
+    assert 'gxsim_pool_cpu_percent{case="shop",pool="*, node"} 75.0' in format_openmetrics(measured)
+    assert metric_title("pool_cpu_percent *, node") == "cpu_percent(*, node)"
+
+
+@pytest.mark.parametrize(("stored", "verdicts"), [({}, []), ({"pool_cpu_percent *, node": 10}, ["changed"])])
+def test_only_its_bound_fails_a_reserve_whatever_the_baseline_has(stored, verdicts, tmp_path):
+    first, file = bench(6, "cpu_percent(*, node) < 80"), tmp_path / "baseline.json"
+    write_baseline(file, first.suite, [replace(first.measured[0], objectives=stored)])
+    result = bench(6, "cpu_percent(*, node) < 80", baseline=file)
+    assert result.passed
+    assert [finding.verdict for finding in result.findings if finding.figure.startswith("pool_")] == verdicts
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from pathlib import Path
 from gxsim.commands.changes.review.findings import ERROR, EXPECTATION, findings_table
 from gxsim.commands.changes.review.findings import Finding as ChangeFinding
 from gxsim.commands.studies.bench.bench import MetricComparison, direction_and_title, has_failure
-from gxsim.commands.studies.bench.bench_measurement import OBJECTIVE_FIGURES
+from gxsim.commands.studies.bench.bench_measurement import OBJECTIVE_FIGURES, RESERVE_FIGURES
 from gxsim.loader.scenario.suites import read_suite_file
 from gxsim.model.base.table import Table
 from gxsim.model.spec.suite import ALL_FIGURES
@@ -18,8 +18,8 @@ METRIC_TITLES |= {"moved": "pods moved", "case": "whole case"}
 
 def metric_title(name: str) -> str:
     """Return the title of a metric. An expectation is its own title."""
-    is_objective = any(name.startswith(f"{metric} ") for metric, _ in OBJECTIVE_FIGURES.values())
-    return direction_and_title(name)[1] if is_objective else METRIC_TITLES.get(name, name)
+    with_subject = [*RESERVE_FIGURES.values(), *(metric for metric, _ in OBJECTIVE_FIGURES.values())]
+    return direction_and_title(name)[1] if name.partition(" ")[0] in with_subject else METRIC_TITLES.get(name, name)
 
 
 def format_number(value: float | None) -> str:

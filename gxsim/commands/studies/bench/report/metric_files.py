@@ -4,7 +4,7 @@ import json
 from collections.abc import Sequence
 
 from gxsim.commands.studies.bench.bench import direction_and_title
-from gxsim.commands.studies.bench.bench_measurement import QUORUM, CaseMeasurement
+from gxsim.commands.studies.bench.bench_measurement import QUORUM, RESERVE_FIGURES, CaseMeasurement
 
 
 def benchmark_json(measured: Sequence[CaseMeasurement], better: str) -> str:
@@ -40,8 +40,9 @@ def format_openmetrics(measured: Sequence[CaseMeasurement]) -> str:
         samples = [(name, labels, value) for name, value in case.figures.items()]
         samples += [(QUORUM, f"{labels},group={_quoted(group)}", nodes) for group, nodes in case.quorum.items()]
         for figure, value in case.objectives.items():
-            metric, _, path = figure.partition(" ")
-            samples.append((metric, f"{labels},path={_quoted(path)}", value))
+            metric, _, subject = figure.partition(" ")
+            label = "pool" if metric in RESERVE_FIGURES.values() else "path"
+            samples.append((metric, f"{labels},{label}={_quoted(subject)}", value))
         if case.speed is not None:
             samples.append(("speed", labels, case.speed))
         for name, sample_labels, value in samples:
