@@ -2,6 +2,7 @@
 
 from gxsim.commands.capacity.headroom.load_result import N_MINUS_1, NOW, ZONE_DOWN, LoadLimits
 from gxsim.commands.capacity.headroom.report.limits import format_full_at, format_used, name_limit
+from gxsim.commands.capacity.headroom.report.load import SITUATIONS
 from gxsim.report.charts.bar_rows import TIP_SHARE, Bar, BarRow, Key
 
 CARRIED = {
@@ -10,7 +11,6 @@ CARRIED = {
     ZONE_DOWN: Key("a zone down", "arrived", dotted=True),
 }
 EXCESS_LOAD = Key("not carried", "bad", dotted=True)
-SITUATIONS = {NOW: "all up", N_MINUS_1: "a node down", ZONE_DOWN: "a zone down"}
 AXIS_RANGE = 4  # bars end at this multiple of the first limit
 
 

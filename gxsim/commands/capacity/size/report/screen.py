@@ -224,7 +224,7 @@ def _headline(result: Sizing) -> str:
     goal = f"to survive {_failures(result)}" if any(result.survive) else "to fit all pods"
     if _is_for_reserve(result):
         goal = f"{goal} and keep the reserve" if any(result.survive) else "to keep the reserve"
-    cost = f" ({price})" if (price := _monthly_price(added)) else ""
+    cost = _price_remark(added)
     verb = "Add" if result.present else "Use"
     count = counted(sum(entry["nodes"] for entry in added), "node")
     return first_that_fits(f"{verb} {format_mix(added)} {goal}{cost}.", f"{verb} {count} {goal}{cost}.")
@@ -237,7 +237,7 @@ def _load_headline(result: Sizing, workloads: int) -> str:
     if result.is_enough:
         return f"Change {change} {goal}. No additional nodes needed."
     added = result.rows_of(SCHEDULED)
-    cost = f" ({price})" if (price := _monthly_price(added)) else ""
+    cost = _price_remark(added)
     nodes = counted(sum(entry["nodes"] for entry in added), "node")
     return f"{'Add' if result.present else 'Use'} {nodes}{cost} and change {change} {goal}."
 
@@ -256,7 +256,7 @@ def _find_assumption(result: Sizing, overloads: Sequence[Violation]) -> Assumpti
 
 
 def _right_sized_headline(result: Sizing, removed: Rows) -> str:
-    saving = f" ({price})" if (price := _monthly_price(removed)) else ""
+    saving = _price_remark(removed)
     kept = "capacity for a zone failure" if result.survive.zone else f"N-{result.survive.nodes}"
     return f"Right-sized requests free {len(removed)} of {result.present} nodes{saving}, keeping {kept}."
 
@@ -269,7 +269,7 @@ def _old_requests_fact(unchanged: Sizing) -> str:
         return "With today's requests, a node failure leaves pods Pending."
     nodes = unchanged.rows_of(REMOVED if unchanged.is_enough else SCHEDULED)
     count = sum(entry["nodes"] for entry in nodes)
-    cost = f" ({price})" if (price := _monthly_price(nodes)) else ""
+    cost = _price_remark(nodes)
     if unchanged.is_enough:
         return f"With today's requests, {counted(count, 'node') if count else 'no node'} can be removed{cost}."
     return f"With today's requests, the plan takes {counted(count, 'new node')}{cost}."
@@ -312,6 +312,12 @@ def _monthly_price(nodes: Rows) -> str:
     """Format the total cost of *nodes* as "PRICE a month", or return "" if it is unknown or there are no nodes."""
     cost = total_monthly_cost(nodes) if nodes else None
     return "" if cost is None else f"{format_money(cost, nodes[0]['currency'])} a month"
+
+
+def _price_remark(nodes: Rows) -> str:
+    """Return " (PRICE a month)" for *nodes*, or "" if their cost is unknown."""
+    price = _monthly_price(nodes)
+    return f" ({price})" if price else ""
 
 
 def _facts(result: Sizing) -> Iterator[str]:
@@ -372,7 +378,7 @@ def _addition_facts(result: Sizing) -> Iterator[str]:
         yield f"This is the {best} mix that fits (proven)."
     elif len(result.packing):
         packed = result.rows_of(PACKED)
-        price = f" ({price})" if (price := _monthly_price(packed)) else ""
+        price = _price_remark(packed)
         nodes = counted(sum(entry["nodes"] for entry in packed), "new node")
         yield f"Optimal packing would need {nodes}{price}, but kube-scheduler does not achieve it."
     elif result.bound and not result.keeps_room:

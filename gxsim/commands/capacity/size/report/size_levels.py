@@ -16,6 +16,7 @@ from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.util.units import counted
 
 Level = Mapping[str, Any]
+PROOFS = {True: "yes", False: "no", None: "–"}
 FAILURES = {"none": "no failure", "node": "1 node down", "node=2": "2 nodes down", "zone": "1 zone down"}
 
 
@@ -40,7 +41,7 @@ def resilience_grid(result: Sizing) -> Grid:
             rows.append(row(failure, "–", "–", "–", Cell(explain_unreachable(result, level), "bad"), "–", "–"))
             continue
         limit, cost = result.levels[level["survive"]].limit, format_money(level["cost_per_month"], level["currency"])
-        proof = {True: "yes", False: "no", None: "–"}[level["proven"]]
+        proof = PROOFS[level["proven"]]
         plan = describe_plan(result, level)
         rows.append(
             row(
@@ -67,7 +68,7 @@ def shape_plans_grid(plans: Table) -> Grid:
     for plan in plans.rows():
         nodes = "–" if plan["nodes"] is None else str(plan["nodes"])
         cost = "–" if plan["nodes"] is None else format_money(plan["cost_per_month"], plan["currency"])
-        proof = {True: "yes", False: "no", None: "–"}[plan["proven"]]
+        proof = PROOFS[plan["proven"]]
         rows.append(row(plan["shape"], nodes, cost, proof, Cell(plan["why_not"], "bad") if plan["why_not"] else "–"))
     columns = (Heading("Shape alone"), *headings(SHAPE_PLANS, "nodes", "cost_per_month", "proven"), Heading("Problem"))
     return Grid(name=SHAPE_PLANS.name, title="Each shape alone", columns=columns, rows=tuple(rows))
