@@ -352,6 +352,7 @@ class ClusterCommands:
         autoscaling: bool = True,
         suite: SuiteInput = None,
         max_downtime: float | str | None = None,
+        brief: bool = False,
     ) -> Reply[Survival]:
         """Find the nodes, pairs of nodes and zones whose failure causes an outage.
 
@@ -359,7 +360,7 @@ class ClusterCommands:
         ----------
         sizes, label, zones, horizon_s, duration_s, most, jobs, dask, owner_label, namespace, score, advise, changes
             As for ``gxsim.survive``. ``sizes=1`` fails single nodes only.
-        progress, after_singles, on_verdict, autoscaling, suite, max_downtime
+        progress, after_singles, on_verdict, autoscaling, suite, max_downtime, brief
             As for ``gxsim.survive``.
 
         Examples
@@ -390,6 +391,7 @@ class ClusterCommands:
             autoscaling=autoscaling,
             suite=suite,
             max_downtime=max_downtime,
+            brief=brief,
         )
         return Reply(result)
 
