@@ -97,4 +97,6 @@ def paths(
     options |= {"--node-shape": node_shape, "--set-var": set_var, **edits.options, "--with": changes}
     words = command_words(["paths"], options)
     command = in_documents(words, case) if view.output == Format.markdown else words
+    if view.is_default_screen:
+        answer = answer.for_default_screen()
     show_answer(render(answer, command=command), view)

@@ -1,6 +1,7 @@
 """In a large cluster, the default screen and a notebook's display propose fixes without trials."""
 
 import json
+from itertools import product
 
 import pytest
 from typer.testing import CliRunner
@@ -17,13 +18,14 @@ COMMANDS = {
     "lose": ["lose", "a", "-f", "cluster.json"],
     "drain": ["drain", "a", "-f", "cluster.json"],
     "survive": ["survive", "-f", "cluster.json"],
+    "paths": ["paths", "scenario.yaml", "-f", "cluster.json", "--rate", "1"],
 }
 
 
 def write_cluster(*others, **web_options):
     web = b.running(b.deployment("shop/web", 1, cpu="1", **web_options), "a")
     nodes = [b.node(name, cpu="2") for name in "abc"]
-    return b.write_list("cluster.json", b.snapshot(*nodes, *web, b.service("shop/web"), *others))
+    return b.write_list("cluster.json", b.snapshot(*nodes, *web, b.service("shop/web", type="LoadBalancer"), *others))
 
 
 @pytest.fixture(autouse=True)
@@ -59,7 +61,7 @@ def test_the_default_screen_says_that_it_only_proposes(command, trials, monkeypa
     fix = next(line for line in large.stdout.splitlines() if line.startswith("Fix:"))
     assert NOT_SIMULATED in fix
     assert "downtime" not in fix
-    assert "--advise" in large.stdout or command == "drain"  # its two caveats are about the input
+    assert "--advise" in large.stdout or command in ("drain", "paths")  # caveats on the input come first
 
     monkeypatch.setattr(work_budget, "LARGE_CLUSTER_PODS", 1_000)
     small = invoke(command)
@@ -68,8 +70,13 @@ def test_the_default_screen_says_that_it_only_proposes(command, trials, monkeypa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", [["--advise"], ["--out", "fixes"], ["-v"]])
-@pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.parametrize(
+    ("command", "options"),
+    [
+        *product(COMMANDS, [["--advise"], ["-v"]]),
+        *product(["lose", "drain", "survive"], [["--out", "fixes"]]),
+    ],
+)
 def test_asking_for_more_keeps_the_trials(command, options, trials):
     assert f"({NOT_SIMULATED})" not in invoke(command, *options).stdout
     assert trials

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, Self
 
 import numpy as np
 
@@ -18,6 +18,7 @@ from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.latency.steady_state import MAX_REQUESTS, P99_REQUESTS
 from gxsim.analysis.latency.trace_comparison import TraceComparison, find_unchecked_cpu_limits, find_unmeasured_stops
+from gxsim.analysis.remediation.advice_tables import skip_trials_if_large
 from gxsim.analysis.remediation.request_remedies import remedy_table
 from gxsim.analysis.runs.seeds import simulate_with_ranges
 from gxsim.analysis.scenario.simulate import simulate
@@ -147,6 +148,9 @@ class PathsAnswer(CommandResult):
     def _fails_only_by_load(self) -> bool:
         failures = self.tables["request_failures"].rows()
         return not self.empty_services and all(row["cause"] in LOAD_CAUSES for row in failures if row["certain"])
+
+    def for_default_screen(self) -> Self:
+        return dataclasses.replace(self, tables=skip_trials_if_large(self.tables))
 
     @property
     def bottleneck(self) -> Row | None:
