@@ -117,7 +117,9 @@ def _find_in_stretch(overloads: Overloads, slots: NDArray) -> Iterator[GrowingQu
         utilisation, visits = overloads.mean_load(stop_index, half)
         is_overloaded = _is_overloaded(overloads, stop_index, slots) & (not _is_bounded(plan, stop_index, growing))
         grows = is_overloaded | ((offered > served) & (not is_analytic or is_sticky(plan.stops[stop_index])))
-        by_load = is_overloaded & (is_analytic | (offered <= served))
+        # In a sample, calls that queued upstream arrive after its end, which distorts the observed growth.
+        is_distorted = traffic.simulated_share[half].min() < 1 and not plan.stops[stop_index].station.holds
+        by_load = is_overloaded & (is_analytic | is_distorted | (offered <= served))
         offered[by_load], served[by_load] = visits[by_load], visits[by_load] / np.maximum(utilisation[by_load], 1.0)
         if grows.any():
             growing.add(stop_index)
