@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.node import HOSTNAME
+from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import NodeSelectorTerm
 
 LOCAL_SOURCES = frozenset({"local", "hostPath"})  # PV sources that are a directory or disk on a node.
@@ -35,7 +36,11 @@ def pinning_volumes(state: ClusterState, pod: int, *, with_new: bool = False) ->
 
     *with_new* includes the PVs that the simulation has provisioned.
     """
-    template = state.templates[state.pod_template[pod]]
+    return find_pinning_volumes(state, state.templates[state.pod_template[pod]], with_new=with_new)
+
+
+def find_pinning_volumes(state: ClusterState, template: PodTemplate, *, with_new: bool = False) -> list[Volume]:
+    """Return the ``pinning_volumes`` of a pod of *template*."""
     claims = map(state.storage.claims.get, template.persistent_claim_keys)
     volumes = (state.storage.volumes.get(claim.volume) for claim in claims if claim)
     return [volume for volume in volumes if volume and volume.node_affinity and (with_new or not volume.is_new)]

@@ -6,6 +6,7 @@ import numpy as np
 
 from gxsim.kube.scheduler.plugins.node_ports import ports_conflict
 from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, ClusterState, Event, pod_top_owner
+from gxsim.kube.state.volume_nodes import find_pinning_volumes, volume_nodes
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
@@ -53,6 +54,8 @@ def kubelet_rejection_reason(state: ClusterState, template: PodTemplate, node: i
     """Return the reason why the kubelet on *node* rejects a pod of *template*, or an empty string if it admits it.
 
     Source: generalFilter in kubernetes pkg/kubelet/lifecycle/predicate.go, and AdmissionCheck in pkg/scheduler.
+    A pod whose PV excludes the node is admitted, but counts as rejected because it stays Pending: the mount fails in
+    checkNodeAffinity of pkg/volume/util/operationexecutor.
     """
     requests = state.request_vector(template)
     insufficient = np.flatnonzero((requests > 0) & (requests > state.allocatable[node] - state.requested[node]))
@@ -60,6 +63,8 @@ def kubelet_rejection_reason(state: ClusterState, template: PodTemplate, node: i
         return f"OutOf{state.resources[insufficient[0]]}"
     if not selects_node(template, state.nodes[node]):
         return "NodeAffinity"
+    if any(node not in volume_nodes(state, volume) for volume in find_pinning_volumes(state, template)):
+        return "FailedMount: volume node affinity"
     if not template.host_ports:
         return ""
     on_node = state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING)
