@@ -5,12 +5,13 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
+from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.placement.new_node import GetsNode, NewNodePredictor
 from gxsim.analysis.runs.reschedule import pending_reason
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
-from gxsim.kube.state import PENDING, ClusterState, pod_top_owners
+from gxsim.kube.state import PENDING, ClusterState, Owner, pod_top_owners
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.job import GANG_FIELDS, GANG_KEYS, KUEUE_LABEL
 from gxsim.simulation.reasons import Reason
@@ -38,6 +39,11 @@ class JobFit:
     @property
     def fits(self) -> bool:
         return self.running >= self.wanted
+
+    @property
+    def is_rejected(self) -> bool:
+        """True if admission rejects its first pod. The scheduler's objections are Reasons."""
+        return not self.running and isinstance(self.why, str)
 
     @property
     def is_blocked_gang(self) -> bool:
@@ -93,6 +99,19 @@ def fit_jobs(state: ClusterState, owners: Sequence[int], profile: SchedulerProfi
         yield fit
 
 
+def find_blocked_hooks(state: ClusterState, profile: SchedulerProfile) -> Iterator[JobFit]:
+    """Yield the hook Jobs that cannot start, each tried by itself. No PVCs or node labels are assumed for them."""
+    for job in () if has_assumed_nodes(state.cluster) else state.cluster.hook_jobs:
+        if all(key in state.storage.claims for key in job.template.persistent_claim_keys):
+            trial = trial_state(state)
+            owner = Owner(
+                kind=job.kind, namespace=job.namespace, name=job.name, workload=job, template=job.template, replicas=0
+            )
+            fit = _start_pods(trial, trial.add_owner(owner), profile)
+            if fit.cannot_start:
+                yield fit
+
+
 def _start_pods(state: ClusterState, owner: int, profile: SchedulerProfile) -> JobFit:
     """Create and bind the missing pods of the Job in row *owner*, changing *state*."""
     job, template = state.owners[owner].workload, state.owners[owner].template
@@ -146,6 +165,8 @@ def describe_job_fit(fit: JobFit) -> str:
     verb = "would fit" if fit.is_queued or fit.job.suspend else "fit"
     if fit.fits:
         text = f"all {fit.wanted} pods {verb} at once" if fit.wanted > 1 else "its pod would fit"
+    elif fit.is_rejected:
+        text = "admission rejects its pods"
     elif not fit.running:
         text = "no pod would fit" if verb == "would fit" else "no pod fits"
     else:
@@ -158,6 +179,8 @@ def describe_job_fit(fit: JobFit) -> str:
 
 def describe_job_fix(fit: JobFit) -> str:
     """Say how to make a Job fit. Lower parallelism alone would not start a gang."""
+    if fit.is_rejected:
+        return f"Make admission accept the pods of {fit.job.key} ({fit.why})"
     if not fit.running:
         return f"Lower the requests of {fit.job.key}, or add capacity"
     if fit.is_blocked_gang:

@@ -17,7 +17,7 @@ from gxsim.analysis.inputs.input_summary import (
     summarise_input,
 )
 from gxsim.analysis.placement.devices import build_device_table
-from gxsim.analysis.placement.job_fit import JobFit, count_parallel_pods, fit_jobs
+from gxsim.analysis.placement.job_fit import JobFit, count_parallel_pods, find_blocked_hooks, fit_jobs
 from gxsim.analysis.runs.reschedule import pending_reason
 from gxsim.analysis.state.initial_state import build_initial_state, tie_breaker
 from gxsim.errors import ScenarioError
@@ -176,15 +176,23 @@ class Placed(CommandResult):
         return replace(self, namespace=namespace).verdict
 
     def find_oversized_jobs(self, namespace: str = "", *, with_suspended: bool = True) -> list[JobFit]:
-        """List the parallel Jobs that have not started and whose pods would not all fit at once."""
+        """List the Jobs that have not started and whose pods would not all fit at once.
+
+        A Job with one pod can wait for the others, so it is listed only if it cannot start at all, and is not
+        suspended. The same goes for hooks.
+        """
         rows = [
             row
             for row, owner in enumerate(self.state.owners)
             if owner.kind == "Job" and not owner.deleted and namespace in ("", owner.namespace)
-            if owner.workload.started_unix_s is None and count_parallel_pods(owner.workload) > 1
+            if owner.workload.started_unix_s is None
+            and count_parallel_pods(owner.workload) > int(owner.workload.suspend)
             if with_suspended or not owner.workload.suspend
         ]
-        return [fit for fit in fit_jobs(self.state, rows, self.framework.profile) if not fit.fits] if rows else []
+        fits = fit_jobs(self.state, rows, self.framework.profile) if rows else ()
+        jobs = [fit for fit in fits if fit.cannot_start or (fit.wanted > 1 and not fit.fits)]
+        hooks = find_blocked_hooks(self.state, self.framework.profile)
+        return [*jobs, *(fit for fit in hooks if namespace in ("", fit.job.namespace))]
 
     def summary_in(self, namespace: str) -> InputSummary:
         """Return ``beginning`` for an answer that lists the pods of *namespace*, and schedules those without a node."""

@@ -41,9 +41,18 @@ def always_recreating_tool(document: Document) -> str:
     is_forced_by_application = release is not None and release.tool is DeployTool.ARGO_CD and release.forces
     if is_forced_by_application or {"Replace=true", "Force=true"} <= sync_options(marks):
         return DeployTool.ARGO_CD.value
+    return _find_hook_tool(marks, _UPDATE_EVENTS)
+
+
+def is_deploy_hook(document: Document) -> bool:
+    """Return True for a hook that runs during an install or upgrade."""
+    return bool(_find_hook_tool(metadata_marks([document.value]), _UPDATE_EVENTS | {"pre-install", "post-install"}))
+
+
+def _find_hook_tool(marks: Mapping[str, Any], events: frozenset[str]) -> str:
+    """Return the tool that runs the object with these *marks* at one of *events*, or ""."""
     for name, tool in HOOKS.items():
-        events = {event.strip() for event in str(marks.get(name)).split(",")}
-        if events & _UPDATE_EVENTS:
+        if events & {event.strip() for event in str(marks.get(name)).split(",")}:
             return tool
     return ""
 

@@ -57,7 +57,7 @@ from gxsim.loader.objects.unmodelled_pod_fields import notes_on_missing_runtime_
 from gxsim.loader.operators.detection import with_operators
 from gxsim.loader.operators.documents import is_operator_profile
 from gxsim.loader.usage.metrics import is_metrics, with_metrics
-from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.rbac import RBAC_KINDS
 from gxsim.model.k8s.snapshot_header import UNKNOWN_KIND, SnapshotHeader
@@ -95,12 +95,13 @@ def build_cluster(
 def _build_uncached(documents: list[Document], overlays: list[Document], flaws: ProblemCollector) -> Cluster:
     """Merge, admit and convert the documents. Notes and rejections are collected in *flaws*."""
     replaced: Applied = {}
+    hooks: Applied = {}
     profiles = list(filter(is_operator_profile, (*documents, *overlays)))
     documents, overlays = (list(filterfalse(is_operator_profile, part)) for part in (documents, overlays))
     metrics = list(filter(is_metrics, documents))
     documents = list(filterfalse(is_metrics, documents)) if metrics else documents
     documents = in_apply_order(documents, flaws.notes)
-    applied = index_objects(documents, overlays, flaws, replaced)
+    applied = index_objects(documents, overlays, flaws, replaced, hooks)
     if existing := existing_objects():
         applied = dict(sorted(applied.items(), key=lambda item: item[0] not in existing))
     autoscalers = tuple(parse_hpas([*documents, *overlays]))
@@ -190,6 +191,7 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
     return replace(
         result,
         autoscalers=autoscalers,
+        hook_jobs=_read_hook_jobs(hooks, context),
         flags=flags,
         exported_kinds=exported,
         runtime_classes=runtime_classes,
@@ -207,6 +209,16 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
         has_all_pods=any("Pod" in origin.kinds and not origin.namespace for origin in origins),
         notes=(*flaws.notes, *result.notes),
     )
+
+
+def _read_hook_jobs(hooks: Applied, context: AdmissionContext) -> tuple[Workload, ...]:
+    """Admit and convert the Jobs in *hooks*. Invalid ones are dropped, as their notes already say they are left out."""
+    jobs = [
+        (job, document)
+        for document, obj in hooks.values()
+        if (job := admit(document, obj, context, ProblemCollector()))
+    ]
+    return assemble_cluster(jobs, lambda index, _: jobs.pop(index)).workloads if jobs else ()
 
 
 def _decoded_or_located(document: Document, obj: Object) -> DecodedPod | tuple[Object, Document]:

@@ -12,7 +12,7 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import Object
 from gxsim.kube.apiserver.kinds import KINDS, Identity, lookup_kind, suggest_kind
 from gxsim.kube.apiserver.versions import convert_to_current_version
-from gxsim.loader.apply.hooks import HOOKS
+from gxsim.loader.apply.hooks import HOOKS, is_deploy_hook
 from gxsim.loader.files.documents import Document, PodDocument, describe_document
 from gxsim.loader.files.files import KUSTOMIZATIONS
 from gxsim.loader.files.monitoring_files import is_rule_test
@@ -34,12 +34,12 @@ _SUFFIX_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
 
 
 def index_objects(
-    documents: list[Document], overlays: list[Document], flaws: ProblemCollector, replaced: Applied
+    documents: list[Document], overlays: list[Document], flaws: ProblemCollector, replaced: Applied, hooks: Applied
 ) -> Applied:
     """Return the last object for each identity, in order of first appearance, named and in its current API version.
 
-    Live objects that a manifest supersedes are added to *replaced*. A decoded pod needs no checks, and its outline
-    stands for it.
+    Live objects that a manifest supersedes are added to *replaced*, and Jobs that run only during an install or upgrade
+    to *hooks*. A decoded pod needs no checks, and its outline stands for it.
     """
     objects: Applied = {}
     converted: dict[tuple[str, str], list[Document]] = defaultdict(list)
@@ -63,6 +63,9 @@ def index_objects(
                     no_gap=NoGap.LIMITATION,
                 )
             )
+            if obj["kind"] == "Job" and is_modelled(obj) and is_deploy_hook(document) and (key := document.identity):
+                key, obj = (key, obj) if key[3] else _with_generated_name(key, obj, hooks)
+                hooks[key] = document, obj
             continue
         if obj["kind"] == HPA_KIND and (problem := find_hpa_violation(obj)):
             flaws.reject(document, [problem])

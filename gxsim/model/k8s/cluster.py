@@ -583,6 +583,7 @@ class Cluster:
     disruption_budgets: tuple[PodDisruptionBudget, ...] = ()
     priority_classes: tuple[PriorityClass, ...] = ()
     autoscalers: tuple[HorizontalPodAutoscaler, ...] = ()
+    hook_jobs: tuple[Workload, ...] = ()  # they run only during an install or upgrade, and are not among the workloads
     network_policies: tuple[NetworkPolicy, ...] = ()
     quotas: tuple[Mapping[str, Any], ...] = ()
     limit_ranges: tuple[Mapping[str, Any], ...] = ()

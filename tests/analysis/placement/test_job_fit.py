@@ -111,3 +111,32 @@ def test_a_running_job_is_not_assumed_to_finish(tmp_path, added):
     cluster = builders.write_list(tmp_path / "cluster.json", running)
     result = gxsim.whatif(cluster, apply=str(builders.write_yaml(tmp_path / "new.yaml", [added])))
     assert result.verdict is Verdict.DEGRADED
+
+
+def hook(event, cpu="5"):
+    return job(1, cpu=cpu, metadata={"annotations": {"helm.sh/hook": event}})
+
+
+@pytest.mark.parametrize(
+    ("objects", "verdict"),
+    [
+        ([job(1, cpu="5")], Verdict.WARNING),
+        ([job(1), builders.resource("ResourceQuota", "ml/cpu", spec={"hard": {"cpu": "1"}})], Verdict.WARNING),
+        ([job(4), job(1, "waits")], Verdict.OK),
+        ([job(1, cpu="5", suspend=True)], Verdict.OK),
+        ([hook("pre-upgrade")], Verdict.WARNING),
+        ([with_generated_name(hook("post-install"))], Verdict.WARNING),
+        ([hook("pre-upgrade", cpu="2")], Verdict.OK),
+        ([hook("test")], Verdict.OK),
+    ],
+)
+def test_a_single_pod_or_hook_counts_only_if_it_cannot_start(tmp_path, objects, verdict):
+    assert gxsim.place(builders.write_yaml(tmp_path / "cluster.yaml", [*NODES, *objects])).verdict is verdict
+
+
+@pytest.mark.slow
+def test_check_and_diff_report_a_hook_that_fits_no_node(tmp_path):
+    old = builders.write_yaml(tmp_path / "old.yaml", [*NODES, hook("pre-upgrade", cpu="2")])
+    new = builders.write_yaml(tmp_path / "new.yaml", [*NODES, hook("pre-upgrade")])
+    assert [(finding.object, finding.rule) for finding in gxsim.check(new).all_findings] == [("ml/train", "not-ready")]
+    assert (gxsim.diff(old, new).fails, gxsim.diff(new, new).fails) == (True, False)

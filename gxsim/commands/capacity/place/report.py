@@ -7,7 +7,7 @@ from typing import Any
 
 from gxsim.analysis.inputs.input_summary import REJECTED_PODS
 from gxsim.analysis.placement.devices import build_device_table
-from gxsim.analysis.placement.job_fit import describe_job_fit
+from gxsim.analysis.placement.job_fit import describe_job_fit, describe_job_fix
 from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
 from gxsim.analysis.placement.required_quotas import find_required_quotas
 from gxsim.kube.state import NO_OWNER
@@ -37,7 +37,8 @@ def place_answer(
     problems = list(_problems(placed, pods, rejected, namespace))
     jobs = [counted(count, kind) for kind, count in placed.unplaced(namespace).items()]
     devices = build_device_table(placed.state)
-    oversized = [f"Job {fit.job.key}: {describe_job_fit(fit)}." for fit in placed.find_oversized_jobs(namespace)]
+    job_fits = placed.find_oversized_jobs(namespace)
+    oversized = [f"Job {fit.job.key}: {describe_job_fit(fit)}." for fit in job_fits]
     sentences = [f"{'; '.join(problems)}.", *oversized] if problems else [*oversized, _all_placed(pods, namespace)]
     if has_scheduler_config and any(pod.node_name for pod in placed.state.cluster.pods):
         sentences.append("Running pods stay on their nodes. The scheduler configuration places only new pods.")
@@ -46,7 +47,7 @@ def place_answer(
         headline=sentences[0],
         table=_workloads_grid(pods, _with_top_owners(placed, rejected), changed),
         facts=[*sentences[1:], *_fullest_node(placed), *device_facts(devices)],
-        fixes=list(_fixes(placed, rejected, namespace)),
+        fixes=[*_fixes(placed, rejected, namespace), *(Fix(f"{describe_job_fix(fit)}.") for fit in job_fits)],
         next_command=("explain", pending[0]) if pending else (),
         caveats=[f"Not placed: the future pods of {listed(jobs)}."] if jobs else [],
         details=lambda: [

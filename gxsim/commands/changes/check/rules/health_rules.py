@@ -113,7 +113,9 @@ def _job_findings(inspection: Inspection, reported: Container[Key]) -> Iterator[
     if not inspection.cluster.nodes:
         return
     for fit in inspection.side.placed.find_oversized_jobs(with_suspended=False):
-        if (key := fit.job.full_key) not in reported:
+        key = fit.job.full_key
+        has_own_rule = fit.is_rejected and key in inspection.future_jobs  # the rules on admission and quotas
+        if key not in reported and not has_own_rule:
             text, fix = describe_job_fit(fit), describe_job_fix(fit)
             finding = Finding.on(key, NOT_READY, WARNING, text, why=fit.why, fix=fix, workloads=(key,), root_cause=key)
             yield inspection.with_location(finding, [ObjectField(key)])

@@ -4,16 +4,34 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.placement.job_fit import JobFit, count_parallel_pods, describe_job_fit, describe_job_fix, fit_jobs
+from gxsim.analysis.placement.job_fit import (
+    JobFit,
+    count_parallel_pods,
+    describe_job_fit,
+    describe_job_fix,
+    find_blocked_hooks,
+    fit_jobs,
+)
 from gxsim.commands.changes.review.base.change import Change, ClusterView
 from gxsim.commands.changes.review.findings import ERROR, NOT_READY, WARNING, Finding, Key
+from gxsim.model.k8s.cluster import Workload
 
 
 def job_findings(change: Change) -> Iterator[Finding]:
-    """Report the edited Jobs and parallel CronJobs that lack capacity, unless they lacked as much before."""
+    """Report the edited Jobs and parallel CronJobs that lack capacity, unless they lacked as much before.
+
+    An edited hook that cannot start fails the upgrade, whatever it did before.
+    """
     if change.has_assumed_nodes:
         return
-    keys = [key for key in sorted(change.new.workloads) if _is_edited(change, key) and _starts_pods(change.new, key)]
+    for hook in find_blocked_hooks(change.new.state, change.new.placed.framework.profile):
+        if _is_edited(change, hook.job):
+            yield _shortage_finding(hook.job.full_key, hook)
+    keys = [
+        key
+        for key in sorted(change.new.workloads)
+        if _is_edited(change, change.new.workloads[key].workload) and _starts_pods(change.new, key)
+    ]
     if not keys:
         return
     old_fits = _fits(change.old, [key for key in keys if _starts_pods(change.old, key)])
@@ -28,11 +46,9 @@ def job_findings(change: Change) -> Iterator[Finding]:
             yield Finding.on(key, "held", WARNING, describe_job_fit(fit), workloads=(key,), fix=fix)
 
 
-def _is_edited(change: Change, key: Key) -> bool:
-    """Return True if the workload *key* may be edited. The edit of a manifest with ``generateName`` has no name."""
-    kind, namespace, _ = key
-    is_manifest = not change.new.workloads[key].workload.uid
-    return key in change.edits or (is_manifest and (kind, namespace, "") in change.edits)
+def _is_edited(change: Change, job: Workload) -> bool:
+    """Return True if *job* may be edited. The edit of a manifest with ``generateName`` has no name."""
+    return job.full_key in change.edits or (not job.uid and (job.kind, job.namespace, "") in change.edits)
 
 
 def _starts_pods(side: ClusterView, key: Key) -> bool:
