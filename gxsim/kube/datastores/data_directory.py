@@ -3,6 +3,7 @@
 A wrong answer would report data loss, so anything that is computed, relative or unread leaves the question open.
 """
 
+import re
 from pathlib import PurePosixPath
 from posixpath import basename
 from typing import NamedTuple
@@ -23,10 +24,16 @@ TEMPORARY_SOURCES = frozenset({"emptyDir", "configMap", "secret", "projected", "
 
 
 class Coverage(NamedTuple):
-    """Whether the data *directory* of a store is on a persistent volume. It is "" if a snapshot has dropped it."""
+    """Whether the data *directory* of a store is on a persistent volume. It is "" if a snapshot has dropped it.
+
+    ``image_volume`` is a VOLUME of the image that lies between the two. containerd mounts a temporary directory there
+    unless the pod mounts that exact path (volumeMounts in its CRI server). CRI-O mounts nothing by default
+    (addImageVolumes, with ImageVolumesMkdir). The loss is thus not certain, and the directory counts as covered.
+    """
 
     is_covered: bool
     directory: str = ""
+    image_volume: str = ""
 
 
 def find_coverage(template: PodTemplate, configurations: Configurations) -> Coverage | None:
@@ -49,7 +56,7 @@ def _read_coverage(known: DataDirectory, template: PodTemplate, configurations: 
     if program is None or not container.get("volumeMounts"):  # Some exports drop the mounts.
         return None
     settings = SettingsReader(configurations).read(container, spec, template.namespace)
-    candidates = _find_configured(known, settings)
+    candidates = configured = _find_configured(known, settings)
     if not candidates and program.image_name in known.images and _is_stock(program, container, settings):
         is_unset = read_settings([known.setting], template, configurations)[known.setting.name].origin is Origin.DEFAULT
         candidates = list(known.defaults) if is_unset else []
@@ -57,7 +64,19 @@ def _read_coverage(known: DataDirectory, template: PodTemplate, configurations: 
     if not (candidates and are_absolute) or "ln -s" in settings.script:
         return None
     stray = [[path for path in paths.split(",") if not _is_covered(path, container, spec)] for paths in candidates]
-    return Coverage(False, stray[0][0]) if all(stray) else Coverage(True)
+    if all(stray):
+        return Coverage(False, stray[0][0])
+    return Coverage(True, image_volume=_find_image_volume(known, program, container, configured))
+
+
+def _find_image_volume(known: DataDirectory, program: Container, container: Object, configured: list[str]) -> str:
+    """Return the image's VOLUME if it holds the data, and the container mounts nothing at or below it."""
+    volume = known.image_volume
+    if not (volume and _is_official(program) and re.search(known.volume_images, program.image)):
+        return ""
+    is_mounted = any(mount.is_relative_to(volume) for mount in _read_mounts(container))
+    holds_data = all(PurePosixPath(path).is_relative_to(volume) for path in configured)
+    return volume if holds_data and not is_mounted else ""
 
 
 def _find_configured(known: DataDirectory, settings: ContainerSettings) -> list[str]:
@@ -81,17 +100,25 @@ def _runs_program(settings: ContainerSettings) -> bool:
 
 def _is_stock(program: Container, container: Object, settings: ContainerSettings) -> bool:
     """Return True if an official image runs without a script, a path or a working directory that may move its data."""
-    prefix = program.image.partition("@")[0].rpartition(program.image_name)[0]
-    is_official = prefix in OFFICIAL_PREFIXES or prefix.endswith("library/")
     has_path = bool(container.get("workingDir")) or any("/" in word for word in settings.words)
-    return is_official and _runs_program(settings) and not has_path
+    return _is_official(program) and _runs_program(settings) and not has_path
+
+
+def _is_official(program: Container) -> bool:
+    prefix = program.image.partition("@")[0].rpartition(program.image_name)[0]
+    return prefix in OFFICIAL_PREFIXES or prefix.endswith("library/")
+
+
+def _read_mounts(container: Object) -> dict[PurePosixPath, object]:
+    """Return the name of the volume at each mount path."""
+    return {PurePosixPath(str(m.get("mountPath"))): m.get("name") for m in objects_in(container.get("volumeMounts"))}
 
 
 def _is_covered(path: str, container: Object, spec: Object) -> bool:
     """Return True if the mount that holds *path*, or one below it, may outlive the pod."""
     temporary = {volume.get("name") for volume in objects_in(spec.get("volumes")) if TEMPORARY_SOURCES & volume.keys()}
     directory = PurePosixPath(path)
-    mounts = {PurePosixPath(str(m.get("mountPath"))): m.get("name") for m in objects_in(container.get("volumeMounts"))}
+    mounts = _read_mounts(container)
     relevant = [mount for mount in mounts if mount.is_relative_to(directory)]
     relevant += [parent for parent in directory.parents if parent in mounts and directory not in mounts][:1]
     return any(mounts[mount] not in temporary for mount in relevant)

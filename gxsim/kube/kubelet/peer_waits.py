@@ -1,7 +1,7 @@
 """Keep a restarted member of a datastore from becoming Ready while it waits for peers that do not run.
 
 A new store needs no peer, nor does the member that was the last to stop. Source: RabbitMQ's clustering guide, 'Schema
-Syncing from Online Peers'.
+Syncing from Online Peers'. In a Raft group with a fixed member list, such as etcd, the last member needs a peer too.
 """
 
 import math
@@ -47,12 +47,14 @@ class PeerWaits:
     def _find_waiting(self, state: ClusterState) -> set[int]:
         """Update which members were last up, and return the pods that have no running peer but need one."""
         waiting, last_up = set(), self.record.last_up
-        for owner in (store.members[0] for store in find_stores(state) if store.has_start_deadlock):
+        for store in (store for store in find_stores(state) if store.has_start_deadlock):
+            owner, needs_quorum = store.members[0], store.group is not None and len(store.listed_pods) > 1
             pods = np.flatnonzero(state.pod_exists & (state.pod_owner == owner))
             serving = pods[state.are_serving(pods)].tolist()
             if up := frozenset(state.pod_names[pod] for pod in serving if state.pod_ready[pod]):
                 last_up[owner] = up
             for pod in pods[~state.pod_ready[pods]].tolist():
-                if set(serving) <= {pod} and last_up.get(owner, frozenset()) - {state.pod_names[pod]}:
+                needs_peer = owner in last_up and (needs_quorum or last_up[owner] != {state.pod_names[pod]})
+                if needs_peer and set(serving) <= {pod}:
                     waiting.add(pod)
         return waiting

@@ -75,11 +75,16 @@ class Setting:
 
 @dataclass(frozen=True, slots=True)
 class DataDirectory:
-    """The *setting* that moves a store's data, and the *defaults* of Docker's official *images* of these names."""
+    """The *setting* that moves a store's data, and the *defaults* of Docker's official *images* of these names.
+
+    Images that match the pattern *volume_images* declare *image_volume* as a VOLUME, and keep their data in it.
+    """
 
     setting: Setting
     images: tuple[str, ...] = ()
     defaults: tuple[str, ...] = ()
+    image_volume: str = ""
+    volume_images: str = ""
 
 
 class Promoter(Enum):

@@ -429,7 +429,11 @@ RETENTION_SIZE = _retention(
 
 # The defaults are from each image's page in docker-library/docs. PostgreSQL adds a subdirectory, by version.
 POSTGRESQL_DATA = DataDirectory(
-    _directory(keys=("data_directory",), variables=("PGDATA",)), ("postgres",), ("/var/lib/postgresql",)
+    _directory(keys=("data_directory",), variables=("PGDATA",)),
+    ("postgres",),
+    ("/var/lib/postgresql",),
+    image_volume="/var/lib/postgresql/data",  # docker-library/postgres, issue 952; version 18 declares its parent
+    volume_images=r"postgres:(9|1[0-7])\b",
 )
 MYSQL_DATA = DataDirectory(_directory(keys=("datadir",)), ("mysql", "mariadb"), ("/var/lib/mysql",))
 MONGODB_DATA = DataDirectory(_directory(keys=("dbPath",)), ("mongo",), ("/data/db", "/data/configdb"))

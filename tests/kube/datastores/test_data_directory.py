@@ -11,6 +11,7 @@ from tests.support import small_runs
 from tests.support.cases import datastores as d
 
 COVERED = Coverage(True)
+IN_IMAGE_VOLUME = Coverage(True, image_volume="/var/lib/postgresql/data")
 
 
 def store(image, mount, conf="", command=None, **variables):
@@ -22,6 +23,10 @@ def store(image, mount, conf="", command=None, **variables):
     ("objects", "expected"),
     [
         (store("postgres:17", "/var/lib/postgresql/data"), COVERED),
+        (store("postgres:17", "/var/lib/postgresql"), IN_IMAGE_VOLUME),
+        (store("postgres:9.6-alpine", "/var/lib/postgresql", PGDATA="/var/lib/postgresql/data/pg"), IN_IMAGE_VOLUME),
+        (store("postgres:17", "/var/lib/postgresql", PGDATA="/var/lib/postgresql/pg"), COVERED),
+        (store("postgres:18", "/var/lib/postgresql"), COVERED),
         (store("postgres:17", "/data"), Coverage(False, "/var/lib/postgresql")),
         (store("postgres:17", "/data", PGDATA="/data/pg"), COVERED),
         (store("postgres:17", "/data", PGDATA="/database"), Coverage(False, "/database")),
@@ -69,3 +74,12 @@ def test_deleting_all_pods_loses_the_data_beside_the_volume(tmp_path, directory,
     objects = [*map(b.node, "abc"), *store("apache/kafka:4", "/data", KAFKA_LOG_DIRS=directory)]
     result = small_runs.run(tmp_path, objects, [kill], "10m")
     assert len(find_data_losses(result.timeline, result.case.model)) == losses
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize("mount", ["/var/lib/postgresql", "/data"])
+def test_diff_warns_of_a_mount_that_no_longer_holds_the_data(tmp_path, mount):
+    old = b.write_yaml(tmp_path / "old.yaml", [*map(b.node, "abc"), *store("postgres:17", "/var/lib/postgresql/data")])
+    new = b.write_yaml(tmp_path / "new.yaml", [*map(b.node, "abc"), *store("postgres:17", mount)])
+    findings = gxsim.diff(old, new).all_findings
+    assert [finding.severity for finding in findings if finding.rule == "data-loss"] == ["warning"]

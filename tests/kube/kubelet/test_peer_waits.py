@@ -7,6 +7,8 @@ from tests.support import builders as b
 from tests.support import small_runs
 from tests.support.cases import datastores as d
 
+ETCD_MEMBERS = ",".join(f"db-{n}=http://db-{n}.db:2380" for n in range(3))
+
 
 def rabbitmq(check="check_running", policy="OrderedReady", conf=d.CLUSTERED_RABBITMQ, **variables):
     probe = {"exec": {"command": ["rabbitmq-diagnostics", "-q", check]}}
@@ -15,8 +17,8 @@ def rabbitmq(check="check_running", policy="OrderedReady", conf=d.CLUSTERED_RABB
     return objects
 
 
-def etcd(path):
-    return d.store(d.container("etcd") | {"readinessProbe": {"httpGet": {"path": path, "port": 2381}}})
+def etcd(path, **variables):
+    return d.store(d.container("etcd", **variables) | {"readinessProbe": {"httpGet": {"path": path, "port": 2381}}})
 
 
 def kill(*pods):
@@ -46,6 +48,7 @@ def scale(replicas, at):
         (rabbitmq(), [kill(0, 1, 2)], 3),
         (rabbitmq(), [kill(0, 1)], 0),
         (rabbitmq(), [scale(0, "1m"), scale(3, "10m")], 0),  # The first pod is the last to stop.
+        (etcd("/health", ETCD_INITIAL_CLUSTER=ETCD_MEMBERS), [scale(0, "1m"), scale(3, "10m")], 3),
         (rabbitmq(policy="Parallel"), [kill(0, 1, 2)], 0),
     ],
 )
@@ -72,3 +75,11 @@ def test_only_an_ordered_start_after_a_full_stop_is_stuck(tmp_path, objects, fau
 def test_check_reports_the_deadlock(tmp_path, objects, is_reported):
     rules = gxsim.check(d.load(tmp_path, objects)).tables["findings"].columns["rule"]
     assert ("startup-cycle" in rules) == is_reported
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize(("old_check", "is_reported"), [("ping", True), ("status", False)])
+def test_diff_reports_only_a_new_deadlock(tmp_path, old_check, is_reported):
+    old = b.write_yaml(tmp_path / "old.yaml", [*map(b.node, "abc"), *rabbitmq(old_check)])
+    new = b.write_yaml(tmp_path / "new.yaml", [*map(b.node, "abc"), *rabbitmq()])
+    assert ("startup-cycle" in gxsim.diff(old, new).findings.columns["rule"]) == is_reported

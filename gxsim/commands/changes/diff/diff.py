@@ -24,6 +24,7 @@ from gxsim.analysis.remediation.proposal import Proposal
 from gxsim.analysis.targets.exceptions import EXCEPTIONS, suggest_last_day
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
 from gxsim.commands.changes.check.rules.database_rules import new_database_findings
+from gxsim.commands.changes.check.rules.datastore_rules import new_datastore_findings
 from gxsim.commands.changes.check.rules.dns_name_rules import new_dns_name_findings
 from gxsim.commands.changes.check.rules.warning_sign_rules import replica_cap_finding
 from gxsim.commands.changes.diff.rules.access_edits import can_affect_access
@@ -551,6 +552,7 @@ def _findings(
         postgres_findings,
         pod_security_findings,
         new_database_findings,
+        new_datastore_findings,
         new_dns_name_findings,
         overload_findings,
         measured_findings,

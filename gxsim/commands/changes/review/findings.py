@@ -169,7 +169,7 @@ CATALOGUE = {
         "Remove one of the needs that keep {name} from starting",
         commands=(CHECK, DIFF),
         error="In diff, the change introduces the cycle.",
-        warning="In check, any such cycle.",
+        warning="In check, any such cycle. In diff, a new OrderedReady deadlock.",
     ),
     "escalation": Rule(
         "A compromised pod can escalate to cluster-admin",
