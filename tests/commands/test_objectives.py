@@ -217,3 +217,9 @@ def test_headroom_passes_the_suite_on_to_the_next_command(tmp_path, bound, comma
 def test_only_a_full_limit_gets_the_fix_for_an_overload(new, remedy):
     case, (objective,) = gxsim.load(new), resolve_suite(None, suite("p99(all) < 600ms")).objectives
     assert propose_for_overload(ObjectiveMeter(case).judge(objective).cause).remedy is remedy
+
+
+def test_size_is_not_ok_for_a_load_whose_objective_it_does_not_judge():
+    result = gxsim.size(shop(), load="1.1x", suite=suite("p99(all) < 1s"))
+    assert result.verdict is Verdict.UNKNOWN
+    assert "unjudged-objective" in [gap.reason.value for gap in result.gaps]

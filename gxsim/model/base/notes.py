@@ -126,6 +126,7 @@ class GapReason(Enum):
     MISSING_SERVICES = "missing-services"
     SKIPPED_FAILURES = "skipped-failures"  # neither simulated nor proven harmless
     UNCONFIRMED_LOAD = "unconfirmed-load"  # the load factor with this node down is calculated, but not simulated
+    UNJUDGED_OBJECTIVE = "unjudged-objective"  # size --load prevents overload, but does not simulate latency
 
 
 # The actions whose outcome each kind of gap hides. A kind that is not listed concerns the answer that records it.

@@ -135,6 +135,10 @@ TEXTS = {
     GapReason.UNCONFIRMED_LOAD: GapText(
         "The load factor with {names} down is calculated, and may be lower.", "Simulate it with {cause}."
     ),
+    GapReason.UNJUDGED_OBJECTIVE: GapText(
+        "These nodes may not keep {cause}, because size does not simulate latency.",
+        "Plan for the objective with gxsim forecast --load RATE, or test it with gxsim headroom.",
+    ),
     GapReason.REMOVED_ENTRY_NODE: GapText(
         "Users whose entry point is {names} are locked out, unless DNS sends them elsewhere.",
         "Move these users to another node first, and set their new edge in the Model.",

@@ -1,7 +1,7 @@
 """Size a cluster for a changed load: raise what binds, choose nodes for the new pods, and measure again."""
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction
 
@@ -9,6 +9,7 @@ from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.edits.grown_case import round_quota
 from gxsim.analysis.inputs.rollout_run import find_unfinished_rollouts
 from gxsim.analysis.placement.place import place_case
+from gxsim.analysis.targets.suite import Suite
 from gxsim.analysis.utilisation.meter import has_load
 from gxsim.commands.capacity.headroom.load_placement import LoadPlacer
 from gxsim.commands.capacity.size.changes import (
@@ -33,6 +34,7 @@ from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
+from gxsim.model.base.notes import NOT_MODELLED, Gap, GapReason, Note
 from gxsim.util.units import Quantity
 
 UNLIMITED = Quantity(Fraction(10**15))
@@ -69,6 +71,13 @@ def size_for_load(changed: ChangedInput, solve: Callable[[ChangedInput], Sizing]
         return answer
     exceeded = {} if answer is first or answer.state is None else _find_exceeded_quotas(answer.state, limits)
     return replace(answer, load_changes=LoadChanges(reliefs=reliefs, quotas=exceeded, overload=first.overload))
+
+
+def notes_on_objectives(suite: Suite) -> Iterator[Note]:
+    """Yield a gap for each latency objective, which nodes that merely carry the load may miss."""
+    for objective in suite.objectives:
+        gap = Gap((), GapReason.UNJUDGED_OBJECTIVE, objective.text)
+        yield Note(category=NOT_MODELLED, subject=objective.text, reason="size does not simulate latency", gap=gap)
 
 
 def _apply_raises(case: Case, state: ClusterState, raises: Sequence[Relief]) -> Case:

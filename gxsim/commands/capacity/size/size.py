@@ -19,7 +19,7 @@ from gxsim.analysis.targets.suite import SuiteInput, resolve_suite, with_suite
 from gxsim.commands.capacity.headroom.load_limits import find_load_factor
 from gxsim.commands.capacity.size.changes import ChangedInput, change_input, without_new_nodes
 from gxsim.commands.capacity.size.feasibility import add_targeted_failures, find_overload, parse_survive
-from gxsim.commands.capacity.size.load_sizing import size_for_load
+from gxsim.commands.capacity.size.load_sizing import notes_on_objectives, size_for_load
 from gxsim.commands.capacity.size.offers import load_shapes
 from gxsim.commands.capacity.size.problem import NO_ZONE, SizingProblem
 from gxsim.commands.capacity.size.resilience_table import add_resilience_table
@@ -217,7 +217,10 @@ def size(
         after = find_load_factor(answer.state, case)
         answer = replace(answer, beginning=answer.beginning.with_node_failures(answer.state))
         answer = replace(answer, load_factors=None if before is None or after is None else (before, after))
-    ignored = [*targets.notes_on_ignored(plans_reserves=True), *targets.notes_on_rollout_targets()]
+    ignored = targets.notes_on_ignored(plans_reserves=True, plans_objectives=bool(changes["load"]))
+    ignored += targets.notes_on_rollout_targets()
+    if changes["load"]:
+        ignored += notes_on_objectives(targets)
     return replace(answer, case=case, beginning=answer.beginning.with_notes(ignored))
 
 
