@@ -13,7 +13,8 @@ import pytest
 from pytest_benchmark.fixture import BenchmarkFixture
 
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.traffic.run import Traffic, run_traffic
+from gxsim.traffic.run import run_traffic
+from gxsim.traffic.simulated import Traffic
 from gxsim.util.rng import Streams
 from tests.support.cases.dependencies import application, node, own
 from tests.support.cases.web_app import saved

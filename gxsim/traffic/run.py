@@ -6,13 +6,11 @@ for CPU. Random draws are hashes of the request's ID, so both engines give the s
 
 import dataclasses
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from copy import copy, deepcopy
-from dataclasses import dataclass, replace
+from copy import deepcopy
 
 import numpy as np
-from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.state.timeline import Timeline
@@ -20,12 +18,12 @@ from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.health import Health
 from gxsim.traffic.loop.run import EventLoopEngine
 from gxsim.traffic.sampling import Sample, plan_samples
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.configured_load import ConfiguredLoad, configured_load
 from gxsim.traffic.topology.phases import TimeSlots, divide_into_slots, mark_cold_caches, split_at_load_changes
 from gxsim.traffic.topology.routes import TrafficPlan, plan_traffic
 from gxsim.traffic.vectorized.arrivals import RequestSource
 from gxsim.traffic.vectorized.flow import VectorizedEngine
-from gxsim.traffic.vectorized.tally import RequestCounts
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
@@ -62,41 +60,6 @@ ASSUMPTIONS = (
     "A CPU limit is a quota per 100ms. Pods share the cores of a busy node in proportion to their CPU requests.",
     "Without `cpuTime` or `cpuBound`, a visit's CPU time follows from usage. Without usage, CPU never delays it.",
 )
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Traffic:
-    """The result of simulating requests. ``tally`` holds the counts by population and reporting interval.
-
-    ``writes_s`` maps the last step of each writing path to the sorted times at which its writes completed. It is empty
-    unless ``keep_writes`` was set. ``simulated_share`` is 1 for each interval, or less where counts are extrapolated.
-    """
-
-    plan: TrafficPlan
-    load: ConfiguredLoad
-    slots: TimeSlots
-    tally: RequestCounts
-    simulated_share: NDArray
-    horizon_s: float
-    writes_s: Mapping[str, NDArray]
-    has_all_routes: bool = True
-
-    @property
-    def simulated_requests(self) -> int:
-        """The number of requests that were simulated rather than extrapolated."""
-        sent = self.tally.sent.reshape(-1, len(self.simulated_share)).sum(axis=0)
-        return round(float(sent @ self.simulated_share))
-
-    def select_routes(self, route_indices: Sequence[int]) -> "Traffic":
-        """Return a copy restricted to some request paths. Counts by Service or by population still cover all paths."""
-        tally, plan = (
-            copy(self.tally),
-            replace(self.plan, routes=tuple(self.plan.routes[index] for index in route_indices)),
-        )
-        for name in ("sent", "outcomes", "histograms", "latency_s", "answers"):
-            setattr(tally, name, getattr(tally, name)[list(route_indices)])
-        tally.steps = [tally.steps[index] for index in route_indices]
-        return replace(self, plan=plan, tally=tally, has_all_routes=False)
 
 
 def run_traffic(

@@ -13,22 +13,19 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import count
-from typing import TYPE_CHECKING
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.traffic.results.overloads import SATURATED, utilisation_by_slot
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_s, work_offered_s
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.configured_load import ConfiguredLoad
 from gxsim.traffic.topology.phases import AFTER, BEFORE, TimeSlots
 from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
 from gxsim.traffic.vectorized.arrivals import RequestSource
 from gxsim.traffic.vectorized.tally import ANSWERED, FULL, SERVICE, VISITS, WAIT
 from gxsim.util.kernels.histogram import bin_index
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 # A kind of failure that none of so many requests has affects fewer than 15 or 2 in a million, with 95% confidence.
 SMALL_SAMPLE, LARGE_SAMPLE = 200_000, 1_500_000
@@ -211,8 +208,8 @@ class Sample:
             for offered, moved in ((offered_s, tally.moved_s[index]), (sums[VISITS], tally.moved_visits[index])):
                 done = (self._by_slot(offered) + moved[:, :-1]) * self.scale
                 moved[:, :-1] = done - self._by_slot(offered * by_key)
-        for sums in (*tally.replicas, *tally.held_s):
-            sums *= by_key
+        for totals in (*tally.replicas, *tally.held_s):
+            totals *= by_key
         for counts in (tally.attempts, *tally.unserved, *tally.unlisted):
             counts[:] = (counts * by_key).round()
 

@@ -9,7 +9,7 @@ from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.traffic.results.tables import traffic_tables
-from gxsim.traffic.run import Traffic
+from gxsim.traffic.simulated import Traffic
 from tests.support.builders import dump_yaml
 
 REGION, HOST = "topology.kubernetes.io/region", "kubernetes.io/hostname"

@@ -24,7 +24,8 @@ from gxsim.simulation.dependencies.delays import great_circle_km, node_delays, u
 from gxsim.simulation.dependencies.health import Health
 from gxsim.traffic.capacity import compute_capacity
 from gxsim.traffic.results.tables import traffic_tables
-from gxsim.traffic.run import Traffic, run_traffic
+from gxsim.traffic.run import run_traffic
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.link_faults import LinkFaults
 from gxsim.traffic.topology.routes import plan_traffic
 from gxsim.traffic.vectorized.arrivals import RequestSource

@@ -18,7 +18,8 @@ from gxsim.loader.case import Case
 from gxsim.model.spec.users import Dns
 from gxsim.report.sections.beyond_horizon import UNIT_HINT, requests_outside
 from gxsim.simulation.dependencies.entry_failover import dns_change_time_s
-from gxsim.traffic.run import Traffic, run_traffic
+from gxsim.traffic.run import run_traffic
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, EDGE_DOWN, SERVICE, VISITS
 from gxsim.util.kernels.disruption import DisruptedStation, StationDisruption, make_customers
 from gxsim.util.kernels.keyed import keyed_service_times, uniform, uniforms

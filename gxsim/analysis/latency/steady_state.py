@@ -31,7 +31,8 @@ from gxsim.traffic.results.growing_queues import find_growing_queues
 from gxsim.traffic.results.overloads import Overloads
 from gxsim.traffic.results.placeholders import hide_assumed_latency
 from gxsim.traffic.results.tables import ALL, path_table, waterfall_table
-from gxsim.traffic.run import Traffic, run_traffic
+from gxsim.traffic.run import run_traffic
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.phases import AFTER, BEFORE, PHASES
 from gxsim.util.rng import Streams
 

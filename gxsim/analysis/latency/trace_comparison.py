@@ -18,7 +18,7 @@ from gxsim.model.spec.call_tree import USER
 from gxsim.model.spec.request_paths import TracedPath
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_s
 from gxsim.traffic.results.tables import ALL, PATH, QUANTILES, is_endless
-from gxsim.traffic.run import Traffic
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.routes import RouteStop
 
 TOLERANCE = 0.25  # between simulated and traced latency, beyond sampling error

@@ -215,7 +215,7 @@ class Planner:
     def _propose(self, tasks: Iterable[_Task]) -> None:
         """Give *tasks* the safe fix that follows from the cause of each outage, without simulating it."""
         for task in tasks:
-            rejected = {
+            rejected: dict[Fixes, ObjectionCode] = {
                 fixes: why.code for fixes, why in task.rejected.items() if why.code is not ObjectionCode.OVER_BUDGET
             }
             is_harmful = task.joint_harm is not None and task.joint_harm.code not in LACK_OF_CAPACITY

@@ -25,7 +25,7 @@ from gxsim.util.rng import Streams
 
 if TYPE_CHECKING:
     from gxsim.fabric.series import LedgerSeries
-    from gxsim.traffic.run import Traffic
+    from gxsim.traffic.simulated import Traffic
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from gxsim.simulation.dependencies.error_series import ErrorSeries
     from gxsim.simulation.raft.history import LeaderHistory
     from gxsim.simulation.results.quorum import QuorumSeries
-    from gxsim.traffic.run import Traffic
+    from gxsim.traffic.simulated import Traffic
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

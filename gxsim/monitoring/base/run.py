@@ -20,7 +20,7 @@ from gxsim.simulation.dependencies.health import Health
 if TYPE_CHECKING:
     from gxsim.fabric.series import LedgerSeries
     from gxsim.simulation.raft.history import LeaderHistory
-    from gxsim.traffic.run import Traffic
+    from gxsim.traffic.simulated import Traffic
 
 T = TypeVar("T")
 

@@ -11,7 +11,7 @@ from gxsim.model.spec.request_paths import Path
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal, step_signal
 from gxsim.monitoring.exporters.configured_calls import CallRates, configured_call_rates, success_share
-from gxsim.traffic.run import Traffic
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.vectorized.tally import ANSWERED, VISITS
 from gxsim.util.kernels.histogram import edges_s
 

@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING
 
 from gxsim.model.base.table import Column, Table, TableSchema
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
+from gxsim.traffic.simulated import Traffic
 
 CACHES = TableSchema(
     "caches",

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.dns import entry_node_changes
 from gxsim.traffic.topology.endpoints import REFUSED, SILENT, EndpointHistory
 from gxsim.traffic.topology.kube_proxy import ANYWHERE
@@ -17,9 +18,6 @@ from gxsim.traffic.topology.load_balancers import find_load_balancer
 from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan, is_external
 from gxsim.traffic.vectorized.tally import DEAD_NODE, DEAD_POD, VISITS
 from gxsim.util.kernels.intervals import at
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 STOPPING, NO_POD_AT_ENTRY, NO_POD_AT_CALLER = "stopping pods", "externalTrafficPolicy", "internalTrafficPolicy"
 KEPT, AFFINITY, NOT_READY = "kept connections", "sessionAffinity", "publishNotReadyAddresses"

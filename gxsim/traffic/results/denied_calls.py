@@ -9,7 +9,7 @@ from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.traffic.topology.denials import CallDenial, is_denial_certain
 
 if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
+    from gxsim.traffic.simulated import Traffic
     from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
 
 DENIED_CALLS = TableSchema(

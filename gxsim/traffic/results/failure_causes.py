@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,11 +13,9 @@ from gxsim.model.base.table import Table
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.traffic.results.overloads import LESS_CAPACITY, RETRIES, START
 from gxsim.traffic.results.request_failures import LOAD_CAUSES, RequestFailures
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.phases import AFTER, BEFORE, POD_CHURN_GAP_S
 from gxsim.util.kernels.intervals import runs
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 TRANSIENT_ACTIONS = ("rollout-restart", "scale")  # operations that end when pods stop being replaced
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 import numpy as np
 from numpy.typing import NDArray
@@ -17,12 +16,10 @@ from gxsim.model.spec.call_tree import USER, is_awaited_by_user
 from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.results.overloads import BRIEF_S, FULL_LOAD, Overloads
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_s, work_offered_s
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.phases import PHASES
 from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
 from gxsim.traffic.vectorized.tally import VISITS, WAIT
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 SIGMAS = 3.0  # standard deviations by which growth must exceed the random walk of a queue at exactly 100% load
 # Assumed: if requests wait at a pod for less than this share of its apparent backlog, the real queue is upstream.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,12 +13,10 @@ from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.offered_load import OfferedLoad, offered_loads
 from gxsim.traffic.results.placeholders import is_limit_assumed
 from gxsim.traffic.results.replica_sums import cpu_by_slot_s, replica_sums, work_done_by_slot_s
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.configured_load import BURST, PROFILE, TRACE
 from gxsim.traffic.vectorized.tally import RATE_LIMITED, VISITS
 from gxsim.util.kernels.intervals import runs
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 START, LESS_CAPACITY, RETRIES = "start", "less capacity", "retries"
 LOAD_FALLS, MORE_CAPACITY = "less load", "more capacity"

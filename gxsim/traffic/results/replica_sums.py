@@ -6,15 +6,11 @@ that restarts has one entry per lifetime.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.vectorized.tally import SERVICE, VISITS
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 
 def replica_sums(traffic: Traffic, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,6 +15,7 @@ from gxsim.model.spec.call_tree import call_stack, is_awaited_by_user
 from gxsim.simulation.dependencies.paths import is_lookup_certain
 from gxsim.traffic.capacity import call_tree_factory
 from gxsim.traffic.denied_paths import CALL, LOOKUP, denied_shares_by_step
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.denials import is_denial_certain
 from gxsim.traffic.topology.endpoints import HANGING, REFUSED, SILENT
 from gxsim.traffic.topology.keepalive import stale_windows
@@ -22,9 +23,6 @@ from gxsim.traffic.topology.phases import AFTER, BEFORE
 from gxsim.traffic.topology.routes import RequestRoute, RouteStop, is_external
 from gxsim.traffic.vectorized import tally
 from gxsim.util.kernels.uptime import within
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 REQUEST_FAILURES = TableSchema(
     "request_failures",

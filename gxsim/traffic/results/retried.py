@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import numpy as np
 
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -11,12 +9,10 @@ from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.results.health import RETRY, WAIT
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
 from gxsim.traffic.vectorized.tally import ANSWERED
 from gxsim.util.kernels.uptime import UpTime
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 NEARLY_ALL = 0.9  # assumed: a few requests always succeed at the edges of an outage
 BRIDGED = TableSchema(

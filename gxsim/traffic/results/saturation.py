@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.traffic.capacity import LIMITS, MeasuredLoad, TrafficCapacity, compute_capacity, is_sticky, limiting_resource
 from gxsim.traffic.results.replica_sums import replica_sums
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.vectorized.tally import RATE_LIMITED, VISITS
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 SATURATION = TableSchema(
     "saturation",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -26,13 +26,11 @@ from gxsim.traffic.results.overloads import Overloads
 from gxsim.traffic.results.placeholders import hide_assumed_capacity, hide_assumed_latency
 from gxsim.traffic.results.replica_sums import busiest_resource_s, replica_sums, work_done_s
 from gxsim.traffic.results.saturation import saturation_table
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.phases import DISPLAY_ORDER, PHASES, USER_PHASES, user_phases
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, VISITS, WAIT
 from gxsim.util.kernels.histogram import QUANTILE_RELATIVE_ERROR, quantile
 from gxsim.util.kernels.waiting import mean_wait
-
-if TYPE_CHECKING:
-    from gxsim.traffic.run import Traffic
 
 ALL = "all"
 QUANTILES = {"p50": 0.5, "p90": 0.9, "p95": 0.95, "p99": 0.99, "p99_9": 0.999}

@@ -10,7 +10,8 @@ from hypothesis import strategies as st
 
 from gxsim.analysis.inputs.case import load
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.traffic.run import Traffic, run_traffic
+from gxsim.traffic.run import run_traffic
+from gxsim.traffic.simulated import Traffic
 from gxsim.util.kernels.retransmission import (
     MAX_RTO_S,
     MIN_RTO_S,

@@ -59,7 +59,9 @@ def measure_quality(
         "spread_violations": sum(skew > max_skew for _, skew, max_skew in skews(state)),
         "replicas_together": _count_colocated_replicas(state),
         "on_one_node": _count_single_node_workloads(state),
-        "guarded": sum(_has_hard_spread_rule(state.template_of(pod)) for pod in np.flatnonzero(state.pod_active)),
+        "guarded": sum(
+            _has_hard_spread_rule(state.template_of(pod)) for pod in np.flatnonzero(state.pod_active).tolist()
+        ),
         **survival,
     }
     groups = quorum_tolerance(state, placed.case.model)

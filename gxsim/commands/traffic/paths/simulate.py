@@ -44,7 +44,8 @@ from gxsim.traffic.results.request_ranges import path_metrics
 from gxsim.traffic.results.retried import bridged_tables
 from gxsim.traffic.results.saturation import measure_capacity
 from gxsim.traffic.results.tables import ALL, delay_comparison_table, load_latency_table, traffic_tables
-from gxsim.traffic.run import LEVELS, Traffic, load_curve, run_traffic
+from gxsim.traffic.run import LEVELS, load_curve, run_traffic
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.configured_load import configured_load
 from gxsim.traffic.topology.routes import RouteStop
 from gxsim.util.rng import Streams

@@ -172,7 +172,7 @@ def _tolerations(context: IncidentContext, time_s: float, node: str, key: str) -
     is_on_node = context.timeline.at("pod_node", time_s) == state.node_index.get(node, PENDING - 1)
     is_on_node &= context.timeline.at("pod_exists", time_s) > 0
     taint = (Taint(key, "", "NoExecute"),)
-    return [toleration_s(state.template_of(pod).tolerations, taint) for pod in np.flatnonzero(is_on_node)]
+    return [toleration_s(state.template_of(pod).tolerations, taint) for pod in np.flatnonzero(is_on_node).tolist()]
 
 
 def _describe_tolerations(waits: Sequence[float]) -> str:

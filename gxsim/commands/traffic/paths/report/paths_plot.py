@@ -13,7 +13,7 @@ from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.picture_file import write_picture
 from gxsim.traffic.results.placeholders import find_untimed_paths
 from gxsim.traffic.results.tables import ALL
-from gxsim.traffic.run import Traffic
+from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.phases import PHASES
 from gxsim.util.kernels.histogram import edges_s
 
