@@ -633,9 +633,7 @@ def _notes_on_pods(cluster: Cluster) -> list[Note]:
     if "Node" in cluster.exported_kinds and "Pod" not in cluster.exported_kinds:
         are_placed = cluster.lacks("Pod")  # the pods of its workloads
         assumption = "their nodes are unknown, so placement is simulated" if are_placed else COUNTED_AS_FREE
-        has_unseen_pods = not are_placed and any(node.uid for node in cluster.nodes)  # a live node always runs some
-        gap = GapReason.MISSING_PODS if has_unseen_pods else NoGap.LIMITATION
-        return [missing_kind_note("Pod", "pods", assumption, gap=gap)]
+        return [missing_kind_note("Pod", "pods", assumption, gap=NoGap.LIMITATION)]
     if cluster.taken_unix_s is None or not cluster.nodes or not namespaces:
         return []
     subject = f"pods outside {listed(namespaces, 3)}"

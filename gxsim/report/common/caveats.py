@@ -126,7 +126,7 @@ def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator
     if kinds := missing_kinds(beginning, about):
         sentence = missing_kinds_caveat(beginning, kinds)
         consequence = CONSEQUENCES.get(kinds[0]) if len(kinds) == 1 else None
-        if kinds == ["Pod"] and not (beginning.placed and "Pod" in absent_kinds(beginning)):
+        if kinds == ["Pod"] and not (beginning.placed and "Pod" in _absent_kinds(beginning)):
             consequence = "the capacity that they use counts as free"
         yield f"{sentence.removesuffix('.')}, so {consequence}." if consequence else sentence
 
@@ -140,12 +140,12 @@ def missing_kinds(beginning: InputSummary, about: Collection[str]) -> list[str]:
 def missing_kinds_caveat(beginning: InputSummary, kinds: Sequence[str], max_names: int = 3) -> str:
     """Say that the input lacks *kinds*, altogether or in some namespaces."""
     plurals = {kind.name: kind.plural for kind in EXPORTED_KINDS}
-    absent = absent_kinds(beginning)
+    absent = _absent_kinds(beginning)
     names = [plurals.get(kind, kind) if kind in absent else f"{plurals[kind]} of other namespaces" for kind in kinds]
     return f"The input lacks {listed(names, max_names)}."
 
 
-def absent_kinds(beginning: InputSummary) -> set[str]:
+def _absent_kinds(beginning: InputSummary) -> set[str]:
     return {kind for note in beginning.notes if note.code is not NoteCode.PARTIAL_KIND for kind in note.missing}
 
 

@@ -8,7 +8,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
 from gxsim.model.base.notes import Gap, GapReason, NoteCode
 from gxsim.report.common.answer import Answer, Essential, Fix
-from gxsim.report.common.caveats import absent_kinds, export_hint
+from gxsim.report.common.caveats import export_hint
 from gxsim.util.units import listed
 
 MAX_OBJECTS = 2  # named in one sentence
@@ -165,8 +165,6 @@ def describe_gap(gap: Gap, beginning: InputSummary) -> GapText:
     objects = listed([ref.with_kind for ref in gap.objects], MAX_OBJECTS)
     names = listed([str(ref) for ref in gap.objects], MAX_OBJECTS)
     problem, remedy = (text.format(objects=objects, names=names, cause=gap.cause) for text in TEXTS[gap.reason])
-    if gap.reason is GapReason.MISSING_PODS and "Pod" in absent_kinds(beginning):
-        problem = "The input lacks the pods that run on its Nodes."
     return GapText(problem, remedy or _describe_export([gap], beginning))
 
 

@@ -227,11 +227,6 @@ def test_check_of_a_snapshot_without_nodes_is_unknown(tmp_path):
     assert (result.verdict, result.fails, reasons(result)) == (Verdict.UNKNOWN, False, [GapReason.MISSING_NODES])
 
 
-@pytest.mark.parametrize(("nodes", "gaps"), [(builders.snapshot(*NODES), [GapReason.MISSING_PODS]), (NODES, [])])
-def test_live_nodes_without_pods_have_unknown_capacity(tmp_path, nodes, gaps):
-    assert reasons(gxsim.place(builders.write_list(tmp_path / "nodes.json", nodes))) == gaps
-
-
 def test_a_skipped_helm_hook_is_no_caveat(tmp_path):
     template = {"spec": {"containers": [container()], "restartPolicy": "Never"}}
     hook = resource("Job", "shop/migrate", "batch/v1", spec={"template": template})
