@@ -259,6 +259,8 @@ class LoadReliever:
                 if key not in self._undecided and ratio > (known.ratio if known else FULL):
                     pod_milli = wanted_milli[(situation.cpu.rows == row) & (situation.nodes != PENDING)].max(initial=0)
                     cause, pods = situation.meter.explain(utilisation, row), int(utilisation.pods[row])
+                    if ceiling.objective and utilisation.saturation[row] < 1:
+                        cause = cause._replace(busy_share=float(utilisation.saturation[row]))
                     first = known.failure if known else failure
                     worst[key] = _Excess(ratio, cause, first, ceiling, pods, float(pod_milli) / ceiling.saturation)
             if not failure:

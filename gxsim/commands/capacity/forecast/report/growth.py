@@ -67,6 +67,9 @@ def _plan_facts(plan: CapacityPlan, start: date | None) -> Iterator[str]:
     if plan.is_cut_short:
         demand = f"{plan.rate.factor(plan.months):.3g}x"
         yield Essential(f"The plan ends {in_month(plan.months, start)}, at {demand}; more is too large to simulate.")
+    if first := next((step for step in plan.steps if step.cause.kind is CauseKind.OBJECTIVE), None):
+        when = in_month(first.month, start, zero="now")
+        yield Essential(f"{describe_cause(first.cause)} is at risk {when}, because of {first.subject}.")
     for step in plan.steps:
         if step.kind is StepKind.DECIDE and step.cause.kind in (CauseKind.RESOURCE, CauseKind.RULE, CauseKind.RESERVE):
             lacking = "keeps the reserve of" if step.cause.kind is CauseKind.RESERVE else "takes the pods of"

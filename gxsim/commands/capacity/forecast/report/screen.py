@@ -85,7 +85,10 @@ def _configured_answer(result: StorageForecast, first_day: date | None) -> Answe
         disks = [storage.table] if storage.table else []
         facts = [*growth.facts, storage.headline, f"The {result.plan.rate.percent:g}% does not apply to disks."]
         return replace(
-            answer, facts=facts, fixes=fixes, details=lambda: [*growth.details(), *disks, *storage.details()]
+            answer,
+            facts=facts,
+            fixes=[*growth.fixes, *fixes],
+            details=lambda: [*growth.details(), *disks, *storage.details()],
         )
     if not result.is_storage_first:
         facts = [*growth.facts[:1], storage.headline, *growth.facts[1:]]
@@ -111,7 +114,7 @@ def _storage_answer(result: StorageForecast, start: date | None) -> Answer:
         headline=_full_headline(result, filling[0], start) if filling else _not_full_headline(result, is_known),
         table=_fill_grid(result, start),
         facts=list(_storage_facts(result, start)),
-        fixes=[*_resize_fixes(result, start), *([] if is_known else _input_fixes(levels))],
+        fixes=[*_resize_fixes(result, start), *([] if is_known else [_describe_missing_input(levels)[1]])],
         caveats=list(_storage_caveats(result, filling)),
         details=lambda: storage_grids(result, start),
         main_table="disks",
@@ -156,8 +159,7 @@ def _not_full_headline(result: StorageForecast, is_known: bool) -> str:
     """Say that no disk fills up within the horizon, or which input is missing if no forecast *is_known*."""
     levels = result.levels
     if not is_known:
-        has_data = any(disk.holds for disk in levels.rows)
-        return f"Cannot forecast disk usage: the input has no {'disk sizes' if has_data else 'data growth'}."
+        return f"Cannot forecast disk usage: {_describe_missing_input(levels)[0]}."
     limits = [index for index, disk in enumerate(levels.rows) if has_hard_limit(disk)]
     is_partial = any(disk.is_growth_unknown for disk in levels.rows) or not all(has_date(levels, i) for i in limits)
     disks = "No disk with known growth" if is_partial else "No disk"
@@ -271,11 +273,17 @@ def _format_reach(days: float) -> str:
     return f"{days:.4g} days" if days > 1 else human_duration(days * DAY_S)
 
 
-def _input_fixes(levels: Forecast) -> list[Fix]:
-    """Return the fix for an input that allows no forecast: add either disk sizes or data growth."""
+def _describe_missing_input(levels: Forecast) -> tuple[str, Fix]:
+    """Say why the input allows no forecast, and what to add."""
+    if not levels.rows:
+        fix = Fix("Add growth to a Model, or forecast pod capacity with --growth 3%/month.")
+        return "the input has no data growth", fix
     if any(disk.holds for disk in levels.rows):
-        return [Fix("Set status.capacity.ephemeral-storage on the Nodes.")]
-    return [Fix("Add growth to a Model, or forecast pod capacity with --growth 3%/month.")]
+        return "the input has no disk sizes", Fix("Set status.capacity.ephemeral-storage on the Nodes.")
+    if not any(disk.kind == "node" for disk in levels.rows):
+        return "the input has no nodes", Fix("Add a snapshot, or nodes such as --node-shape m6i.xlarge,count=3.")
+    fix = Fix("Under growth in the Model, name a workload that runs and has a PVC. For node disks, use hostGrowth.")
+    return "the data growth matches no volume in use", fix
 
 
 def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[str]:

@@ -7,6 +7,7 @@ import pytest
 import gxsim
 from gxsim.commands.capacity.forecast.plan.steps import CauseKind, StepKind
 from tests.support import builders as b
+from tests.support.answers import screen
 from tests.support.cases import objectives
 from tests.support.cases.load import load_cluster, web
 
@@ -47,12 +48,23 @@ def test_a_pod_that_outgrows_its_node_takes_a_decision(tmp_path):
     assert (step.kind, step.month, step.cause.name) == (StepKind.DECIDE, month_above(2), "busy nodes")
 
 
+def test_a_decision_is_explained_beside_a_disk_forecast(tmp_path):
+    spec = {"hostGrowth": [{"name": "logs", "perDay": ["1Mi", "2Mi"]}]}
+    model = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "logs"}, "spec": spec}
+    case = load_cluster(tmp_path, *web(2000, kind="StatefulSet", request="2", limit=None), model)
+    result = gxsim.forecast(case, load="10%/month", horizon_days=275, paths=10)
+    assert result.levels.rows
+    assert "outgrows its node" in screen(result)
+
+
 def test_an_objective_is_dated_and_its_station_raised(tmp_path):
     objects = [*objectives.shop(rate=10), objectives.suite("p99(all) < 450ms")]
     result = gxsim.forecast(b.write_list(tmp_path / "in.json", objects), load="10%/month", horizon_days=300)
     [limit], first = result.load_growth.limits.objectives, result.plan.steps[0]
     assert (first.kind, first.cause.kind) == (StepKind.REPLICAS, CauseKind.OBJECTIVE)
     assert first.month == month_above(limit.factor) < month_above(2)  # at which one pod alone is overloaded
+    assert 0 < first.cause.shortage.busy_share < 1
+    assert f"p99(all) < 450ms is at risk in {first.month} months" in screen(result)
 
 
 def test_replicas_under_a_hard_spread_get_larger_instead_of_a_node_each(tmp_path):

@@ -80,6 +80,22 @@ def test_without_a_disk_size_the_verdict_is_unknown(tmp_path: Path) -> None:
     assert (answer.verdict, "ephemeral-storage" in answer.fixes[-1].text) == (Verdict.UNKNOWN, True)
 
 
+@pytest.mark.parametrize(
+    ("text", "cause", "fix"),
+    [
+        (CLUSTER.split("---", 1)[1], "has no nodes", "--node-shape"),
+        (CLUSTER.replace("workload: queue", "workload: other"), "matches no volume", "has a PVC"),
+    ],
+    ids=["no nodes", "no such workload"],
+)
+def test_growth_that_fills_nothing_is_not_called_missing(text, cause, fix, tmp_path: Path) -> None:
+    (tmp_path / "cluster.yaml").write_text(text)
+    answer = render(gxsim.forecast([tmp_path / "cluster.yaml"], paths=10))
+    assert answer.verdict is Verdict.UNKNOWN
+    assert cause in answer.headline
+    assert fix in screen(answer)
+
+
 @pytest.mark.slow
 def test_replica_growth(request, tmp_path: Path) -> None:
     case = gxsim.load(write_apps(tmp_path, constrained_deployment("web", 4, 1)), f"{FOUR},count=3")
