@@ -24,5 +24,5 @@ slot
 This package decides:
 
 - How long is a worker held? ``holding_times``.
-- Has a result settled, so that it can be extrapolated to the horizon? ``sampling``.
+- Which steady periods can be extrapolated from a sample of their requests? ``sampling``.
 """

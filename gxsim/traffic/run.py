@@ -11,13 +11,14 @@ from contextlib import ExitStack
 from copy import deepcopy
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.health import Health
 from gxsim.traffic.loop.run import EventLoopEngine
-from gxsim.traffic.sampling import Sample, plan_samples
+from gxsim.traffic.sampling import Sampler
 from gxsim.traffic.simulated import Traffic
 from gxsim.traffic.topology.configured_load import ConfiguredLoad, configured_load
 from gxsim.traffic.topology.phases import TimeSlots, divide_into_slots, mark_cold_caches, split_at_load_changes
@@ -82,7 +83,7 @@ def run_traffic(
     than the run had, pass that *load_factor*, so that the CPU time of a visit stays the same.
 
     Queues are exact: time is processed in chunks only to bound memory. Requests in flight at the end are served as if
-    nothing changed any more. A result that has settled is extrapolated, unless a ledger needs the time of every write.
+    nothing changed any more. Long steady periods are sampled, unless a ledger needs the time of every write.
     Set *is_judged* if objectives are decided on the result, so that rare requests keep their quantiles.
 
     Raise ScenarioError if the Model has no users or paths, or a path cannot be simulated.
@@ -94,8 +95,9 @@ def run_traffic(
     load = configured_load(model.populations, clock_s, end_s)
     time_slots = split_at_load_changes(divide_into_slots(plan, end_s), load)
 
-    def create_sources(streams: Streams) -> list[RequestSource]:
-        return [RequestSource(plan, timeline, index, clock_s, streams) for index in range(len(model.populations))]
+    def create_sources(streams: Streams, gaps_s: NDArray | None = None) -> list[RequestSource]:
+        populations = range(len(model.populations))
+        return [RequestSource(plan, timeline, index, clock_s, streams, gaps_s) for index in populations]
 
     with step(SIMULATE, "requests") as requests:
 
@@ -104,17 +106,14 @@ def run_traffic(
             if progress is not None:
                 progress(time_s)
 
-        def simulate(slots: TimeSlots, streams: Streams) -> Traffic:
-            return _simulate(plan, load, slots, create_sources(streams), streams, keep_writes, report)
+        def simulate(slots: TimeSlots, streams: Streams, gaps_s: NDArray | None = None) -> Traffic:
+            return _simulate(plan, load, slots, create_sources(streams, gaps_s), streams, keep_writes, report)
 
         if not (keep_writes and any(route.path.writes for route in plan.routes)):
-            for slots in plan_samples(plan, create_sources(deepcopy(streams)), time_slots, load, is_judged=is_judged):
-                sample = Sample(simulate(slots, deepcopy(streams)), time_slots)
-                if sample.is_settled:
-                    report(end_s)
-                    return sample.extrapolate()
-                if sample.is_near_saturation:
-                    break
+            sampler = Sampler(plan, create_sources(deepcopy(streams)), time_slots, load, is_judged=is_judged)
+            if traffic := sampler.run(lambda slots, gaps_s: simulate(slots, deepcopy(streams), gaps_s)):
+                report(end_s)
+                return traffic
         return simulate(time_slots, streams)
 
 

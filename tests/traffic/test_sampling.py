@@ -21,6 +21,8 @@ SLOW = pytest.mark.slow
 def small_samples(monkeypatch):
     """Scale the thresholds down to runs of 300,000 requests."""
     monkeypatch.setattr(sampling, "SMALL_SAMPLE", 30_000)
+    monkeypatch.setattr(sampling, "MEDIUM_SAMPLE", 50_000)
+    monkeypatch.setattr(sampling, "MIN_REQUESTS_BETWEEN_GAPS", 3_000)
     monkeypatch.setattr(sampling, "LARGE_SAMPLE", 100_000)
     monkeypatch.setattr(sampling, "MIN_PATH_REQUESTS", 1_000)
 
@@ -150,9 +152,6 @@ UNSETTLED = {
     "a rate limit with a long memory": {
         "edges": [{"name": "proxy", "nodes": ["one", "two"], "rateLimit": 200, "burst": 100, "source": "chosen"}]
     },
-    "a fault to come": {"loss": ("one", "500s", "30s")},
-    "a burst to come": {"populations": users(bursts=[{"at": "500s", "duration": "5s", "factor": 4}])},
-    "a daily peak to come": {"populations": users(profile=[{"at": "0s", "factor": 1}, {"at": "500s", "factor": 2}])},
 }
 
 
@@ -160,6 +159,58 @@ UNSETTLED = {
 @pytest.mark.parametrize("name", UNSETTLED)
 def test_every_request_is_simulated_until_the_result_settles(tmp_path, name):
     traffic = World(tmp_path, **UNSETTLED[name]).run()
+    assert traffic.simulated_requests == traffic.tally.sent.sum()
+
+
+def profile(*steps):
+    return users(profile=[{"at": f"{at_s}s", "factor": factor} for at_s, factor in steps])
+
+
+CHANGES = [  # with the times between which every request counts
+    pytest.param({"loss": ("one", "500s", "30s")}, (450, 600), id="a late fault"),
+    pytest.param({"loss": ("one", "500s", "1h")}, (450, 600), id="a permanent failure", marks=SLOW),
+    pytest.param(
+        {"loss": ("one", "500s", "30s"), "stations": stations(holds=True)}, (450, 600), id="event loop", marks=SLOW
+    ),
+    pytest.param(
+        {"populations": users(bursts=[{"at": "500s", "duration": "5s", "factor": 4}])},
+        (450, 560),
+        id="a burst",
+        marks=SLOW,
+    ),
+    pytest.param({"populations": profile((0, 1), (250, 3), (300, 1))}, (230, 340), id="an overloaded peak"),
+    pytest.param({"populations": profile((0, 1), (250, 2.88), (350, 1))}, (230, 370), id="a slow overload", marks=SLOW),
+]
+
+
+@pytest.mark.parametrize(("changes", "whole_s"), CHANGES)
+def test_the_time_before_a_change_is_sampled_and_the_change_is_not(tmp_path, changes, whole_s):
+    world = World(tmp_path, **changes)
+    sampled, full = world.run(), world.run_in_full()
+    edges_s = full.slots.edges_s
+    np.testing.assert_array_equal(sampled.slots.edges_s, edges_s)
+    assert sampled.simulated_share[edges_s[1:] < 200].max() < 0.5
+    is_whole = np.tile((edges_s[1:] > whole_s[0]) & (edges_s[:-1] < whole_s[1]), 2)
+    np.testing.assert_array_equal(sampled.tally.outcomes[..., is_whole], full.tally.outcomes[..., is_whole])
+    np.testing.assert_array_equal(sampled.tally.histograms[:, is_whole], full.tally.histograms[:, is_whole])
+    np.testing.assert_allclose(sampled.tally.outcomes.sum(axis=2), full.tally.outcomes.sum(axis=2), rtol=0.01)
+
+
+def test_each_step_of_a_profile_is_sampled_at_its_own_rate(tmp_path, monkeypatch):
+    monkeypatch.setattr(sampling, "SMALL_SAMPLE", 4_000)
+    steps = [(25 * step, (0.7, 1.3)[step % 2]) for step in range(24)]  # one for each reporting interval
+    world = World(tmp_path, populations=profile(*steps))
+    sampled, full = world.compare()
+    assert_columns_agree(sampled, full, "traffic_over_time", ("rate", "p50_s"), rel=0.1)
+    assert_columns_agree(sampled, full, "paths", ("mean_s", "answered_percent"), rel=0.02)
+    assert_columns_agree(sampled, full, "stations", ("visits_per_second", "utilisation_percent"), rel=0.03)
+    np.testing.assert_array_equal(world.run().tally.histograms, world.run().tally.histograms)
+
+
+@pytest.mark.slow_variations
+@pytest.mark.parametrize("name", ["utilisation of 1.01", "near saturation", "rare failures", "slow calls"])
+def test_an_unsettled_period_before_a_fault_is_simulated_in_full(tmp_path, name):
+    traffic = World(tmp_path, loss=("one", "500s", "30s"), **UNSETTLED[name]).run()
     assert traffic.simulated_requests == traffic.tally.sent.sum()
 
 

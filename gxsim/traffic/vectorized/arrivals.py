@@ -13,6 +13,7 @@ from gxsim.traffic.topology.load_balancers import SPREAD_DRAW, pick_entry_nodes,
 from gxsim.traffic.topology.routes import TrafficPlan
 from gxsim.util.kernels.keyed import draw_salt, uniforms
 from gxsim.util.kernels.ratelimit import LimitZone, RateLimit, limit_requests
+from gxsim.util.kernels.uptime import within
 from gxsim.util.rng import Streams
 
 REQUESTS_PER_BLOCK = (
@@ -33,15 +34,23 @@ class RequestSource:
     """The requests of one population: a Poisson process that follows its profile, or the times of a trace.
 
     Client addresses can have skewed rates. Drawn requests are kept until ``discard_before``, so an interval can be read
-    again.
+    again. Those in the (gaps, 2) intervals *gaps_s* are left out, which does not change the others.
     """
 
-    def __init__(self, plan: TrafficPlan, timeline: Timeline, population: int, clock_s: float, streams: Streams):
+    def __init__(
+        self,
+        plan: TrafficPlan,
+        timeline: Timeline,
+        population: int,
+        clock_s: float,
+        streams: Streams,
+        gaps_s: NDArray | None = None,
+    ):
         self.population: Population = plan.model.populations[population]
         self.number, self.populations = population, len(plan.model.populations)
         self.answers = entry_node_changes(plan, population)
         self.spreads = () if self.population.edge else route_spreads(plan)
-        self.clock_s = clock_s
+        self.clock_s, self.gaps_s = clock_s, gaps_s
         name = f"traffic/users/{self.population.name}"
         self.rng = streams.take(name)
         self.salt = draw_salt(streams.take(f"{name}/clients"))
@@ -121,6 +130,9 @@ class RequestSource:
         """Append requests sent at *times_s*, with IDs that are unique across populations."""
         number = (np.arange(len(times_s)) + self.count) * self.populations + self.number
         self.count += len(times_s)
+        if self.gaps_s is not None:
+            is_sent = ~within(times_s, self.gaps_s)
+            times_s, number = times_s[is_sent], number[is_sent]
         self.drawn = SentRequests(
             np.concatenate([self.drawn.times_s, times_s]), np.concatenate([self.drawn.ident, number << ATTEMPT_BITS])
         )
