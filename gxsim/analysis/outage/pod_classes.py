@@ -113,13 +113,14 @@ class PodClassifier:
         return PodClass(traits, toleration_s(template.tolerations, [UNREACHABLE]), START_STEP_S + probes_s + pull_s)
 
     def _may_not_start(self, pod: int, template: PodTemplate) -> bool:
-        """Return True if admission may reject the replacement of *pod*, or some node may be unable to start it."""
+        """Return True if the replacement of *pod* may be rejected, wait for another pod, or fail on some node."""
         state = self._state
         return bool(
             pod in self._sweep.restarts.obstacles
             or is_marked(template)
             or template.namespace in self._with_quota
             or template.resource_claims
+            or template.pod_affinity.required  # rescheduling shows that it fits in the end, but not when
             or state.records.read(Images).never_pulled(template)
             or any(explain_disk_shortage(state, template, node) for node in self._fillable_disks)
         )
