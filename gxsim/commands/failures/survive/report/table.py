@@ -256,7 +256,7 @@ def _load_cell(failure: Mapping[str, Any], load: str, *, is_partial: bool) -> Ce
 
 
 def coverage_caveats(result: Survival) -> list[str]:
-    """Say which failures were only screened on the dependency graph, and for how many the downtimes are estimated."""
+    """Say which failures were skipped or only screened on the graph, and for how many the downtimes are estimated."""
     nouns, parts, inconclusive = {ONE_NODE: "nodes", TWO_NODES: "pairs", ZONES: "zones"}, [], 0
     has_demand = result.start is not None and has_load(result.start.case.model, result.start.state)
     for kind, simulated in result.asked.items():
@@ -268,10 +268,13 @@ def coverage_caveats(result: Survival) -> list[str]:
             if kind != ZONES:  # they are screened only where they cannot change the verdict
                 inconclusive += result.count(kind, EvaluationMethod.INCONCLUSIVE)
             inconclusive += 0 if is_covered else possible - evaluated
+    skips_pairs = result.possible.get(TWO_NODES, 0) > 1 and not result.count(TWO_NODES, *EvaluationMethod)
     if not parts:
-        return []
+        return ["Skipped node pairs (--max-losses)."] if skips_pairs else []
     rest = [f"{inconclusive} are inconclusive"] if inconclusive else []
     if estimated := result.count(ONE_NODE, EvaluationMethod.ESTIMATED):
         rest.insert(0, f"estimated {counted(estimated, 'node')}")
     others = "; ".join(rest) or "the rest were checked on the dependency graph"
+    if skips_pairs:
+        others += "; skipped node pairs"
     return [f"Simulated {listed(parts)}; {others} (--max-losses)."]
