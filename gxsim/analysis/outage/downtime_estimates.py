@@ -143,14 +143,9 @@ class DowntimeEstimator:
             return False
         if not self._baseline.is_unaffected(vertex) or vertex in graph.redundant_members:
             return False
-        return all(map(is_selector if is_workload else _is_plain_call, self._incoming[vertex]))
-
-    @cached_property
-    def _incoming(self) -> defaultdict[Vertex, list[Dependency]]:
-        incoming = defaultdict[Vertex, list[Dependency]](list)
-        for edge in self._graph.dependencies:
-            incoming[edge.target].append(edge)
-        return incoming
+        edges = (edge for caller in graph.direct_dependents(vertex) for edge in graph.direct_dependencies(caller))
+        is_relay = is_selector if is_workload else _is_plain_call
+        return all(is_relay(edge) for edge in edges if edge.target == vertex)
 
     @cached_property
     def _later_pods(self) -> LaterPods:
@@ -244,7 +239,7 @@ class _Outages:
             dependency=ObjectRef(*root),
             origin=ObjectRef(*root),
             outage=outage,
-            is_estimated=True,
+            estimate_margin_s=self._timings[root].margin_s,
         )
 
     def _build_outage(self, vertex: Vertex, root: Vertex, state: int, after_s: float = 0.0) -> Outage:

@@ -103,8 +103,8 @@ class Impact:
         Replaces the usual verdict of ``effect`` where the circumstances make it milder or worse.
     is_inferred
         The impact rests on a guess, such as an inferred dependency.
-    is_estimated
-        The downtime is that of similar pods in the run of another failure.
+    estimate_margin_s
+        How far off the downtime may be, if it is that of similar pods in the run of another failure. Otherwise 0.
     payload
         Further values, such as a number of pods, in a named tuple whose type depends on ``effect``.
     obstacle
@@ -138,7 +138,7 @@ class Impact:
     is_incident: bool = field(default=False, kw_only=True)
     severity: Verdict | None = field(default=None, kw_only=True)
     is_inferred: bool = field(default=False, kw_only=True)
-    is_estimated: bool = field(default=False, kw_only=True)
+    estimate_margin_s: float = field(default=0.0, kw_only=True)
     obstacle: PodObstacle | None = field(default=None, kw_only=True, hash=False)
     extra_details: Mapping[str, Any] | None = field(default=None, kw_only=True, repr=False, compare=False)
     outage: Outage | None = field(default=None, kw_only=True, repr=False, compare=False)
@@ -251,6 +251,11 @@ class Impact:
     def vertex(self) -> Vertex:
         """The object as the dependency graph names it."""
         return Vertex(self.object.kind, self.object.namespace, self.object.name)
+
+    @property
+    def is_estimated(self) -> bool:
+        """True if the downtime comes from the run of another failure."""
+        return self.estimate_margin_s > 0
 
     @property
     def is_down(self) -> bool:

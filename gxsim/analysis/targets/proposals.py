@@ -1,7 +1,7 @@
 """Propose one narrow, bounded exception for each root cause. Every command does so with ``propose_exceptions``.
 
 A proposal lists workloads rather than applications, so that it does not cover a client that joins the release later.
-Its ``maxDowntime`` is today's downtime plus 20%, and at least a minute more.
+Its ``maxDowntime`` is today's downtime plus 20%, and at least a minute more. An estimate counts at its upper end.
 """
 
 import glob
@@ -116,7 +116,10 @@ def _name_dependant(judge: Judge, judgement: Judgement) -> str:
 
 def _bound_s(judgements: Iterable[Judgement]) -> float | None:
     """Return the limit that allows all *judgements*; None if one of them lasts until repair or for an unknown time."""
-    return _add_margin_s(max(math.inf if item.downtime_s is None else item.downtime_s for item in judgements))
+    longest_s = (
+        math.inf if item.downtime_s is None else item.downtime_s + item.impact.estimate_margin_s for item in judgements
+    )
+    return _add_margin_s(max(longest_s))
 
 
 def _add_margin_s(downtime_s: float | None) -> float | None:

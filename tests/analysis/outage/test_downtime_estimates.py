@@ -9,9 +9,11 @@ from gxsim.analysis.inputs.case import resolve_case
 from gxsim.analysis.outage.damage import ONE_NODE
 from gxsim.analysis.outage.downtime_estimates import Bound, DowntimeEstimator
 from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.proposals import propose_exceptions
 from gxsim.analysis.targets.suite import resolve_suite
 from gxsim.commands.failures.survive import assess, damage_search
-from gxsim.commands.failures.survive.report.table import main_grid
+from gxsim.commands.failures.survive.proposed_exceptions import with_exceptions
+from gxsim.commands.failures.survive.report.table import coverage_caveats, main_grid
 from gxsim.model.spec.suite import Disruption
 from tests.support import builders as b
 from tests.support.sampling import examples, slow_except
@@ -129,6 +131,7 @@ def plain_apps():
     return [obj for node in NODES for obj in app(f"on-{node}", node)]
 
 
+BESIDE_DB = {"topologyKey": b.HOSTNAME, "labelSelector": {"matchLabels": {"app": "db"}}}
 HAZARDS = {  # further objects, the Model, and the nodes that keep their estimate
     "none": ([], {}, NODES),
     "restart in turn": (
@@ -137,6 +140,12 @@ HAZARDS = {  # further objects, the Model, and the nodes that keep their estimat
         "acdefgh",
     ),
     "start in turn": (app("web", "b"), {"needs": [need("Deployment/web", "on-b", start=True)]}, "acdefgh"),
+    "affinity to a pod that stays down": (
+        app("db", "b", build=b.stateful_set)
+        + app("web", "b", affinity={"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [BESIDE_DB]}}),
+        {},
+        "acdefgh",
+    ),
     "alternatives": ([], {"needs": [need("Deployment/on-a", f"on-{node}", group="g") for node in "bc"]}, "adefgh"),
     "quorum": (app("zk", "bbc", build=b.stateful_set, container={"image": "zookeeper:3.9"}), {}, "adefgh"),
     "webhook": ([webhook("on-b")], {}, "acdefgh"),
@@ -207,3 +216,23 @@ def test_estimates_decide_a_limit_only_beyond_their_margin(tmp_path, small_budge
     result, complete = gxsim.survive(paths, **options), gxsim.survive(paths, most=8, **options)
     assert result.count(ONE_NODE, "estimated") == estimates
     assert (result.verdict, result.assessment.unmet) == (complete.verdict, complete.assessment.unmet)
+
+
+@pytest.mark.slow
+def test_exceptions_for_estimates_accept_the_simulated_outages(tmp_path, small_budget):
+    objects = app("everywhere", NODES, container={"image": "cached:1"})
+    for node in NODES:
+        objects += app(f"on-{node}", node, container={"image": "rare:1" if node == "e" else "cached:1"})
+    paths = write(tmp_path, objects, podTimings=[{"pull": "200s"}])
+    result, complete = (gxsim.survive(paths, sizes=1, score=False, most=most) for most in (0, 8))
+    assert [damage.method for damage in result.damages if damage.label == "e"] == ["estimated"]
+    exceptions = propose_exceptions(result.judge, result.assessment.failures, last_day="2999-01-01")
+    assert not with_exceptions(complete, exceptions).assessment.has_outage
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("brief", [False, True])
+def test_skipped_pairs_are_named(tmp_path, monkeypatch, brief):
+    monkeypatch.setattr(assess, "is_large_cluster", lambda state: True)
+    result = gxsim.survive(write(tmp_path, plain_apps()), score=False, brief=brief)
+    assert coverage_caveats(result) == (["Skipped node pairs (--max-losses)."] if brief else [])
