@@ -165,7 +165,7 @@ def other_failure_facts(load: LoadLimits) -> Iterator[str]:
     """Yield the load that is carried after the node failures that stop no path, if others do."""
     limit = load.limits.get(N_MINUS_1)
     if limit and limit.factor and load.list_stops(N_MINUS_1):
-        text = f"With another node down, the limit is {format_factor(limit)}"
+        text = f"With any other node down, the limit is {format_factor(limit)}"
         if any(outage.locked_out and outage.situation == N_MINUS_1 for outage in load.outages):
             yield f"{text}, and users who connect to that node are locked out."
         elif limit.recovered:

@@ -311,7 +311,7 @@ def _qualifying_facts(result: Headroom, fits: Fits) -> Iterator[str]:
             yield f"Pods that cannot leave a failed node (up to {count}) wait for its repair, whatever the capacity."
     if failure := fits.fatal_failure:
         cause = "the control plane" if failure["losses_of_control_plane"] else "an admission webhook"
-        others = f" With another node down, {_fit_phrase(fits.n_minus_1)}." if fits.n_minus_1 else ""
+        others = f" With any other node down, {_fit_phrase(fits.n_minus_1)}." if fits.n_minus_1 else ""
         yield f"Losing {join_nodes([failure['worst_loss']], 28)} takes down {cause}.{others}"
     if fits.now.is_lower_bound:
         yield "The search stopped at its limit. Raise --max-limit to count further."
