@@ -269,7 +269,7 @@ def group_growing_pods(state: ClusterState, scopes: Sequence[LoadScope]) -> Iter
         if not covering or (is_on_control_plane and not any(scope.workload for scope in covering)):
             continue
         if not (belongs_to_node(state, pod) or state.template_of(pod).scheduling_gates):
-            size = tuple(state.template_requests[state.pod_template[pod]].tolist())
+            size = tuple(state.requests_of(pod).tolist())
             groups[pool.name if pool else "", key, size].append(pod)
     for (pool_name, _, _), pods in sorted(groups.items()):
         yield pool_name, pods

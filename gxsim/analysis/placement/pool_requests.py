@@ -58,7 +58,7 @@ class PoolMeter:
         pods = list(self._pending_pods[pool.name])
         for node in rows[~is_up].tolist():
             pods += [pod for pod in self._pods_by_node[node] if is_reschedulable(state, pod, failed)]
-        without_node = state.template_requests[state.pod_template[pods]].sum(axis=0)
+        without_node = state.requests_of(pods).sum(axis=0)
         requested = state.requested[rows[is_up]].sum(axis=0) + without_node
         return PoolRequests(requested, self._capacity[rows[is_up]].sum(axis=0), failure)
 

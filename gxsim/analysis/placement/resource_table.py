@@ -118,7 +118,7 @@ class PodResources:
 
     def _pod_cells(self, pod: int) -> Row:
         state = self._state
-        template, requests = state.template_of(pod), state.template_requests[state.pod_template[pod]]
+        template, requests = state.template_of(pod), state.requests_of(pod)
         usage = self._usage.for_pod(state, pod) if state.pod_running[pod] else None
         cells = {
             "namespace": template.namespace,

@@ -22,7 +22,7 @@ def find_large_enough(cause: Unschedulable, state: ClusterState, nodes: Collecti
     requests = state.request_vector(cause.template, cause.template.requests)
     free = state.allocatable.copy()
     for pod in _find_daemon_pods(state, nodes):
-        free[state.pod_node[pod]] -= state.template_requests[state.pod_template[pod]]
+        free[state.pod_node[pod]] -= state.requests_of(pod)
     return {node for node in nodes if (np.maximum(free[node], 0) >= requests).all()}
 
 

@@ -54,7 +54,7 @@ class RemovalPrecheck:
         self.is_usable = find_usable_nodes(state)
         self._usable = sorted(np.flatnonzero(self.is_usable).tolist(), key=lambda row: state.nodes[row].name)
         pods = np.array(pods_to_move(state, self._usable), np.intp)
-        self._requests, self._hosts = state.template_requests[state.pod_template[pods]], state.pod_node[pods]
+        self._requests, self._hosts = state.requests_of(pods), state.pod_node[pods]
         self._free, self._moving = np.maximum(state.allocatable - state.requested, 0), np.zeros_like(state.requested)
         np.add.at(self._moving, self._hosts, self._requests)
         self._daemons = state.requested - self._moving

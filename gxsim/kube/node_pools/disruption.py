@@ -138,7 +138,7 @@ def evacuate(
 
     A pod goes to a node in *avoid* only if no other fits, and then to the last of them.
     """
-    pods = sorted(pods, key=lambda pod: state.template_requests[state.pod_template[pod]].tolist(), reverse=True)
+    pods = sorted(pods, key=lambda pod: state.requests_of(pod).tolist(), reverse=True)
     trial = Trial(state, (), pods, profile, nodes)
     preference = np.full(len(state.nodes), len(avoid))
     preference[list(avoid)] = range(len(avoid))

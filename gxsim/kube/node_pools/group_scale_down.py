@@ -122,8 +122,8 @@ def measure_utilisation(state: ClusterState, node: int, flags: AutoscalerFlags) 
     for pod in pods_on(state, [node]):
         is_ignored = flags.ignore_daemonsets_utilization and _is_daemon(state, pod)
         if is_ignored or (flags.ignore_mirror_pods_utilization and state.pod_static[pod]):
-            requested -= state.template_requests[state.pod_template[pod]]
-            allocatable -= state.template_requests[state.pod_template[pod]]
+            requested -= state.requests_of(pod)
+            allocatable -= state.requests_of(pod)
     names = [GPU] if state.nodes[node].allocatable.get(GPU) else ["cpu", "memory"]
     columns = {name: state.resource_index[name] for name in names}
     shares = {name: float(requested[column] / max(allocatable[column], 1)) for name, column in columns.items()}

@@ -205,7 +205,7 @@ class Trial:
         wanted = self.template_of(pod).host_ports
         for rows, ports in self._daemon_ports if wanted else ():
             matches[rows] &= not any(starmap(ports_conflict, product(ports, wanted)))
-        requests = self.state.template_requests[self.state.pod_template[pod]]
+        requests = self.state.requests_of(pod)
         return PodFit(pod, requests, matches, coexists, diagnosis)
 
     def bind_to_host(self, fit: PodFit) -> bool:
@@ -279,7 +279,7 @@ class Trial:
 
     def bind(self, pod: int, node: NewNode) -> None:
         self.framework.bind(pod, node.row)
-        node.requested = node.requested + self.state.template_requests[self.state.pod_template[pod]]
+        node.requested = node.requested + self.state.requests_of(pod)
         node.pods.append(pod)
 
     def offering_of(self, node: NewNode) -> Offering:

@@ -30,7 +30,7 @@ def record_observed_rejection(state: ClusterState, pod: int, nodes: NDArray[np.b
 
 def nodes_still_rejecting(state: ClusterState, pod: int, record: ObservedRejections) -> list[int]:
     """Return the nodes that still reject *pod* because they have freed less than it requests."""
-    requests = state.template_requests[state.pod_template[pod]]
+    requests = state.requests_of(pod)
     requested = record.requested.get(_key(state, pod), {})
     return [
         node

@@ -151,6 +151,11 @@ class ClusterState(PodColumns):
         """Return the template of *pod*."""
         return self._templates.templates[self.pod_template[pod]]
 
+    def requests_of(self, pods: int | Sequence[int] | NDArray) -> NDArray:
+        """Return the requests of one pod by resource, or one such row for each of several *pods*."""
+        requests: NDArray = self.template_requests[self.pod_template[pods]]
+        return requests
+
     def templates_in(self, namespace: str) -> Sequence[int]:
         """Return the rows of the pod templates in *namespace*."""
         return self._templates.in_namespace.get(namespace, ())

@@ -468,7 +468,7 @@ def _count_copies(
     per_node = min(by_filter.values(), default=math.inf)
     if not per_node or (feasible := framework.feasible(pod))[list(failed_nodes)].any():
         return None
-    request = trial.template_requests[trial.pod_template[pod]]
+    request = trial.requests_of(pod)
     requested = np.flatnonzero(request > 0)
     copies = (
         np.maximum((trial.allocatable - trial.requested)[:, requested] // request[requested], 0).min(axis=1) * feasible

@@ -374,7 +374,7 @@ def compute_headroom(
         if now.by_node[node] or INELIGIBLE_NODES.isdisjoint(reason.constraint for reason in reasons)
     ]
     is_bound = state.pod_active & (state.pod_node != PENDING)
-    requests = state.template_requests[state.pod_template[is_bound]][:, [CPU, MEMORY]]
+    requests = state.requests_of(is_bound)[:, [CPU, MEMORY]]
     meter = PoolMeter(state)
     at_pool_limits = count_at_pool_limits(state, increment, now, search)
     load, load_coverage = find_load(state, next(iter(failures), None)) if find_load else (None, 0.0)

@@ -100,7 +100,7 @@ def gpu_fragmentation_percent(state: ClusterState) -> float:
     A GPU is an extended resource with ``gpu`` in its name. With several, whose units may differ, the worst counts.
     """
     pods = np.flatnonzero(state.pod_active)
-    requests = state.template_requests[state.pod_template[pods]]
+    requests = state.requests_of(pods)
     gpus = (column for name, column in state.resource_index.items() if "/" in name and "gpu" in name.lower())
     return max((_stranded_percent(state, pods[requests[:, gpu] > 0], gpu) for gpu in gpus), default=0.0)
 
@@ -110,7 +110,7 @@ def _stranded_percent(state: ClusterState, pods: NDArray[np.intp], resource: int
 
     *resource* is a column of the resource arrays. The result is 0 if *pods* is empty or nothing is free.
     """
-    requests, counts = np.unique(state.template_requests[state.pod_template[pods]], axis=0, return_counts=True)
+    requests, counts = np.unique(state.requests_of(pods), axis=0, return_counts=True)
     free = (state.allocatable - state.requested)[state.node_exists]
     total = float(np.maximum(free[:, resource], 0).sum())
     if not len(pods) or total <= 0:

@@ -80,7 +80,7 @@ def reference_usage(row: Mapping[str, Any], amount: str) -> int:
 def _build_usage_row(state: ClusterState, usage: PodUsage, workload: str, pods: Sequence[int]) -> dict[str, Any]:
     """Build the ``usage`` row of *workload* from its running *pods*."""
     entries = [entry for pod in pods if (entry := usage.for_pod(state, pod))]
-    requests = state.template_requests[state.pod_template[pods]].max(axis=0)
+    requests = state.requests_of(pods).max(axis=0)
     row: dict[str, Any] = {"workload": workload, "pods": len(pods), "source": entries[0].source}
     p95 = usage.p95_for_workload(state, workload)
     row["peak_memory_bytes"] = usage.measured_peak_bytes(state, pods[0]) or entries[0].memory_bytes

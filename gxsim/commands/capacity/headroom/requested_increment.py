@@ -114,7 +114,7 @@ def median_pod(*states: ClusterState, namespace: str = "") -> PodIncrement:
     """
     default = _default_priority(states)
     for state, pods, where in _samples(states, namespace):
-        requests = state.template_requests[state.pod_template[pods]]
+        requests = state.requests_of(pods)
         size = _median_request(requests[:, CPU]), _median_request(requests[:, MEMORY])
         if any(size):
             return _build_plain_pod(f"a pod of the median size {where}", *size, default, namespace=namespace)

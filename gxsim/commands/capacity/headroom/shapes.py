@@ -226,7 +226,7 @@ def _build_smallest_node(state: ClusterState, increment: Increment) -> list[tupl
         pods = increment.create(trial, Admission(trial), 1, RequestRewriter(REQUESTS))
     except AdmissionError:
         return []
-    total = daemons + trial.template_requests[trial.pod_template[pods]].sum(axis=0)
+    total = daemons + trial.requests_of(pods).sum(axis=0)
     extended = Counter(dict(zip(bare.resources, daemons.tolist(), strict=True)))
     for pod in pods:  # by name, because the cluster may not have this resource yet
         extended.update(trial.template_of(pod).requests)

@@ -253,7 +253,7 @@ class MixSearch:
         An offer that cannot help gets 0.
         """
         state, first = shortage.state, len(self._existing_counts)
-        requests = state.template_requests[state.pod_template[shortage.pods]].sum(axis=0)
+        requests = state.requests_of(shortage.pods).sum(axis=0)
         free = np.maximum(self._kinds.free[first:, : len(requests)], 1)
         nodes = np.maximum(np.ceil(requests / free).max(axis=1), self._estimate_from_load(shortage, free))
         helps = self._kinds.allowed_for(state.pod_key(shortage.pods[0]))[first:]
@@ -270,7 +270,7 @@ class MixSearch:
         pods = np.array([pod for pod in np.flatnonzero(state.pod_active).tolist() if not belongs_to_node(state, pod)])
         if shortage.lost or not (pods < first).any():
             return np.zeros(len(free))
-        requests = state.template_requests[state.pod_template[pods]].astype(float)
+        requests = state.requests_of(pods).astype(float)
         before, capacity = (
             requests[pods < first].sum(axis=0),
             state.allocatable[state.node_exists].sum(axis=0, dtype=float),

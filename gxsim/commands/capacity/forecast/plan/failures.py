@@ -44,7 +44,7 @@ def _score_nodes(state: ClusterState, rows: Sequence[int]) -> np.ndarray:
     if len(pods) > MAX_SAMPLED_PODS:
         return np.asarray(shares[:, [shares.sum(axis=0).argmax()]])
     largest = np.zeros((len(state.nodes), 2), np.int64)
-    np.maximum.at(largest, state.pod_node[pods], state.template_requests[state.pod_template[pods]][:, [CPU, MEMORY]])
+    np.maximum.at(largest, state.pod_node[pods], state.requests_of(pods)[:, [CPU, MEMORY]])
     return np.column_stack([shares, largest[rows] + shares[:, :2]])
 
 

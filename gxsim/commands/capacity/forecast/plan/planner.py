@@ -168,7 +168,7 @@ class Planner:
             return
         self._causes[self._month, chosen.pool] = cause
         alike = [other for other in shortage.pods if cluster.home_of(state, other) == home]
-        requests = state.template_requests[state.pod_template[alike]].sum(axis=0)
+        requests = state.requests_of(alike).sum(axis=0)
         nodes = (requests / np.maximum(useful[chosen.offer.shape], 1))[[CPU, MEMORY, PODS]].max()
         self._buy_evenly([entry for entry in offers if entry.pool == chosen.pool], nodes, cause)
 
@@ -279,5 +279,5 @@ def _failure_kind(shortage: Shortage) -> str:
 
 
 def _find_largest(state: ClusterState, pods: Sequence[int]) -> int:
-    requests = state.template_requests[state.pod_template[pods]]
+    requests = state.requests_of(pods)
     return pods[int(np.lexsort((requests[:, CPU], requests[:, MEMORY]))[-1])]
