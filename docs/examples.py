@@ -1,9 +1,10 @@
 """Run the examples in the README and the manual, and write their output back into the pages.
 
-A ``console`` block holds commands after ``$`` and their output. They run in a copy of ``docs/example``, in the order of
-the page. A block whose first line is a comment with a file name is saved under that name first. The ``python`` blocks
-of a page run like the cells of one notebook. A ``text`` block right after a cell holds its output, and an image right
-after a cell is the figure that it returns. Other blocks, such as ``sh``, are not run.
+A ``console`` block holds commands after ``$`` and their output. They run in the folder ``example`` that ``gxsim init
+--examples`` writes, in the order of the page. A block whose first line is a comment with a file name is saved under
+that name first. The ``python`` blocks of a page run like the cells of one notebook. A ``text`` block right after a cell
+holds its output, and an image right after a cell is the figure that it returns. Other blocks, such as ``sh``, are not
+run.
 """
 
 import gc
@@ -12,7 +13,6 @@ import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -25,7 +25,6 @@ from gxsim.commands.inputs.init.report.examples import write_examples
 
 DOCS = Path(__file__).resolve().parent
 ROOT = DOCS.parent
-RECORDING = Path("docs", "example-traces")  # examples name it as from the root of a clone
 BLOCK = re.compile(r"^```(?P<language>\w+)\n(?P<text>.*?)^```$", re.MULTILINE | re.DOTALL)
 CELL = re.compile(
     r"^```python\n(?P<source>(?:(?!```).*\n)*)```\n"
@@ -64,7 +63,6 @@ def with_current_output(page: Path, *, saves_figures: bool = False) -> str:
     """
     with tempfile.TemporaryDirectory() as scratch:
         folder = write_examples(Path(scratch)) / "example"
-        shutil.copytree(ROOT / RECORDING, folder / RECORDING)
 
         def run_block(block: re.Match[str]) -> str:
             if block["language"] == "console":
