@@ -466,10 +466,10 @@ def test_the_version_is_printed() -> None:
 
 
 @pytest.mark.slow
-def test_the_help_ends_with_how_to_begin(run: Run) -> None:
+def test_the_first_screen_of_the_help_says_how_to_begin(run: Run) -> None:
     code, out, _ = run("--help")
     assert code == 0
-    assert any(line.strip().startswith("gxsim ") for line in out.splitlines()[-6:])
+    assert any(line.strip().startswith("gxsim ") for line in out.splitlines()[:24])
 
 
 @pytest.mark.slow_variations

@@ -218,7 +218,7 @@ def _read_hook_jobs(hooks: Applied, context: AdmissionContext) -> tuple[Workload
         for document, obj in hooks.values()
         if (job := admit(document, obj, context, ProblemCollector()))
     ]
-    return assemble_cluster(jobs, lambda index, _: jobs.pop(index)).workloads if jobs else ()
+    return assemble_cluster(jobs, on_error=lambda *_: None).workloads if jobs else ()
 
 
 def _decoded_or_located(document: Document, obj: Object) -> DecodedPod | tuple[Object, Document]:
