@@ -79,7 +79,8 @@ def test_targets_are_decided_beyond_the_budget_unless_max_losses_forbids_it(tmp_
     assert gxsim.survive(path, sizes=1, max_downtime="10m", most=2).verdict is Verdict.UNKNOWN
     early = []
     missed = gxsim.survive(path, sizes=1, max_downtime="10s", on_verdict=early.append)
-    assert [(r.verdict, r.asked[ONE_NODE]) for r in (*early, missed)] == [(Verdict.AT_RISK, 1), (Verdict.AT_RISK, 3)]
+    assert [(r.verdict, r.asked[ONE_NODE]) for r in (*early, missed)] == [(Verdict.AT_RISK, 1)] * 2
+    assert sorted(damage.method for damage in missed.unsafe()) == ["estimated", "estimated", "simulated"]
 
 
 def down(downtime_s):

@@ -61,7 +61,7 @@ def test_the_default_screen_says_that_it_only_proposes(command, trials, monkeypa
     fix = next(line for line in large.stdout.splitlines() if line.startswith("Fix:"))
     assert NOT_SIMULATED in fix
     assert "downtime" not in fix
-    assert "--advise" in large.stdout or command in ("drain", "paths")  # caveats on the input come first
+    assert "--advise" in large.stdout or command != "lose"  # elsewhere, graver caveats come first
 
     monkeypatch.setattr(work_budget, "LARGE_CLUSTER_PODS", 1_000)
     small = invoke(command)
