@@ -2,8 +2,13 @@
 
 python -m benchmarks.table [--nodes 10,100] [--only TEXT]
 
-Without options it measures the rows of that page. The options select from a longer list, which covers every command.
+Without options it measures the rows of that page and a few more. The options select from a list of every command.
 Each measurement runs in its own process, and is compared only with others of the same run.
+
+Most other rows use ``realistic.py``: three zones, ten pods per node, and a Service per workload.
+The kernels serve 800,000 requests at 80% load. SimPy simulates the same queues with fewer requests, and the rates are
+compared. A whole path also draws the random numbers, picks endpoints, and records delays and histograms. These rows
+leave out start-up and compilation. A comparison uses only measurements of the same run.
 """
 
 import argparse
