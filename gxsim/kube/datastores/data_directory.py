@@ -24,7 +24,7 @@ TEMPORARY_SOURCES = frozenset({"emptyDir", "configMap", "secret", "projected", "
 
 
 class Coverage(NamedTuple):
-    """Whether the data *directory* of a store is on a persistent volume. It is "" if a snapshot has dropped it.
+    """The data *directory* of a store, and whether a volume covers it. The path is "" if a snapshot has dropped it.
 
     ``image_volume`` is a VOLUME of the image that lies between the two. containerd mounts a temporary directory there
     unless the pod mounts that exact path (volumeMounts in its CRI server). CRI-O mounts nothing by default
