@@ -167,6 +167,9 @@ def _has_shortened_list(texts: Iterable[str]) -> bool:
 
 
 def _detail_block(grid: Grid, screen: Screen, pointers: Pointers) -> TableBlock:
+    if screen.wide and grid.name == NOTES_GRID:
+        # In columns, one long list of subjects would push every detail far off the screen.
+        return _compact_notes(grid, screen, pointers)
     grid = grid if screen.wide else drop_constant_columns(grid)
     block = _table_block(grid, screen, pointers)
     return replace(block, head=[*_title_lines(grid, screen.width), *block.head])

@@ -81,3 +81,14 @@ def test_the_notes_on_the_input_are_not_confused_with_a_table_of_that_name():
     answer = Answer(verdict=Verdict.OK, headline="Up.", document=lambda: {"tables": {NOTES_GRID: {}, "main": {}}})
     pointers = Pointers(answer, is_verbose=True)
     assert [pointers.has_table(grid(name, 1)) for name in ("main", NOTES_GRID)] == [True, False]
+
+
+def test_wide_wraps_the_notes_on_the_input_and_keeps_every_name():
+    names = [f"job-{number}" for number in range(100)]
+    rows = (row("Not simulated", ", ".join(names), "an operator owns them"), row("Assumed", "etcd", "three members"))
+    notes = Grid(name=NOTES_GRID, title="Notes", columns=tuple(map(Heading, ("Note", "Subject", "Detail"))), rows=rows)
+    answer = Answer(verdict=Verdict.OUTAGE, headline="Down.", details=lambda: [notes], document=dict)
+    lines = terminal_lines(answer, Screen(width=80, verbose=True, wide=True))
+    assert max(map(len, lines)) <= 80
+    assert [word.strip(",:") for word in " ".join(lines).split() if word.startswith("job-")] == names
+    assert lines[-1].split() == ["Assumed", "etcd:", "three", "members"]

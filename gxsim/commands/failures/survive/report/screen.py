@@ -138,7 +138,7 @@ def survive_answer(
             absent_backends_grid(result.assessment),
             unknown_starts_grid(result.assessment),
             *score_grids(result.score),
-            _notes_grid(result),
+            _coverage_grid(result),
         ],
         document=lambda: _document(result),
         main_table=result.matrix.name,
@@ -495,9 +495,9 @@ def _missed_outcomes(result: Survival) -> Iterator[ApplicationOutcome]:
         yield from (outcome for outcome in outcomes.values() if outcome.worst.fails and outcome.worst_failure)
 
 
-def _notes_grid(result: Survival) -> Grid:
+def _coverage_grid(result: Survival) -> Grid:
     notes = [*map(as_sentence, result.warnings), *score_notes(result.score), groups_note(result.groups)]
-    return Grid(name="notes", title="Coverage", columns=(Heading("Note"),), rows=tuple(map(row, notes)))
+    return Grid(name="coverage", title="Coverage", columns=(Heading("Note"),), rows=tuple(map(row, notes)))
 
 
 def _document(result: Survival) -> dict[str, Any]:
