@@ -65,6 +65,7 @@ from gxsim.kube.state import (
     pod_workload_key,
     pod_workload_kind,
 )
+from gxsim.kube.state.ownership import owners_with_key
 from gxsim.kube.state.usage import PodUsage
 from gxsim.kube.state.volume_nodes import (
     describe_volume_topology,
@@ -317,13 +318,14 @@ def _with_volume_node(proposal: Proposal, cause: TooFewPods, state: ClusterState
 
 
 def _find_owner_rows(state: ClusterState, workload: Workload) -> list[int]:
-    """Return the owner rows of *workload*. This reads every owner, so a caller that has a pod should ask the pod."""
-    return [row for row, owner in enumerate(state.owners) if owner.full_key == workload.full_key]
+    """Return the owner rows of the top-level *workload*."""
+    return [row for row in owners_with_key(state, workload.key) if state.owners[row].kind == workload.kind]
 
 
 def _count_ready(state: ClusterState, rows: Sequence[int]) -> int:
     """Count the Ready pods whose top-level owner is in *rows*."""
-    return int(np.count_nonzero(state.pod_active & state.pod_ready & np.isin(pod_top_owners(state), rows)))
+    is_ready, top_owners = state.pod_active & state.pod_ready, pod_top_owners(state)
+    return sum(int(np.count_nonzero(is_ready & (top_owners == row))) for row in rows)
 
 
 def _target_of(workload: Workload) -> ObjectTarget:
@@ -362,8 +364,13 @@ def _decision(state: ClusterState, name: str, workload: Workload | None, *object
 
 def _tolerated_nodes(state: ClusterState, template: PodTemplate) -> set[int]:
     """Return the rows of the nodes whose permanent taints *template* tolerates."""
-    taints = ([taint for taint in node.taints if is_pool_taint(taint.key)] for node in state.nodes)
-    return {row for row, permanent in enumerate(taints) if not first_untolerated(permanent, template.tolerations)}
+    tolerated = set(range(len(state.nodes)))
+    for row, node in enumerate(state.nodes):
+        if node.taints:
+            permanent = [taint for taint in node.taints if is_pool_taint(taint.key)]
+            if first_untolerated(permanent, template.tolerations):
+                tolerated.remove(row)
+    return tolerated
 
 
 def _eligible_nodes(state: ClusterState, template: PodTemplate) -> set[int]:

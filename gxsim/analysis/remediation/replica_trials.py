@@ -22,7 +22,7 @@ from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL
 from gxsim.kube.controllers.workloads.missing_pods import missing_pods, next_pod
 from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
-from gxsim.kube.state.ownership import pods_by_top_owner
+from gxsim.kube.state.ownership import owners_with_key, pods_by_top_owner
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.pod import PodTemplate, Toleration, TopologySpreadConstraint
 from gxsim.model.k8s.selectors import LabelSelector
@@ -53,8 +53,9 @@ def find_wanted_replicas(state: ClusterState, proposal: Proposal) -> WantedRepli
 
 def find_scaled_owner(state: ClusterState, key: str) -> int | None:
     """Return the row of the Deployment or StatefulSet with this *key*, if there is one."""
-    for row, owner in enumerate(state.owners):
-        if owner.kind in SCALED_KINDS and owner.key == key and not owner.deleted:
+    for row in owners_with_key(state, key):
+        owner = state.owners[row]
+        if owner.kind in SCALED_KINDS and not owner.deleted:
             return row
     return None
 

@@ -67,6 +67,11 @@ def owners_of_kind(state: ClusterState, kind: str) -> Sequence[int]:
     return get_owner_index(state).by_kind.get(kind, ())
 
 
+def owners_with_key(state: ClusterState, key: str) -> Sequence[int]:
+    """Return the sorted rows of the top-level owners named ``namespace/name``, of any kind, including deleted ones."""
+    return get_owner_index(state).top_level_by_key.get(key, ())
+
+
 @dataclass(slots=True)
 class DesiredReplicas:
     """State record of each owner's replicas, which are 0 once it is deleted."""

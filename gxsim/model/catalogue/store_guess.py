@@ -10,6 +10,7 @@ from gxsim.model.catalogue.store_signs import STORE_SIGNS, StoreSigns
 
 # Applications pick a port near 9090 for these, which may happen to be that of Kafka.
 OTHER_PROTOCOL = re.compile("metric|prom|monitor|telemetry|health|debug|grpc")
+NO_SIGNS = StoreSigns()
 
 
 class StoreGuess(NamedTuple):
@@ -28,7 +29,7 @@ def guess_store_in(container: Mapping[str, Any], other_ports: Iterable[int] = ()
     program = str(words[0]).rpartition("/")[2] if words else ""
     name_words = set(re.findall("[a-z0-9]+", f"{container.get('name')} {container.get('image')}".lower()))
     for store in DATASTORES:
-        signs = STORE_SIGNS.get(store.name, StoreSigns())
+        signs = STORE_SIGNS.get(store.name, NO_SIGNS)
         is_hinted = not (name_words.isdisjoint(store.images) and variables.isdisjoint(signs.shared_variables))
         store_ports = [store.client_port] if store.client_port else []
         store_ports += signs.ports
@@ -49,4 +50,7 @@ def _list_ports(container: Mapping[str, Any]) -> Iterator[int]:
 
 
 def _find_sign(signs: Iterable[int | str], present: Collection[object], label: str = "") -> str:
-    return next((f"{label}{sign}" for sign in signs if sign in present), "")
+    for sign in signs:
+        if sign in present:
+            return f"{label}{sign}"
+    return ""

@@ -129,7 +129,14 @@ class ProbeController:
         self._pods: dict[Vertex, Pods] = {}
         self._terms = 0
         self._pod_status = np.empty((0, 4), int)  # what decides whether each pod is an endpoint, as of the last sync
-        self._is_local_down: dict[Vertex, bool] = {}  # for the vertices that depend on one namespace only
+        self._local = defaultdict[str, list[Vertex]](list)  # the watched vertices whose pods are in that namespace
+        self._cluster_wide = list[Vertex]()  # the others
+        for vertex in self._watched:
+            if self._is_local(vertex):
+                self._local[vertex.namespace].append(vertex)
+            else:
+                self._cluster_wide.append(vertex)
+        self._local_down: dict[str, list[Vertex]] = {}  # those of ``_local`` that were down when last checked
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
         self._blocked, self._reaches = list[Dependency](), list[Reachability]()
         self._states, self._failed = PropagatedStates(graph, lambda _: WORKING, ()), dict[Vertex, bool]()
@@ -192,7 +199,7 @@ class ProbeController:
     def _sync(self, state: ClusterState, now: float) -> bool:
         """Recompute which watched objects are down and update the affected pods. Return True on a change."""
         if self._terms != (terms := count_terms(state)):  # Services that select a role have other pods now.
-            self._terms, self._pods, self._is_local_down = terms, {}, {}
+            self._terms, self._pods, self._local_down = terms, {}, {}
         if self._pod_count != len(state.pod_names) or not self._pods:
             self._index_new_pods(state)
         serving = state.pod_serving
@@ -245,15 +252,13 @@ class ProbeController:
         changed = np.flatnonzero((self._pod_status[: len(earlier)] != earlier).any(axis=1)).tolist()
         changed += range(len(earlier), len(serving))
         namespaces = {state.templates[row].namespace for row in set(state.pod_template[changed].tolist())}
-        failing = set()
-        for vertex in self._watched:
-            is_down = None if vertex.namespace in namespaces else self._is_local_down.get(vertex)
-            if is_down is None:
-                is_down = self._is_down(state, vertex, serving, now)
-                if self._is_local(vertex):
-                    self._is_local_down[vertex] = is_down
-            if is_down:
-                failing.add(vertex)
+        failing = {vertex for vertex in self._cluster_wide if self._is_down(state, vertex, serving, now)}
+        for namespace, vertices in self._local.items():
+            if namespace in namespaces or namespace not in self._local_down:
+                self._local_down[namespace] = [
+                    vertex for vertex in vertices if self._is_down(state, vertex, serving, now)
+                ]
+            failing.update(self._local_down[namespace])
         return failing
 
     def _is_local(self, vertex: Vertex) -> bool:
