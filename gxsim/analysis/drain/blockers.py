@@ -432,7 +432,8 @@ def with_scheduling_fixes(
 ) -> list[Obstacle]:
     """Give all *obstacles* whose pods find no node the one fix after which all of them do.
 
-    Each of *batches* holds the indices of nodes that are drained together. *final_state* is that after the last.
+    A setting in that fix is named only for the workloads that it edits. Each of *batches* holds the indices of nodes
+    that are drained together. *final_state* is that after the last.
     """
     stranded = [obstacle for obstacle in obstacles if obstacle.cause in WITHOUT_NODE and not obstacle.remedy]
     if not stranded:
@@ -455,7 +456,10 @@ def with_scheduling_fixes(
             proposal = propose_fix(cause, state, case.model)
     if proposal is None:
         return list(obstacles)
-    fixed = {obstacle: obstacle._replace(remedy=proposal) for obstacle in stranded}
+    fixed = {}
+    for obstacle in stranded:
+        is_edited = obstacle in pods and pod_workload_key(final_state, pods[obstacle]) in proposal.edited
+        fixed[obstacle] = obstacle._replace(remedy=proposal if is_edited else proposal.without_setting())
     fixed[stranded[0]] = fixed[stranded[0]]._replace(patches=proposal.patches)
     return [fixed.get(obstacle, obstacle) for obstacle in obstacles]
 

@@ -30,7 +30,7 @@ class Proposal(TypedCell):
     The steps in *then* are needed as well. *remains* says what all steps together do not end, or what was not checked.
     A fix for the Pending pods of several *workloads* lists the keys of all that its settings and nodes are for.
     A change that scales up the workload *name* gives its new count in *replicas*. A decision that a toleration would
-    settle has the keys of those *taints*.
+    settle has the keys of those *taints*. A setting for several workloads has the keys of the *edited* ones.
     """
 
     remedy: Remedy
@@ -52,6 +52,7 @@ class Proposal(TypedCell):
     quota_limits: "RequiredQuotas" = field(default_factory=dict, compare=False)  # the values of RAISE_QUOTA
     replicas: int = field(default=0, compare=False)
     taints: tuple[str, ...] = field(default=(), compare=False)
+    edited: frozenset[str] = field(default=frozenset(), compare=False)
 
     def __str__(self) -> str:
         sentences = [step.sentence for step in _join_new_nodes(self.steps)]
@@ -95,6 +96,12 @@ class Proposal(TypedCell):
         remains = ". ".join(filter(None, [self.remains, other.remains]))
         steps = (*self.then, first, *other.then)
         return replace(self, then=steps, remains=remains, workloads=self.workloads | other.workloads)
+
+    def without_setting(self) -> "Proposal":
+        """Return the steps for the workloads that the leading setting does not edit, or all if there are no others."""
+        if not (self.edited and self.then):
+            return self
+        return replace(self.then[0], then=self.then[1:], remains=self.remains, workloads=self.workloads)
 
     @property
     def new_nodes(self) -> list[str]:

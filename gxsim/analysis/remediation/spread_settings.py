@@ -45,7 +45,8 @@ def try_settings(after: Rescheduling, profile: SchedulerProfile) -> tuple[list[D
 def propose_honoring(workloads: Mapping[str, Workload]) -> Proposal:
     """Return the step that sets ``nodeTaintsPolicy: Honor`` in the *workloads*."""
     patches = tuple(filter(None, map(honor_taints_patch, workloads.values())))
-    return Proposal(Remedy.HONOR_TAINTS, listed(list(workloads), MAX_EDITED), patches=patches)
+    names = listed(list(workloads), MAX_EDITED)
+    return Proposal(Remedy.HONOR_TAINTS, names, patches=patches, edited=frozenset(workloads))
 
 
 def _find_workload_to_edit(state: ClusterState, decision: Decision) -> Workload | None:

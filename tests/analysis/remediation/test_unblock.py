@@ -14,6 +14,7 @@ from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.remediation.unblock import Unblocker, WorkloadUnblocker, raise_quota_for_all
 from gxsim.analysis.runs.reschedule import NodeDisruption, simulate_rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.commands.failures.drain.report.screen import obstacle_fixes
 from gxsim.util.units import Quantity
 from tests.support import builders as k8s
 from tests.support import node_pools, unequal
@@ -38,8 +39,8 @@ def app(name, on, cpu="1", **options):
     return k8s.running(k8s.deployment(f"shop/{name}", cpu=cpu, **options), on)
 
 
-def spread(name):
-    rule = {"maxSkew": 1, "topologyKey": k8s.ZONE, "whenUnsatisfiable": "DoNotSchedule"}
+def spread(name, key=k8s.ZONE):
+    rule = {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule"}
     return {"topologySpreadConstraints": [rule | {"labelSelector": {"matchLabels": {"app": name}}}]}
 
 
@@ -56,6 +57,17 @@ def test_a_setting_comes_before_a_node_and_a_node_is_added_for_what_it_leaves():
         ("shop/batch", "blocked by CPU"),
     ]
     assert ([patch.name for patch in proposal.patches], proposal.remains) == (["web"], "")
+
+
+def test_a_drain_names_a_setting_only_for_the_workload_that_needs_it():
+    web = app("web", "aabbcc", cpu="100m", pod_spec=spread("web", "kubernetes.io/hostname"))
+    batch = app("batch", "a", cpu="6")
+    plan = gxsim.drain(k8s.snapshot(*NODES, *web, *batch), "a", advise=False)
+    remedies = {row["pod"].split("-")[0]: row["remedy"] for row in plan.obstacles.typed_rows()}
+    assert [step.remedy for step in remedies["shop/web"].steps] == [Remedy.HONOR_TAINTS, Remedy.ADD_NODE]
+    assert [step.remedy for step in remedies["shop/batch"].steps] == [Remedy.ADD_NODE]
+    assert [patch.name for patch in plan.remedy_patches] == ["web"]
+    assert len(list(obstacle_fixes(plan.impacts))) == 1  # the fix for web includes the node
 
 
 def test_no_setting_is_offered_if_a_small_node_keeps_the_spread_uneven():

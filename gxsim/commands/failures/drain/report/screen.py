@@ -426,6 +426,10 @@ def _group_by_remedy(impacts: Iterable[Impact]) -> dict[TypedCell | str, list[st
         remedy = impact.obstacle.remedy if impact.obstacle else ""
         if remedy and remedy not in NO_ACTION and impact.verdict is not Verdict.OK:
             workloads[remedy].append(impact.name)
+    for remedy in list(workloads):
+        # A fix that begins with a setting also names the steps that the other workloads need.
+        if isinstance(remedy, Proposal) and remedy.without_setting() != remedy:
+            workloads[remedy] += workloads.pop(remedy.without_setting(), [])
     return workloads
 
 
