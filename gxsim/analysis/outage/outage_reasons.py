@@ -217,12 +217,14 @@ class OutageReasons:
     def _choose_check_delay_s(self, to_s: float | None) -> float | None:
         """Choose how long after the repair to examine an outage that ends at *to_s* (None if it never does).
 
-        Return None if there is no repair, or the outage ends soon after it.
+        Return None if there is no repair, or the outage ends soon after it or without it.
         """
         if self.failure.duration_s is None:
             return None
         if to_s is None:
             return RECOVERY_S
+        if self.failure.is_repair_moot:
+            return None
         return max((after_s for after_s in AFTER_REPAIR_CHECKS_S if self.failure.ends_s + after_s < to_s), default=None)
 
     @cached_property
@@ -256,7 +258,7 @@ class OutageReasons:
             return Reason(ReasonCode.LAST_POD_NOT_READY)
         if self.failure.failed_pods.issuperset(pods):
             return Reason(ReasonCode.ALL_PODS_FAIL)
-        if row["none_to_s"] is not None and row["none_to_s"] < self.failure.ends_s:
+        if row["none_to_s"] is not None and (row["none_to_s"] < self.failure.ends_s or self.failure.is_repair_moot):
             caveats = [*self._volume_caveat(pods), *self._host_path_caveat(pods), *self._cached_image_caveat(pods)]
             return self._describe_placement(pods, members).also(
                 *caveats, *self._replacement_delays(pods, row["none_s"])
@@ -357,9 +359,21 @@ class OutageReasons:
             yield Reason(ReasonCode.PENDING_FOR_A_TIME, details={"pending_s": waited_s})
             if new_node_hint := explain_node_autoscaling(state, pod):
                 yield new_node_hint
-        startup_s = fate["serving_s"] - fate["bound_s"]
+        detach_s = self._find_detach_wait_s(replacement, fate["bound_s"], fate["serving_s"])
+        if detach_s > min_delay_s:
+            yield Reason(ReasonCode.WAITS_FOR_DETACH, details={"waited_s": detach_s})
+        startup_s = fate["serving_s"] - fate["bound_s"] - detach_s
         if startup_s > downtime_s / 2:
             yield Reason(ReasonCode.SLOW_REPLACEMENT, details={"startup_s": startup_s})
+
+    def _find_detach_wait_s(self, pod_key: str, bound_s: float, serving_s: float) -> float:
+        """Return how long a pod waited after its binding because another node still held its volume."""
+        events = self.failure.pod_reasons.last_events
+        attached = events.get(("Pod", pod_key, "SuccessfulAttachVolume"))
+        if attached is None or ("Pod", pod_key, "FailedAttachVolume") not in events:
+            return 0.0
+        # A StatefulSet reuses the name, so the Event may be that of another pod.
+        return attached.time_s - bound_s if bound_s <= attached.time_s <= serving_s else 0.0
 
     def _slow_restart(self, pods: Sequence[int], downtime_s: float) -> Iterator[Reason]:
         """Yield a reason if restarting *pods* after the repair takes a notable share of *downtime_s*."""

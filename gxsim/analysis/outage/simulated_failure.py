@@ -237,6 +237,13 @@ class SimulatedFailure(ObservedRun):
         }
         return causes == {Cause.UNSCHEDULABLE} and all(is_fargate_pod(self.state, pod) for pod in pods)
 
+    @cached_property
+    def is_repair_moot(self) -> bool:
+        """True if the failed nodes were all deleted before their repair, as when a node pool replaces them."""
+        if self.duration_s is None or not self.nodes or self.state.node_exists[self.nodes].any():
+            return False
+        return not self.run_until_repair.state.node_exists[self.nodes].any()
+
     def why_not_replaced(self, pod: int) -> NotReplaced | None:
         """Return what keeps the pod or its replacement from running just before the repair, or None."""
         workload = identify_workload(self.state, pod)

@@ -26,6 +26,7 @@ SHORT_CAUSES = {
     ReasonCode.VOLUMES_AFFECTED: "volume is {here}",
     ReasonCode.VOLUMES_ASSUMED_AFFECTED: "volume is assumed to be {here}",
     ReasonCode.VOLUME_STAYS_ATTACHED: "volume stays attached",
+    ReasonCode.ATTACH_FAILED: "volume stays attached",
     ReasonCode.VOLUME_ASSUMED_ATTACHED: "volume is assumed to stay attached",
     ReasonCode.VOLUME_ASSUMED_REACHABLE: "volume assumed to move",
     ReasonCode.REPLACEMENT_WAITS_FOR_NODE: "StatefulSet pod is not rescheduled",
@@ -118,6 +119,8 @@ def _short_text(reason: Reason, here: str) -> str:
         return f"Pending for {approximate_duration(reason.details['pending_s'])}"
     if reason.code is ReasonCode.WAITS_FOR_NEW_NODE:
         return f"waits {approximate_duration(reason.details['pending_s'])} for a new node"
+    if reason.code is ReasonCode.WAITS_FOR_DETACH:
+        return f"volume held for {approximate_duration(reason.details['waited_s'])}"
     if reason.code is ReasonCode.VOLUMES_AFFECTED and reason.details.get("is_zonal") and here not in ZONE_PLACES:
         return "no other node in the volume's zone"
     if reason.code in SHORT_CAUSES:

@@ -250,6 +250,7 @@ class ReasonCode(Enum):
     LONG_TOLERATION = "pods tolerate node failure for {toleration_s:duration}"
     RETURNS_TO_FAILED_NODE = "replacement pods tolerate the taints of {object}, and are scheduled to it again"
     PENDING_FOR_A_TIME = "Pending for {pending_s:duration}"
+    WAITS_FOR_DETACH = "waits {waited_s:duration} for its volume to detach from the failed node"
     SLOW_REPLACEMENT = "replacement pods take {startup_s:duration} to start"
     SLOW_RESTART = "pods take {startup_s:duration} to start"
     REPLACEMENT_NEEDS_PATHS = "replacement pods need hostPath {paths:list}"

@@ -424,7 +424,7 @@ def _describe_spot_outages(result: Survival) -> Iterator[str]:
     names, first = list(dict.fromkeys(impact.name for impact in impacts)), impacts[0]
     length = f" for {approximate_duration(first.downtime_s)}" if first.downtime_s else ""
     length = f" {UNTIL_REPAIR}" if first.is_permanent else length
-    others = f", and {len(names) - 1} more" if names[1:] else ""
+    others = f", and {counted(len(names) - 1, 'more workload')}" if names[1:] else ""
     yield Essential(f"A Spot reclaim takes down {names[0]}{length}{others}.")
 
 
