@@ -49,6 +49,7 @@ class SelfGrantClosure:
         """Collect the grants of *subject*, then add those that it can give itself until no new ones appear."""
         self._subject, self._permissions = subject, permissions
         self._by_binding: dict[Binding, SelfGrant] = {}
+        self._traces: dict[Binding, tuple[list[str], list[Grant]]] = {}  # many grants share a synthetic binding
         self.holder = GrantIndex(permissions.grants(subject))
         known = set[Outcome]()
         while self_grants := self._new_self_grants(known):
@@ -65,8 +66,13 @@ class SelfGrantClosure:
         words, needed = list[str](), list[Grant]()
         for grant in grants:
             self_grant = self._by_binding.get(grant.binding)
-            earlier, real_grants = self.trace(self_grant.grants) if self_grant else ([], [grant])
-            words += [*earlier, self_grant.words] if self_grant else []
+            if self_grant is None:
+                needed.append(grant)
+                continue
+            if grant.binding not in self._traces:
+                self._traces[grant.binding] = self.trace(self_grant.grants)
+            earlier, real_grants = self._traces[grant.binding]
+            words += [*earlier, self_grant.words]
             needed += real_grants
         return [*dict.fromkeys(words)], [*dict.fromkeys(needed)]
 

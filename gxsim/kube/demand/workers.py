@@ -9,6 +9,7 @@ import math
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from posixpath import basename
 
 from gxsim.kube.datastores.container_settings import ContainerSettings, Object, SettingsReader, objects_in
@@ -32,6 +33,7 @@ from gxsim.model.catalogue.proxies import is_ingress_proxy
 from gxsim.model.k8s.cluster import Cluster, Configurations, Workload
 from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.util.nested_fields import mapping_at
+from gxsim.util.sharing import SharedResults
 
 _COUNT = re.compile(r"(?:\d+\s*[:,]\s*)?(\d{1,6})\)?")  # Puma's threads are a minimum and a maximum
 _LAUNCHER = re.compile(r"\.sh\b|entrypoint|supervisord")
@@ -55,13 +57,16 @@ class Workers:
     container: str = ""
 
 
+_READ = SharedResults[PodTemplate, Workers | None]()
+
+
 def find_workers(workload: Workload, cluster: Cluster) -> Workers:
     """Return the workers of the pods of *workload*.
 
     The Model's ``software`` comes first, then the command and its settings, then the image, and then the traces.
     """
     template = workload.template
-    workers = _read_workers(template, cluster.configurations)
+    workers = _READ.get(template, (cluster.configurations,), partial(_read_workers, template, cluster.configurations))
     if workers is None:
         language = cluster.measured.languages.get(workload.key, "")
         if language in RUNTIMES:
