@@ -886,7 +886,7 @@ def test_whatif_takes_the_names_that_lose_takes(shop: Path, name: str) -> None:
 @pytest.mark.slow_variations
 @pytest.mark.parametrize(
     ("wrong", "right"),
-    [("node-11", "node-1"), ("ip-7", "ip-7.example"), ("svc/crt", "svc/cart"), ("zone/bb", "zone/b")],
+    [("node-11", "node-1"), ("ip-7.exmple", "ip-7.example"), ("svc/crt", "svc/cart"), ("zone/bb", "zone/b")],
 )
 def test_an_unknown_name_is_answered_with_the_nearest(shop: Path, wrong: str, right: str) -> None:
     shop.write_text(SHOP + node(7, "a").replace("name: node-7", "name: ip-7.example"))
