@@ -152,6 +152,7 @@ def with_mirror(replicas, web_pods):
 
 
 @pytest.mark.slow_variations
+@pytest.mark.every_case
 @pytest.mark.parametrize(
     ("replicas", "web_pods", "nodes", "lacking", "harm"),
     [

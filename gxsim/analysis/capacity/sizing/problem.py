@@ -358,7 +358,7 @@ class _OfferSearch:
             return self._offers
         placed = self._present[0]
         today = placed if self._today is self._case else place_case(self._today)
-        return Offers(build_running_case(placed, today.state), self._offers.offers)
+        return Offers(build_running_case(placed, today.state, self._ignored), self._offers.offers)
 
     def _plan_removal(self, tolerance: FailureTolerance, notes: list[Note]) -> Sizing:
         """Find the existing nodes that can be removed while *tolerance* is still survived."""

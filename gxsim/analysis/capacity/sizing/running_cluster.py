@@ -4,6 +4,7 @@ Today's pods stay on their nodes, and manifests are first placed on today's node
 the pods that growth, an edit or the peak adds are left to the scheduler, which spreads them over the new nodes too.
 """
 
+from collections.abc import Collection
 from dataclasses import replace
 
 from gxsim.analysis.edits.state_overlay import as_snapshot_case
@@ -15,10 +16,11 @@ from gxsim.loader.snapshot.missing_nodes import unbind
 from gxsim.model.k8s.pod import OwnerReference, Pod
 
 
-def build_running_case(changed: Placed, today: ClusterState) -> Case:
+def build_running_case(changed: Placed, today: ClusterState, ignored: Collection[str] = ()) -> Case:
     """Return the Case of *changed*, in which only the pods that already run *today* have a node.
 
     The others are queued in the order in which they would appear: today's Pending pods first, and growth last.
+    The pods in *ignored* (``namespace/name``) keep their names, by which a search knows that they may stay Pending.
     """
     state, case = changed.state, changed.case
     listed = {pod.key for pod in case.cluster.pods if pod.node_name or pod.owner}
@@ -39,15 +41,16 @@ def build_running_case(changed: Placed, today: ClusterState) -> Case:
             (waiting if pod.key in pending_today else of_edits).append(unbound)
         else:
             staying.append(pod)
-    if not (of_edits or of_growth):
+    known = {pod.key for pod in case.cluster.pods}
+    pending = (row for row in state.pending_pods() if not belongs_to_node(state, row))
+    unlisted = [row for row in pending if state.pod_key(row) not in known]
+    if not (of_edits or of_growth or any(state.pod_key(row) in ignored for row in unlisted)):
         return case
 
-    # Controllers would create their Pending pods last, when the others have taken the capacity.
-    known, claims = {pod.key for pod in case.cluster.pods}, {claim.key: claim for claim in case.cluster.claims}
+    # Controllers would create their Pending pods under new names and last, when the others have taken the capacity.
+    claims = {claim.key: claim for claim in case.cluster.claims}
     short_today = {pod_workload_key(today, pod) for pod in today.pending_pods()}
-    for row in state.pending_pods():
-        if state.pod_key(row) in known or belongs_to_node(state, row):
-            continue
+    for row in unlisted:
         pod = _describe_pending_pod(state, row)
         (waiting if pod_workload_key(state, row) in short_today else of_edits).append(pod)
         claims |= {key: state.storage.claims[key] for key in pod.template.claim_keys if key in state.storage.claims}
