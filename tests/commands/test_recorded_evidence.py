@@ -27,6 +27,7 @@ def spread(**fields):
     return {"topologySpreadConstraints": [rule | {"labelSelector": {"matchLabels": {"app": "web"}}} | fields]}
 
 
+@pytest.mark.every_case
 @pytest.mark.parametrize(
     ("pod_spec", "is_warned"),
     [
@@ -40,6 +41,13 @@ def spread(**fields):
 def test_check_warns_of_a_spread_that_keeps_pods_pending(pod_spec, is_warned):
     result = gxsim.check([*NODES, k8s.deployment("shop/web", 3, cpu="100m", pod_spec=pod_spec)])
     assert bool(find(result.all_findings, "capacity")) == is_warned
+
+
+def test_check_warns_of_a_spread_if_anti_affinity_would_allow_a_spare_node():
+    web = k8s.deployment("shop/web", 3, cpu="100m", pod_spec=spread() | {"affinity": k8s.anti_affinity("web")})
+    nodes = [*NODES, k8s.node("d", cpu="3", zone="x")]
+    (finding,) = find(gxsim.check([*nodes, web]).all_findings, "capacity")
+    assert finding.why == "topology spread with DoNotSchedule"
 
 
 @pytest.mark.parametrize("seed", range(6))

@@ -246,7 +246,8 @@ class _DesignCheck:
             return False
         # A second blocker must not hide the first, so the nodes that the pod may use need room apart from its rules.
         is_eligible = self._run_filters(pod, without=(*SEPARATING_FILTERS, *CAPACITY_FILTERS))
-        has_room = self._run_filters(pod, without=SEPARATING_FILTERS)
+        # A spread takes no room. Where anti-affinity leaves no node either, the pod would wait without it too.
+        has_room = self._run_filters(pod, without=(*SEPARATING_FILTERS, PodTopologySpread.name))
         is_allowed = self._run_filters(pod, without=CAPACITY_FILTERS)
         return not is_eligible or (has_room and not is_allowed)
 

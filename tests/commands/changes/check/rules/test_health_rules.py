@@ -115,7 +115,12 @@ def test_dns_replicas_on_one_node(check, nodes, verdict):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("cpu", "pod_spec", "is_short"),
-    [("3", {}, True), ("2", {}, False), ("3", {"affinity": builders.anti_affinity("web")}, False)],
+    [
+        ("3", {}, True),
+        ("2", {}, False),
+        ("2", {"affinity": builders.anti_affinity("web")}, False),  # one pod per node is intended
+        ("3", {"affinity": builders.anti_affinity("web")}, True),  # but it does not hide that the nodes are full
+    ],
 )
 def test_spare_capacity(check, cpu, pod_spec, is_short):
     checked = check(*NODES, deployment("shop/web", 3, cpu=cpu, pod_spec=pod_spec))
