@@ -81,7 +81,8 @@ PLANTS = {
 
 def ask(command, objects, folder):
     path = k8s.write_list(folder / "cluster.json", k8s.snapshot(*objects))
-    return CliRunner().invoke(cli, [*command.split(), "-f", str(path)], catch_exceptions=False).stdout
+    wide = {"COLUMNS": "120"}  # a phrase in a wrapped cell would escape HARM
+    return CliRunner().invoke(cli, [*command.split(), "-f", str(path)], env=wide, catch_exceptions=False).stdout
 
 
 def read_advice(screen):

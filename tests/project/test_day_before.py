@@ -26,7 +26,7 @@ GB = 10**9
 
 @pytest.mark.slow
 @pytest.mark.parametrize("question", QUESTIONS, ids=lambda question: question["command"])
-def test_the_default_output_predicts_the_incident(question: dict[str, Any]) -> None:
+def test_the_output_predicts_the_incident(question: dict[str, Any]) -> None:
     ended = CliRunner().invoke(command_line, shlex.split(question["command"])[1:], env={"COLUMNS": "100"})
     text = " ".join(ended.stdout.split())
     assert [words for words in question["says"] if words not in text] == [], ended.output

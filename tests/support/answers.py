@@ -26,16 +26,16 @@ def row_notes(grid):
     return [note.text for cells in grid.rows for note in grid.notes.get(cells, ())]
 
 
-def assert_fits_screen(text):
+def assert_fits_screen(text, extra_closing_lines=0):
     lines = text.splitlines()
     assert len(lines) <= SCREEN_LINES, text
     assert max(map(len, lines)) <= DEFAULT_WIDTH, text
-    assert_brief_closing(text)
+    assert_brief_closing(text, extra_closing_lines)
 
 
-def assert_brief_closing(text):
+def assert_brief_closing(text, extra_lines=0):
     after_table = "\n".join(text.split("\n\n")[2:])
-    assert len(after_table.splitlines()) <= MAX_CLOSING_LINES, text
+    assert len(after_table.splitlines()) <= MAX_CLOSING_LINES + extra_lines, text
 
 
 def assert_transcript(request, name, text):

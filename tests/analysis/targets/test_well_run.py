@@ -193,5 +193,6 @@ def test_the_next_command_keeps_the_target(tmp_path, monkeypatch, command):
     monkeypatch.chdir(tmp_path)
     database = component("prod/db", "db", 1, image="postgres:17", build=b.stateful_set)
     b.write_yaml("cluster.yaml", [b.node("a"), b.node("b"), *database])
-    output = CliRunner().invoke(app, [*command.split(), "-f", "cluster.yaml", "--max-downtime", "1m"]).output
+    # Without -v, the fixes for the database leave no line for the next command.
+    output = CliRunner().invoke(app, [*command.split(), "-f", "cluster.yaml", "--max-downtime", "1m", "-v"]).output
     assert "--max-downtime 1m" in output.partition("Next:")[2]

@@ -77,7 +77,8 @@ def test_fits_the_screen(name):
     if name != "gx" and not path.exists():
         pytest.skip("the snapshots are not beside this checkout")
     checked = gxsim.check(name if name == "gx" else path)
-    assert_fits_screen(screen(checked))
+    # Up to three errors keep their fixes on the screen, and those of kubeops need five lines.
+    assert_fits_screen(screen(checked), extra_closing_lines=1 if name.startswith("kubeops/") else 0)
     assert {row["Rule"] for row in grid_rows(render(checked).table)} <= set(checked.findings.columns["rule"])
 
 

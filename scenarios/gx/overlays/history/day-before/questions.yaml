@@ -1,5 +1,5 @@
 # What an operator could have asked the day before each incident, and what the answer should have said.
-# `says` lists phrases in the default output. `differs` explains where the output differs from `should`, and why.
+# `says` lists phrases in the output. `differs` explains where the output differs from `should`, and why.
 # tests/project/test_day_before.py runs all commands, and ../README.md shows them.
 - day: 2025-11-16
   command: gxsim lose srv1117946 -f gx/before/2025-11-16 --no-advise
@@ -31,12 +31,14 @@
   should: postgres-primary selects three databases that do not replicate.
   says: [UNSAFE, postgres-primary routes to three databases that do not share their data]
 - day: 2025-12-12
-  command: gxsim check -f gx/before/2025-12-12
+  command: gxsim check -f gx/before/2025-12-12 -o wide
   should: >-
     These pods are running but could not restart, because their image is on no other node, their PVC does not exist
     or their quota is exhausted.
   says: [cannot restart, PVC not found, image is on no other node]
-  differs: No quota is recorded as exhausted on this day, so none is reported.
+  differs: >-
+    No quota is recorded as exhausted on this day, so none is reported. The default screen gives its rows to the
+    databases, and says only that Prometheus has an error.
 - day: 2025-12-13
   command: gxsim alerts gx/before/2025-12-13-prometheus
   should: "is Pending, so no alert can fire"
