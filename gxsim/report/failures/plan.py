@@ -124,8 +124,12 @@ def describe_requests(plan: Plan) -> str:
         pods = f"up to {pods}"
     if not (added.cpu_milli or added.memory_bytes):
         return f"The plan adds {pods} without CPU or memory requests."
-    amounts = f"{human_cpu(added.cpu_milli)} CPU and {human_bytes(added.memory_bytes)} of memory"
-    return f"The plan adds {pods}, which {plural(added.pods, 'requests', 'request')} {amounts}."
+    amounts = []
+    if added.cpu_milli:
+        amounts.append(f"{human_cpu(added.cpu_milli)} CPU")
+    if added.memory_bytes:
+        amounts.append(f"{human_bytes(added.memory_bytes)} of memory")
+    return f"The plan adds {pods}, which {plural(added.pods, 'requests', 'request')} {' and '.join(amounts)}."
 
 
 def compare_standings(plan: Plan) -> Iterator[str]:
