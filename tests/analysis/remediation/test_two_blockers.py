@@ -114,6 +114,8 @@ SITUATIONS = {
     "failure": (Scene(3, 3), ["lose", "drain", "survive", "headroom", "remove"]),
     "single": (Scene(1, 1), ["lose", "drain", "check"]),
 }
+# These have a test of their own: the node that ends their harm reveals another, which the node alone does not end.
+TWO_HARMS = [("rollout", (anti_affinity, hard_spread), "check"), ("rollout", (host_port, hard_spread), "check")]
 
 
 def list_cases():
@@ -122,7 +124,9 @@ def list_cases():
     for situation, (_, commands) in SITUATIONS.items():
         for pair in combinations(BLOCKERS, 2):
             names = "+".join(blocker.__name__ for blocker in pair)
-            cases += (pytest.param(situation, pair, name, id=f"{situation}-{names}-{name}") for name in commands)
+            for command in commands:
+                if (situation, pair, command) not in TWO_HARMS:
+                    cases.append(pytest.param(situation, pair, command, id=f"{situation}-{names}-{command}"))
     return sorted(cases, key=lambda case: zlib.crc32(case.id.encode()))
 
 
@@ -167,3 +171,20 @@ def test_the_printed_fix_ends_the_harm(situation, blockers, command):
     if after is None:
         pytest.skip("these blockers do no harm here")
     assert is_cleared(before, after), f"{screen(before)}\nAfter the fix:\n{screen(after)}"
+
+
+@pytest.mark.parametrize(("situation", "blockers", "command"), TWO_HARMS, ids=["anti-affinity", "host port"])
+def test_a_spread_is_blamed_once_a_spare_node_makes_it_the_only_blocker(situation, blockers, command):
+    nodes, old, new = build_sides(situation, blockers)
+    first = screen(COMMANDS[command](nodes, old, new))
+    assert "stalls" in first
+    assert "nodeTaintsPolicy" not in first  # with one pod per node and no spare, that setting would place no pod
+
+    nodes = add_nodes(read_advice(first), nodes)
+    with_spare_node = COMMANDS[command](nodes, old, new)
+    second = screen(with_spare_node)
+    assert "stalls" not in second
+    assert "nodeTaintsPolicy" in second
+
+    fixed = edit_objects(read_advice(second), new)
+    assert is_cleared(with_spare_node, COMMANDS[command](nodes, old, fixed))
