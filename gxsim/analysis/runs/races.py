@@ -10,7 +10,7 @@ and ``drain --all`` do so only before they answer that nothing goes down, or whe
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from functools import cache
 from typing import TYPE_CHECKING, Any
@@ -80,6 +80,56 @@ PENDING_AT_END = TableSchema(
 )
 
 Outcomes = Counter[tuple[Outcome, str]]
+
+
+class OrderSearch:
+    """Decide how many orders of pods are tried for one disturbance whose room is not provably ample.
+
+    Orders are numbered, and order 0 is the one that the caller has run already. An order is *tight* if a pod was left
+    without a place in it, or nearly so. A few orders suffice if none is tight and all have the same outcome. Otherwise
+    the search goes on up to ``MAX_RUNS``, as far as *budget* pays *run_work* for each.
+
+    If a tight search *decides_verdict*, it tries ``MIN_RUNS`` orders whatever the budget, and may overdraw it::
+
+        search = OrderSearch(budget, run_work)
+        search.record(outcome, is_tight=is_tight)
+        for order in search:
+            ...  # run again with the seed plus *order*
+            search.record(outcome, is_tight=is_tight)
+
+    Attributes
+    ----------
+    runs
+        The number of orders that were recorded.
+    is_cut_short
+        True if the budget ended the search.
+    decides_verdict
+        Set it to False once further orders cannot change the verdict.
+    """
+
+    def __init__(self, budget: WorkBudget, run_work: int, *, decides_verdict: bool = True):
+        self._budget, self._run_work, self.decides_verdict = budget, run_work, decides_verdict
+        self._outcomes: set[Hashable] = set()
+        self.runs, self.is_tight, self.is_cut_short = 0, False, False
+
+    def record(self, outcome: Hashable, *, is_tight: bool) -> None:
+        """Record the *outcome* of one order."""
+        self._outcomes.add(outcome)
+        self.runs += 1
+        self.is_tight = self.is_tight or is_tight or len(self._outcomes) > 1
+
+    def __iter__(self) -> Iterator[int]:
+        """Yield the number of each further order to try, and charge it to the budget."""
+        for order in range(1, MAX_RUNS):
+            if order >= MIN_RUNS and not self.is_tight:
+                return
+            is_needed = self.decides_verdict and self.is_tight
+            is_forced = is_needed and order < MIN_RUNS
+            if not is_forced and not self._budget.count_runs(self._run_work, 1, decides_verdict=is_needed):
+                self.is_cut_short = True
+                return
+            self._budget.charge(self._run_work)
+            yield order
 
 
 def find_races(

@@ -1,0 +1,41 @@
+"""How many orders of pods are tried."""
+
+import pytest
+
+from gxsim.analysis.runs.races import MAX_RUNS, MIN_RUNS, OrderSearch
+from gxsim.analysis.runs.work_budget import VERDICT_FACTOR, WorkBudget
+
+
+def search_orders(limit=10_000, *, tight=(), differing=(), decides_verdict=True):
+    search = OrderSearch(WorkBudget(limit), 10, decides_verdict=decides_verdict)
+    search.record(0 in differing, is_tight=0 in tight)
+    for order in search:
+        search.record(order in differing, is_tight=order in tight)
+    return search.runs, search.is_cut_short
+
+
+def test_a_few_agreeing_orders_suffice_if_none_is_tight():
+    assert search_orders() == (MIN_RUNS, False)
+
+
+@pytest.mark.parametrize("order", [0, MIN_RUNS - 1])
+def test_agreeing_orders_do_not_end_the_search_after_a_tight_one(order):
+    assert search_orders(tight=[order]) == (MAX_RUNS, False)
+
+
+def test_another_outcome_prolongs_the_search():
+    assert search_orders(differing=[2]) == (MAX_RUNS, False)
+
+
+@pytest.mark.parametrize(
+    ("limit", "tight", "decides_verdict", "runs"),
+    [
+        (0, [0], True, MIN_RUNS),
+        (0, [0], False, 1),
+        (0, [], True, 1),
+        (20, [0], False, 3),
+        (20, [0], True, 1 + 2 * VERDICT_FACTOR),
+    ],
+)
+def test_the_budget_ends_the_search_later_if_it_decides_the_verdict(limit, tight, decides_verdict, runs):
+    assert search_orders(limit, tight=tight, decides_verdict=decides_verdict) == (runs, True)
