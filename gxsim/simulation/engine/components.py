@@ -196,7 +196,7 @@ class Components:
         self.watches_memory = kubelet.memory_available_bytes > 0
         self.operators = [self._create_operators()] if has_operators(state) else []
         self.began_unix_s, self.pdbs = setup.began_unix_s, take(PDBStatuses)
-        self.evictions = Eviction(control_plane, self.informer, self.pdbs, take(Drains))
+        self.evictions = Eviction(control_plane, self.informer, self.pdbs, take(Drains), phases.drain_order)
         self.node_pools = NodePoolController(
             state, setup.profile, status=self.status, evictions=self.evictions, kubelets=self.kubelets
         )

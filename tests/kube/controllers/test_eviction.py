@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from gxsim.kube.controllers.common.informer import Informer
+from gxsim.kube.controllers.common.sync_offsets import draw_sync_offsets
 from gxsim.kube.controllers.disruption.eviction import Drains, Eviction, can_evict_unready, check_eviction
 from gxsim.kube.controllers.disruption.pdb import (
     CurrentPDBs,
@@ -18,7 +19,8 @@ from gxsim.kube.controllers.disruption.pdb import (
 from gxsim.kube.state import PHASE_SUCCEEDED
 from gxsim.kube.state.operators import ReleasedPDBs
 from gxsim.model.k8s.cluster import PodDisruptionBudget
-from gxsim.model.k8s.control_plane import ControlPlane
+from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
+from gxsim.util.rng import Streams
 from tests.support.cases.small_states import add_pods, pod, three_nodes
 from tests.support.model_builders import selecting
 
@@ -197,6 +199,26 @@ def test_kubectl_sends_ten_evictions_at_once_and_then_five_a_second():
     api = start_drain(state)
     api.reconcile(state, 0)
     assert (state.pod_terminating.sum(), api.due(state, 0)) == (10, 0.2)
+
+
+def list_eviction_order(state, seed):
+    offsets = draw_sync_offsets(Streams(seed), state, ControlPlane(), Kubelet())
+    api = Eviction(ControlPlane(), Informer(), PDBStatuses(), Drains(), offsets.drain_order)
+    api.drain(state, 0, 0)
+    while api.drains[0].next_try_s:
+        api.reconcile(state, api.due(state, 0))
+    return [int(state.pod_draw_key[row]) for row in api.drains[0].evicted]
+
+
+def test_any_pod_can_be_the_first_or_the_last_that_a_drain_evicts():
+    orders = [list_eviction_order(cluster(on="a" * 12), seed) for seed in range(80)]
+    assert len({order[0] for order in orders}) == len({order[-1] for order in orders}) == 12
+
+
+def test_the_order_of_evictions_follows_the_seed_and_the_pods_but_not_their_rows():
+    state, mirrored = cluster(on="a" * 12), cluster(on="a" * 12)
+    mirrored.pod_draw_key[:] = state.pod_draw_key[::-1]
+    assert list_eviction_order(state, 1) == list_eviction_order(mirrored, 1)
 
 
 def test_a_pod_that_is_gone_is_not_evicted():

@@ -44,6 +44,7 @@ class SyncOffsets:
     node_order: tuple[str, ...] = ()  # Order in which the node monitor visits nodes; unlisted nodes come last.
     new_uid: Callable[[int], str] | None = None  # pod -> UID; the lowest is deleted first among equal pods
     eviction_order: Callable[[int], float] | None = None  # Sort key for pods whose tolerations expire together.
+    drain_order: Callable[[int], float] | None = None  # Sort key for the pods that a drain evicts.
 
 
 def draw_sync_offsets(
@@ -75,4 +76,5 @@ def draw_sync_offsets(
         node_order=tuple(sorted(node.name for node in state.nodes)),
         new_uid=make_uid_generator(streams, state),
         eviction_order=per_pod("taint-eviction"),
+        drain_order=per_pod("drain"),
     )

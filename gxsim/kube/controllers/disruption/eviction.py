@@ -4,6 +4,7 @@
 """
 
 import math
+from collections.abc import Callable
 
 from msgspec import Struct
 
@@ -17,8 +18,8 @@ from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.control_plane import ControlPlane
 
 TOO_MANY_REQUESTS, INTERNAL_SERVER_ERROR = 429, 500
-# kubectl requests all evictions at once, and its client rate-limits them: DefaultQPS and DefaultBurst in client-go
-# rest/config.go.
+# kubectl starts one goroutine per pod (evictPods in k8s.io/kubectl/pkg/drain/drain.go), and they reach the rate limiter
+# of its client in any order: DefaultQPS and DefaultBurst in client-go rest/config.go.
 CLIENT_QPS, CLIENT_BURST = 5.0, 10
 MULTIPLE_PDBS_MESSAGE = (
     "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
@@ -51,11 +52,21 @@ class Drains(Struct):
 
 
 class Eviction:
-    """Evicts pods subject to their PDBs, and runs drains."""
+    """Evicts pods subject to their PDBs, and runs drains.
 
-    def __init__(self, control_plane: ControlPlane, informer: Informer, pdb_statuses: PDBStatuses, drains: Drains):
+    *order* maps a pod to its sort key among the evictions of a drain. Without it, pods are evicted by name.
+    """
+
+    def __init__(
+        self,
+        control_plane: ControlPlane,
+        informer: Informer,
+        pdb_statuses: PDBStatuses,
+        drains: Drains,
+        order: Callable[[int], float] | None = None,
+    ):
         self.control_plane, self.informer, self.pdb_statuses = control_plane, informer, pdb_statuses
-        self.drains = drains.by_node
+        self.drains, self.order = drains.by_node, order
 
     # ---- kubectl drain ------------------------------------------------------------------------------------------
 
@@ -64,6 +75,8 @@ class Eviction:
         self.informer.sync(state)
         static = state.details.pod_static  # mirrorPodFilter in k8s.io/kubectl/pkg/drain/filters.go
         pods = [pod for pod in self.informer.pods_on(node) if not _is_daemon(state, pod) and not static[pod]]
+        if self.order is not None:
+            pods.sort(key=self.order)
         timeout_s = self.control_plane.drain_timeout_s
         tries_s = {pod: now + max(0, number - CLIENT_BURST) / CLIENT_QPS for number, pod in enumerate(pods, 1)}
         self.drains[node] = NodeDrain(node, now + timeout_s if timeout_s else math.inf, tries_s)
