@@ -258,6 +258,13 @@ def propose_for_overload(cause: Shortage, saturation: float | None = None) -> Pr
     return proposal
 
 
+def propose_for_unrelieved_overload(cause: Shortage) -> Proposal:
+    """Return the fix for an overload that remains when a plan has raised all that it safely can."""
+    if cause.is_node_bound:
+        return Proposal(Remedy.OUTGROWN_NODE, str(cause.subject))
+    return propose_for_overload(cause)
+
+
 def list_maximums(replicas: int, saturation: float) -> list[int]:
     """Return the values of ``maxReplicas`` to try for so many *replicas* at this *saturation*, lowest first."""
     return [ceil(replicas * saturation * margin) for margin in HPA_MARGINS]

@@ -188,6 +188,7 @@ class Remedy(Enum):
     UNKNOWN_PROCESSES = "Set the number of processes of {name} under software in a Model"
     HOT_PODS = "Balance the requests of {name}, or raise its CPU limit", "some pods reach that limit while others idle"
     CPU_REQUEST = "Raise the CPU request of {name}", "it uses more than it requests, and its nodes have none idle"
+    OUTGROWN_NODE = "Move other pods off the node of {name}, which it outgrows, or use a larger node"
     THROUGH_OWNER = "Give {name} more CPU or replicas in {owner}", "that would revert an edit of the workload"
     QUOTA = "Raise ResourceQuota{limit} for {name}", "it rejects new pods"
     ADMISSION = "Make the pods of {name} pass admission", "it rejects new ones; gxsim check says why"

@@ -18,7 +18,6 @@ from gxsim.analysis.capacity.load.load_result import (
     LoadOverload,
     PathOutage,
 )
-from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.analysis.runs.failures import FailureKind
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
@@ -260,10 +259,8 @@ def unseen_facts(load: LoadLimits) -> Iterator[str]:
 
 def load_fixes(load: LoadLimits) -> Iterator[FixLine]:
     """Yield the remedy for the lowest limit."""
-    sustained = [limit.sustained for limit in load.limits.values() if limit.sustained.factor < 1]
-    lowest = sustained[0] if sustained else min(load.limits.values(), key=lambda limit: limit.factor)
-    for entry in lowest.overloaded[:1]:
-        yield proposal_fix(propose_for_overload(entry.cause))
+    if proposal := load.proposal:
+        yield proposal_fix(proposal)
 
 
 def load_caveats(load: LoadLimits) -> Iterator[str]:
@@ -332,5 +329,5 @@ def shortfall_facts(overload: LoadOverload | None) -> Iterator[str]:
 
 def overload_fixes(overload: LoadOverload | None) -> Iterator[FixLine]:
     """Yield the remedy for the worst workload of *overload*, if there is one."""
-    for entry in overload.workloads[:1] if overload else ():
-        yield proposal_fix(propose_for_overload(entry.cause))
+    if overload and (proposal := overload.proposal):
+        yield proposal_fix(proposal)

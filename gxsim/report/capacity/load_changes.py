@@ -4,12 +4,10 @@ from collections.abc import Iterator
 
 from gxsim.analysis.capacity.load_relief import Lever
 from gxsim.analysis.capacity.sizing.load_changes import LOAD_CHANGES, LoadChanges
-from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.report.common.answer import FixLine
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Grid, Heading, row
-from gxsim.simulation.results.overloads import Shortage
 
 MAX_FIXES = 3
 SETTINGS = {
@@ -21,18 +19,12 @@ SETTINGS = {
 }
 
 
-def decision_fix(shortage: Shortage) -> FixLine:
-    """Say what to decide about a *shortage* that no raise ends."""
-    if shortage.is_node_bound:
-        return FixLine(f"Move other pods off the node of {shortage.subject}, which it outgrows, or use a larger node.")
-    return proposal_fix(propose_for_overload(shortage))
-
-
 def load_change_fixes(changes: LoadChanges | None) -> Iterator[FixLine]:
     """Yield the first decision, and the raises. If there are many, refer to their table."""
     if changes is None:
         return
-    yield from (decision_fix(relief.cause) for relief in changes.decisions[:1])
+    if proposal := changes.proposal:
+        yield proposal_fix(proposal)
     if len(changes.raises) > MAX_FIXES:
         settings = listed(list(dict.fromkeys(SETTINGS[relief.lever] for relief in changes.raises)))
         yield FixLine(f"Raise {settings}; --table {LOAD_CHANGES.name} has the values.")

@@ -8,6 +8,8 @@ from gxsim.analysis.base.assumed_load import AssumedLoad, Assumption
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.load.load_basis import MIN_COVERAGE, LoadBasis
 from gxsim.analysis.edits.load import LoadScope
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.analysis.runs.failures import Failure, FailureKind
 from gxsim.analysis.utilisation.extrapolation import CapacityRange
 from gxsim.model.base.notes import Note
@@ -146,6 +148,11 @@ class LoadOverload(NamedTuple):
     demand_milli: float
     allocatable_milli: int
 
+    @property
+    def proposal(self) -> Proposal | None:
+        """The fix for the worst workload."""
+        return propose_for_overload(self.workloads[0].cause) if self.workloads else None
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoadLimit:
@@ -227,6 +234,13 @@ class LoadLimits:
         causes = [limit.overloaded[0].cause for limit in self.limits.values() if limit.overloaded]
         causes = causes or [row.causes[0] for row in self.rows[:1]]
         return next(filter(None, map(self.assumed.find_for_shortage, causes)), None)
+
+    @property
+    def proposal(self) -> Proposal | None:
+        """The fix for the first overload that lasts at today's load, or else for the lowest limit."""
+        sustained = [limit.sustained for limit in self.limits.values() if limit.sustained.factor < 1]
+        lowest = sustained[0] if sustained else min(self.limits.values(), key=lambda limit: limit.factor)
+        return propose_for_overload(lowest.overloaded[0].cause) if lowest.overloaded else None
 
     @property
     def is_representative(self) -> bool:

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from gxsim.analysis.capacity.changes import change_quota, format_changes, merge_changes
 from gxsim.analysis.capacity.load.load_result import LoadOverload
 from gxsim.analysis.capacity.load_relief import Lever, Relief
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.propose import propose_for_unrelieved_overload
 from gxsim.kube.apiserver.pod_requests import Quantities
 from gxsim.model.base.table import Column, Table, TableSchema
 
@@ -42,6 +44,12 @@ class LoadChanges:
     @property
     def decisions(self) -> list[Relief]:
         return [relief for relief in self.reliefs if relief.lever is Lever.DECIDE]
+
+    @property
+    def proposal(self) -> Proposal | None:
+        """The fix for the first of the ``decisions``."""
+        decisions = self.decisions
+        return propose_for_unrelieved_overload(decisions[0].cause) if decisions else None
 
     @property
     def objectives(self) -> list[str]:

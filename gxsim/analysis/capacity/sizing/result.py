@@ -52,6 +52,7 @@ if TYPE_CHECKING:  # These import the simulator, which a growth forecast does no
     from gxsim.analysis.capacity.sizing.verification import SavingVerification, SavingViolation
     from gxsim.analysis.placement.scattered_capacity import ClearingMoves
     from gxsim.analysis.remediation.plan import Plan
+    from gxsim.analysis.remediation.proposal import Proposal
 
 Rows = Sequence[Mapping[str, Any]]
 SCHEDULED, PACKED, NEXT, REMOVED = "scheduler", "packing", "next best", "remove"
@@ -257,6 +258,15 @@ class Sizing(CommandResult):
             self.verification.table if self.verification else None,
         )
         return {**super(Sizing, self).tables, **{table.name: table for table in further if table}}
+
+    @property
+    def bound_pod_fix(self) -> "Proposal | None":
+        """The fix for the ``shortage`` if its pod is tied to one node, so that no new node would take it."""
+        from gxsim.analysis.remediation.pending_fixes import propose_for_bound_pod  # it imports the simulator
+
+        if self.shortage is None or self.case is None:
+            return None
+        return propose_for_bound_pod(self.shortage, self.case.model)
 
     @property
     def reserve_check(self) -> ReserveCheck:

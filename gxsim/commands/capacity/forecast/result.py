@@ -9,6 +9,8 @@ import numpy as np
 from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.inputs.input_summary import InputSummary
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.volume_growth import propose_larger_volume
 from gxsim.commands.capacity.forecast import storage_tables
 from gxsim.commands.capacity.forecast.capacity_forecast import CapacityForecast
 from gxsim.commands.capacity.forecast.dates import ForecastStart
@@ -120,6 +122,13 @@ class StorageForecast(CommandResult):
     def plan(self) -> CapacityPlan | None:
         """The dated changes and purchases. It is None without a rate, and for load without usage."""
         return self.capacity.plan if self.capacity else None
+
+    def propose_expansion(self, purchase: Purchase) -> Proposal | None:
+        """Return how to enlarge the PVC of *purchase* if its StorageClass rejects a plain resize."""
+        disk = purchase.row
+        if disk.kind == "volume" and disk.expansion.is_rejected:
+            return propose_larger_volume(disk.name, disk.expansion)
+        return None
 
     def find_origin(self, first_day: date | None) -> date | None:
         """Return the date of day 0 of disks and trends, in a report that begins on *first_day*."""

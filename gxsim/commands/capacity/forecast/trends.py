@@ -12,6 +12,8 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.capacity.load.load_result import N_MINUS_1, NOW
 from gxsim.analysis.edits.load import LoadScope
 from gxsim.analysis.placement.place import Placed
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.analysis.remediation.volume_growth import propose_larger_volume
 from gxsim.analysis.runs.reschedule import reschedule_stranded_pods
 from gxsim.analysis.runs.work_budget import WorkBudget
@@ -124,6 +126,11 @@ class TrendLimit:
     expansion: VolumeExpansion | None = None  # of a PVC
     small_disks: tuple[SmallDisk, ...] = ()  # those under its replicas that cannot take twice its size
     has_unchecked_disks: bool = False  # its replicas are on Longhorn's disks, which the input lacks
+
+    @property
+    def proposal(self) -> Proposal | None:
+        """The fix for the overload, if this is a load limit."""
+        return propose_for_overload(self.cause) if self.cause else None
 
     @property
     def ceiling_bytes(self) -> float:

@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from gxsim.analysis.capacity.copies.free_capacity import SEARCH_LIMIT
+from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.propose import propose_control_plane
 
 Row = Mapping[str, Any]
 
@@ -51,6 +53,13 @@ class Fits(NamedTuple):
     def has_spare_capacity(self) -> bool:
         """True if more nodes are not needed: more pods fit at N-1 with none Pending, or a quota is the limit."""
         return bool(self.n_minus_1 and self.n_minus_1.count and not self.pending) or self.now.is_quota
+
+    @property
+    def control_plane_fix(self) -> Proposal | None:
+        """The fix for the ``fatal_failure``, if that takes down the control plane."""
+        if self.fatal_failure and self.fatal_failure["losses_of_control_plane"]:
+            return propose_control_plane()
+        return None
 
 
 def stops_scheduling(fit: Row) -> bool:

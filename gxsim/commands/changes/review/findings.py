@@ -1,7 +1,7 @@
 """The catalogue of rules, and the Finding that a rule reports about one object."""
 
 from collections.abc import Hashable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from gxsim.analysis.base.assumed_load import Assumption
@@ -9,6 +9,7 @@ from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.gaps.unknown_processes import notes_on_processes
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.remediation.proposal import Proposal, Remedy
+from gxsim.analysis.remediation.unblock import raise_quota_for_all
 from gxsim.analysis.targets.importance import IMPORTANCE_COLUMNS, ORDINARY, Rating
 from gxsim.analysis.targets.judge import Judgement
 from gxsim.errors import Argument, ScenarioError
@@ -700,6 +701,16 @@ def notes_on_undecided(findings: Iterable[Finding]) -> tuple[Note, ...]:
     """Return the gap that leaves some of *findings* undecided. Those that an exception accepts do not count."""
     undecided = (finding for finding in findings if finding.has_unknown_processes and not finding.exception)
     return notes_on_processes(ObjectRef(*key) for finding in undecided for key in finding.workloads)
+
+
+def align_quota_fixes(findings: Iterable[Finding]) -> list[Finding]:
+    """Make the fixes of *findings* agree on the new limits of each quota, so that they can be applied in any order."""
+    aligned = list(findings)
+    proposals = [finding.fix for finding in aligned if isinstance(finding.fix, Proposal) and finding.fix.quota_limits]
+    for position, finding in enumerate(aligned):
+        if isinstance(finding.fix, Proposal) and finding.fix.quota_limits:
+            aligned[position] = replace(finding, fix=raise_quota_for_all(finding.fix, proposals))
+    return aligned
 
 
 def rank_findings(findings: Iterable[Finding]) -> list[Finding]:

@@ -16,6 +16,7 @@ from gxsim.analysis.gaps.pool_notes import add_notes_on_all_pools
 from gxsim.analysis.inputs.case import Input, Scheduler, resolve_case
 from gxsim.analysis.inputs.input_summary import InputSummary, summarise_input
 from gxsim.analysis.remediation.proposal import Proposal
+from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.commands.failures.availability.fault_tree.bounds import UnavailabilitySample
 from gxsim.commands.failures.availability.fault_tree.cut_sets import round_for_ranking
 from gxsim.commands.failures.availability.fault_tree.exact import ExactSolution, solve_each
@@ -35,7 +36,7 @@ from gxsim.commands.failures.availability.rates import (
 )
 from gxsim.commands.failures.availability.replay import PART_SEPARATOR, build_scenario
 from gxsim.commands.failures.availability.structure import ClusterFaultTree, build_fault_tree
-from gxsim.commands.failures.availability.subjects import PRODUCT, AvailabilitySubject
+from gxsim.commands.failures.availability.subjects import PRODUCT, SUBJECT_KINDS, AvailabilitySubject
 from gxsim.commands.failures.availability.tables import (
     AVAILABILITY,
     CUT_SETS,
@@ -53,6 +54,8 @@ from gxsim.model.base.table import Joined, Table
 from gxsim.model.spec.model import FOR_AVAILABILITY
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.entry_failover import has_dns_failover
+from gxsim.simulation.dependencies.graph import GROUP
+from gxsim.simulation.engine.components import ETCD
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.rng import Streams
 from gxsim.util.units import human_duration, listed
@@ -141,6 +144,25 @@ class Availability(CommandResult):
         return derive_verdict(
             is_at_risk=bool(exposed - self.background), has_warnings=bool(exposed or self.doubts) or is_approximate
         )
+
+    @property
+    def node_parts(self) -> set[str]:
+        """The name of each node as a fault tree component, such as ``node worker-1``."""
+        return {f"node {node.name}" for node in self.case.cluster.nodes}
+
+    @property
+    def control_plane_cut_set(self) -> Row | None:
+        """The single node failure that costs etcd its quorum for longest, if there is one."""
+        nodes = self.node_parts
+        for cut_set in self.cut_sets.rows():
+            if cut_set["parts"] in nodes and (cut_set["kind"], cut_set["subject"]) == (SUBJECT_KINDS[GROUP], ETCD):
+                return cut_set
+        return None
+
+    @property
+    def control_plane_fix(self) -> Proposal | None:
+        """The fix for the ``control_plane_cut_set``."""
+        return propose_control_plane() if self.control_plane_cut_set else None
 
     @property
     def unmeasured_rates(self) -> str:

@@ -35,13 +35,13 @@ from gxsim.report.capacity.load import (
     outage_fixes,
     unseen_facts,
 )
-from gxsim.report.capacity.load_changes import decision_fix
 from gxsim.report.capacity.names import join_names, join_nodes
 from gxsim.report.capacity.spare_replicas import describe_redundancy_saving
 from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
 from gxsim.report.common.assumed import mark_assumed
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.gaps import ADD_USAGE
+from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.common.scheduler_reasons import short_limits
 from gxsim.report.text.grid import Grid, Heading, headings, row
 from gxsim.simulation.reasons.pools import refusal_reason
@@ -183,9 +183,8 @@ def _report_load(growth: LoadForecast, blank: Answer, start: date | None) -> Ans
 
 def _decision_fixes(plan: CapacityPlan) -> Iterator[FixLine]:
     """Say what the first decision on a load limit is about."""
-    shortages = (step.cause.shortage for step in plan.steps if step.kind is StepKind.DECIDE)
-    if shortage := next(filter(None, shortages), None):
-        yield decision_fix(shortage)
+    if proposal := plan.proposal:
+        yield proposal_fix(proposal)
 
 
 def _overloads_grid(growth: LoadForecast, load: LoadLimits, start: date | None) -> Grid:

@@ -5,7 +5,6 @@ from datetime import date
 
 import numpy as np
 
-from gxsim.analysis.remediation.volume_growth import propose_larger_volume
 from gxsim.commands.capacity.forecast.report.forecast import (
     describe_horizon,
     format_day,
@@ -196,8 +195,8 @@ def _resize_fixes(result: StorageForecast, start: date | None) -> Iterator[FixLi
         elif purchase.small_disks:
             problem = f"The {_name(disk)} needs {size}, but its replicas would not fit."
             yield FixLine(f"{problem} {_describe_small_disks(purchase.small_disks)}")
-        elif disk.expansion.is_rejected and disk.kind == "volume":
-            yield FixLine(f"{propose_larger_volume(disk.name, disk.expansion)}. It needs {size}.")
+        elif proposal := result.propose_expansion(purchase):
+            yield FixLine(f"{proposal}. It needs {size}.")
         else:
             fix = f"{'Or resize' if retention else 'Resize'} the {_name(disk)} to {size}"
             yield FixLine(first_that_fits(f"{fix} (lasts {describe_horizon(levels)}).", f"{fix}.", max_length=95))

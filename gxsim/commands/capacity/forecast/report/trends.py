@@ -8,7 +8,6 @@ from datetime import date
 import numpy as np
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.remediation.propose import propose_for_overload
 from gxsim.commands.capacity.forecast.measured_load import ADVISED_HISTORY_DAYS
 from gxsim.commands.capacity.forecast.report.forecast import format_day, urgency_tone
 from gxsim.commands.capacity.forecast.report.measured_load import describe_unplanned, measured_load_fix
@@ -242,8 +241,8 @@ def _range_facts(trends: TrendForecast, shown: list[TrendLimit]) -> Iterator[str
 
 def _describe_fix(limit: TrendLimit, *, is_growing: bool) -> str:
     container = f" (container {limit.container})" if limit.container else ""
-    if limit.cause:
-        return f"{propose_for_overload(limit.cause)}."
+    if proposal := limit.proposal:
+        return f"{proposal}."
     if limit.is_storage:
         return f"{describe_storage_fix(limit)}."
     if limit.kind is LimitKind.NODE_MEMORY:

@@ -15,7 +15,6 @@ from gxsim.analysis.placement.grouping import Grouping, GroupKind
 from gxsim.analysis.placement.memory_pressure import FullNode, describe_overrun
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
 from gxsim.analysis.placement.totals import TOTALS, CapacityTotals
-from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.commands.capacity.headroom.fits import FitCount, Fits
 from gxsim.commands.capacity.headroom.pool_limits import Bound
 from gxsim.commands.capacity.headroom.report.headroom import (
@@ -106,8 +105,10 @@ def headroom_answer(result: Headroom, *, buys: bool = False) -> Answer:
         fixes = fixes if buys else []
     elif result.at_pool_limits and not fits.now.is_quota:
         facts.append(_pool_limit_fact(result, by_requests))
-    if failure := fits.fatal_failure:
-        fixes.append(FixLine(f"{propose_control_plane()}." if failure["losses_of_control_plane"] else WEBHOOK_FIX))
+    if proposal := fits.control_plane_fix:
+        fixes.append(proposal_fix(proposal))
+    elif fits.fatal_failure:
+        fixes.append(FixLine(WEBHOOK_FIX))
     if fits.now.is_quota and not fits.now.count:
         fixes.append(FixLine(f"Raise {limit_text(fits.now)}."))
     if is_by_usage and result.fits_by(USAGE) is None:

@@ -5,11 +5,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.unblock import raise_quota_for_all
 from gxsim.analysis.targets.exceptions import EXPIRED, UNUSED
 from gxsim.analysis.targets.suite import Suite
-from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, INFO, WARNING, Finding
+from gxsim.commands.changes.review.findings import ACCEPTED, ERROR, INFO, WARNING, Finding, align_quota_fixes
 from gxsim.commands.changes.review.suite.expectation_rules import HOLDS, ExpectedRow
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.model.base.table import Table
@@ -62,14 +60,10 @@ def count_severities(findings: Iterable[Finding]) -> str:
 
 def top_fixes(findings: Iterable[Finding]) -> list[FixLine]:
     """Return the fixes of the first errors and warnings."""
-    problems = [finding for finding in findings if finding.severity in (ERROR, WARNING)]
-    for_quotas = [finding.fix for finding in problems if isinstance(finding.fix, Proposal) and finding.fix.quota_limits]
-    fixes: dict[FixLine, None] = {}
-    for finding in problems:
-        text = finding.remediation
-        if for_quotas and isinstance(finding.fix, Proposal):
-            text = str(raise_quota_for_all(finding.fix, for_quotas))
-        fixes[FixLine(f"{text}.", is_decision=finding.needs_decision)] = None
+    problems = align_quota_fixes(finding for finding in findings if finding.severity in (ERROR, WARNING))
+    fixes = dict.fromkeys(
+        FixLine(f"{finding.remediation}.", is_decision=finding.needs_decision) for finding in problems
+    )
     return limit_fixes(list(fixes), len(fixes))
 
 

@@ -9,7 +9,6 @@ from itertools import groupby, islice
 from operator import itemgetter
 from typing import Any
 
-from gxsim.analysis.remediation.propose import propose_control_plane
 from gxsim.commands.failures.availability.availability import BOUNDS, EXACT, Availability
 from gxsim.commands.failures.availability.caveats import describe_unknown_restores
 from gxsim.commands.failures.availability.formatting import format_availability, format_downtime
@@ -33,7 +32,6 @@ from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import list_whole_names
 from gxsim.simulation.dependencies.graph import ENTRY, GROUP, PATH, SERVICE
-from gxsim.simulation.engine.components import ETCD
 from gxsim.util.units import counted, human_duration
 
 Row = Mapping[str, Any]
@@ -220,7 +218,7 @@ def _facts(result: Availability) -> Iterator[str]:
         while len(causes) > 1 and len(f"Top causes: {', '.join(causes)}.") > LINE_WIDTH:
             causes.pop()
         yield f"Top {plural(len(causes), 'cause', 'causes')}: {', '.join(causes)}."
-    if cut_set := _control_plane_cut_set(result):
+    if cut_set := result.control_plane_cut_set:
         cause, downtime = _short_cause(cut_set), format_downtime(cut_set["down_minutes"])
         yield f"The control plane is down {downtime} a year because {cause} fails."
     if names := _manual_recoveries(result):
@@ -232,21 +230,9 @@ def _facts(result: Availability) -> Iterator[str]:
             yield f"With inferred dependencies, downtime rises to {with_inferred} a year (see gxsim graph)."
 
 
-def _node_parts(result: Availability) -> set[str]:
-    """Return the name of each node as a fault tree component, such as ``node worker-1``."""
-    return {f"node {node.name}" for node in result.case.cluster.nodes}
-
-
-def _control_plane_cut_set(result: Availability) -> Row | None:
-    """Return the single node failure that costs etcd its quorum for longest, if there is one."""
-    nodes = _node_parts(result)
-    cut_sets = (cut_set for cut_set in result.cut_sets.rows() if cut_set["parts"] in nodes)
-    return next((cut_set for cut_set in cut_sets if (cut_set["kind"], cut_set["subject"]) == (GROUP_KIND, ETCD)), None)
-
-
 def _manual_recoveries(result: Availability) -> list[str]:
     """List the workloads that do not recover by themselves from a node failure."""
-    nodes = _node_parts(result)
+    nodes = result.node_parts
     rows = (recovery for recovery in result.recovery_times.rows() if recovery["slowest_part"] in nodes)
     return list(dict.fromkeys(recovery["workload"] for recovery in rows if recovery["back"] == NOT_BY_ITSELF))
 
@@ -254,8 +240,8 @@ def _manual_recoveries(result: Availability) -> list[str]:
 def _fixes(result: Availability) -> Iterator[FixLine]:
     savings = list(_saving_fixes(result))
     yield from savings[:1]
-    if cut_set := _control_plane_cut_set(result):
-        yield FixLine(f"{propose_control_plane()}, so that etcd survives the loss of {_short_cause(cut_set)}.")
+    if cut_set := result.control_plane_cut_set:
+        yield FixLine(f"{result.control_plane_fix}, so that etcd survives the loss of {_short_cause(cut_set)}.")
     yield from savings[1:]
 
 
