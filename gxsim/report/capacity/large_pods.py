@@ -15,6 +15,6 @@ def describe_preemption_saving(saving: PreemptionSaving) -> Essential:
     else:
         nodes = f"add {counted(saving.nodes, 'cheaper node')}"
     return Essential(
-        f"Large pods force this plan: {list_first_names(saving.workloads, 2)}. "
+        f"This plan keeps a gap on one node for the largest pods, those of {list_first_names(saving.workloads, 2)}. "
         f"If a higher PriorityClass lets them preempt other pods, {nodes}."
     )
