@@ -142,24 +142,59 @@ def forecast(
 
     Notes
     -----
-    Nodes are needed on the first day of their month. A calendar quarter such as ``@2027-Q3`` means its first month, or
-    its last at the end of a peak or the horizon. A dated change needs no rate. An input that is not older than *start*
-    is taken as the cluster of that day. Nodes that are bought for a peak stay in the bill, whereas an autoscaler
-    removes its own. Those are never ordered, so they have no lead time or purchase price.
+    **Growth.** A plan takes *growth* or *load*, but not both. Under *growth*, the requests of each pool follow the
+    rate. Workloads that are safe to copy get replicas. Others, such as databases, get placeholder pods, which only take
+    capacity. DaemonSets and ``kube-system`` do not grow. A pool whose pods use more than they request is planned by
+    that usage, but quotas are always planned by requests.
 
-    A launch may only add objects. Under *load*, its pods keep their replicas and requests. If a pod cannot leave a
-    retiring node, the plan asks for a decision, and keeps capacity for that pod. Quotas are planned by requests, even
-    in a pool that is planned by its usage. A node is an optional spare if only anti-affinity blocks a replica after a
-    failure, at least half of the replicas still run, and a quorum store keeps its majority.
+    **Rates.** The period of a rate is a week, month, quarter, half-year or year. The narrowest rate applies, and pods
+    without a rate do not grow. The middle of a range gives the table and the verdict, and defaults to the mean of the
+    ends. A peak or a rise comes on top of the rate. For a peak of one month, name that month twice. A peak of days,
+    such as ``@2027-11-15..2027-11-30``, is billed by the day. If the history shows faster growth than the given rate,
+    the verdict is at least WARNING. It is AT RISK if that growth may overload a workload within three months. With
+    ``load="measured"``, it is UNKNOWN if no growth stands out from the noise.
 
-    The hourly bill packs the replicas that the HPAs run in each hour of the last measured week. It respects the minimum
-    size of a pool, and keeps the nodes that are always too full to be removed.
+    **Dates.** Nodes are needed on the first day of their month. The demand is checked once a month, so a limit can be
+    passed up to a month earlier; lengthen the lead time if you cannot accept that. A calendar quarter such as
+    ``@2027-Q3`` means its first month, or its last at the end of a peak or the horizon. An input that is not older than
+    *start* is taken as the cluster of that day. With an older one, steps before *start* are shown as due.
 
-    If the history shows faster growth than the given rate, the verdict is at least WARNING. It is AT RISK if that
-    growth may overload a workload within three months. A PVC is resized only if its StorageClass has
-    ``allowVolumeExpansion: true``; otherwise the fix is to set that first, or to move the data.
+    **Changes.** A change without a month takes effect first, and one with a month needs no rate. A launch may only add
+    objects. Its pods grow from then on, except under *load*, where they keep their replicas and requests. A retiring
+    node is gone when its month begins. If a pod cannot leave it, the plan asks for a decision, and keeps capacity for
+    that pod. Delivered nodes are not in the budget.
 
-    Without nodes in the input, a *shape* starts the plan from the nodes of ``size(survive="node")``. Retirements,
+    **Steps.** The plan raises a ResourceQuota, ``maxReplicas`` or a pool's limit to a value that lasts twelve months. A
+    step *decide* means that no new node would help. A node is an optional spare if only anti-affinity blocks a replica
+    after a failure, at least half of the replicas still run, and a quorum store keeps its majority. Optional spares are
+    outside the total and the verdict, although ``size`` and ``headroom`` count them. If nodes in the total only restore
+    redundancy, the answer gives the smaller count too.
+
+    **Load.** The plan adds replicas where they share the work, and otherwise raises limits. On busy nodes it raises CPU
+    requests, because no pod moves to a new node by itself. A connection pool, or a pod that outgrows its node, needs
+    your decision, and the plan continues as if you had lifted that limit. ``size`` with *load* and ``survive="node"``
+    gives the same changes for one load.
+
+    **The bill.** Nodes that are bought for a peak stay in the bill, whereas an autoscaler removes its own. Those are
+    never ordered, so they have no lead time or purchase price. The hourly bill packs the replicas that the HPAs run in
+    each hour of the last measured week, under both *load* and *growth*. It respects the minimum size of a pool, and
+    keeps the nodes that are always too full to be removed. Other idle nodes are assumed to leave at once, so scale-down
+    delays, PDBs and pods that block eviction make a real bill higher. ``gxsim run --replay`` simulates those. Without a
+    week of history, the cost is that of the peak around the clock. In the table ``pool_months``, the column
+    ``billed_cost`` adds up to the bill.
+
+    **Disks.** The likely date is the median. A resize is due when there is a 10% chance that the disk is 85% full, and
+    the new size lasts until the horizon. A PVC is resized only if its StorageClass has ``allowVolumeExpansion: true``;
+    otherwise the fix is to set that first, or to move the data. A local volume can outgrow its PVC, because nothing
+    enforces that size. A Longhorn volume can grow only as far as the disks of its replicas allow, so the fix names
+    those that must grow first. Growth that matches no volume makes the answer UNKNOWN.
+
+    **Trends.** Daily peaks need three days of history. From three weeks on, each weekday gets a level of its own, so
+    quiet weekends do not hide growth. A single step, such as a new customer, raises the level but not the rate, and odd
+    days are left out. For memory and load, the forecast looks at most 13 times as far ahead as the history is long.
+
+    **Without nodes,** *growth* gives the requests by year, and the verdict is UNKNOWN. A *shape* starts the plan from
+    the nodes of ``size(survive="node")``, whose cost leaves out the system pods that the manifests lack. Retirements,
     deliveries, lead times, purchase prices, *load*, a Suite and charts need nodes in the input.
 
     To check a month with ``size``, ``plan.changes_until(12)`` collects the options, including the optional spares.
