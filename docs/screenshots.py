@@ -43,7 +43,7 @@ START = date(2027, 1, 1)
 FIGURES: dict[str, Callable[[], Figure]] = {
     "nodes.png": lambda: gxsim.cluster(SHOP).plot(),
     "latency.png": lambda: gxsim.cluster(TRACES).paths(suite=OBJECTIVES, advise=False).plot(),
-    "readme-plan.png": lambda: gxsim.cluster(SHOP).forecast(growth="5%/month").plot(),
+    "readme-capacity.png": lambda: gxsim.cluster("gx/production").capacity("namespace").plot(),
     "plan.png": lambda: gxsim.cluster(SHOP, MODEL).forecast(growth="5%/month", start=START).plot(),
     "tutorial-plan.png": lambda: gxsim.cluster("gx").forecast(growth="5%/month", start=START).plot(),
 }
