@@ -74,12 +74,12 @@ def find_dormant_services(case: Case, state: ClusterState, statuses: Mapping[str
 def find_planned_paths(model: Model, statuses: Mapping[str, ServiceStatus]) -> dict[str, str]:
     """Map the name of each request path that enters at a planned Service to that Service.
 
-    The result is empty if no other path has requests, because nothing would be left to judge.
+    The result is empty if only such paths have requests, because nothing would be left to judge.
     """
-    edges, used = {edge.name for edge in model.edges}, [path for path in model.paths if path.share]
-    entries = {path.name: next((step for step in path.steps if step not in edges), "") for path in used}
+    edges, used = {edge.name for edge in model.edges}, {path.name for path in model.paths if path.share}
+    entries = {path.name: next((step for step in path.steps if step not in edges), "") for path in model.paths}
     planned = {name: service for name, service in entries.items() if statuses.get(service) is ServiceStatus.PLANNED}
-    return planned if len(planned) < len(used) else {}
+    return {} if used and used <= planned.keys() else planned
 
 
 def find_unready_services(state: ClusterState) -> Iterator[str]:

@@ -16,14 +16,19 @@ ROUTE = b.resource("Ingress", "shop/tax", spec={"defaultBackend": {"service": {"
 CALLER = b.deployment("shop/caller", containers=[b.container(env=[{"name": "TAX_URL", "value": "http://tax"}])])
 
 
-def simulate_paths(folder, objects, *, planned=("shop/tax",), steps=(["shop/web"], ["shop/tax"])):
+def write_input(folder, objects, *, planned=("shop/tax",), steps=(["shop/web"], ["shop/tax"]), shares=None):
+    shares = shares or [1 / len(steps)] * len(steps)
     paths = [
-        {"name": f"path-{number}", "steps": names, "share": 1 / len(steps), "source": "chosen"}
+        {"name": f"path-{number}", "steps": names, "share": shares[number], "source": "chosen"}
         for number, names in enumerate(steps)
     ]
     spec = {"paths": paths, "plannedServices": {"services": list(planned), "source": "chosen"}}
     (folder / "model.yaml").write_text(b.dump_yaml([{"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": spec}]))
-    return gxsim.paths([b.write_list(folder / "cluster.json", objects), folder / "model.yaml"], rate=1, advise=False)
+    return [b.write_list(folder / "cluster.json", objects), folder / "model.yaml"]
+
+
+def simulate_paths(folder, objects, **options):
+    return gxsim.paths(write_input(folder, objects, **options), rate=1, advise=False)
 
 
 def test_a_planned_service_is_a_warning_that_names_it(tmp_path):
@@ -54,3 +59,10 @@ def test_a_broken_path_stays_an_outage(objects, options, tmp_path):
     assert result.verdict >= Verdict.OUTAGE
     assert gxsim.run(result.case, advise=False).verdict >= Verdict.OUTAGE
     assert not result.has_planned_requests
+
+
+@pytest.mark.parametrize("shares", [(0.5, 0.5), (1, 0)])
+@pytest.mark.parametrize(("planned", "failing"), [(["shop/tax"], False), ([], True)])
+def test_availability_leaves_out_a_planned_path_with_or_without_requests(shares, planned, failing, tmp_path):
+    result = gxsim.availability(write_input(tmp_path, [*BASE, WEB], planned=planned, shares=shares))
+    assert ("path path-1" in result.failing) == failing

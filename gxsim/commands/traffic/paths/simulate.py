@@ -517,11 +517,12 @@ def _simulate_seed(
 
 
 def _planned_path_table(traffic: Traffic, planned_services: Mapping[str, str]) -> Table:
-    """Tabulate the paths that enter at *planned_services* (by path name), unless those get a pod during the run."""
+    """Tabulate the paths whose requests enter at *planned_services* (by path name), unless those get a pod."""
     plan, rows = traffic.plan, []
     without_pods = {stop.name for stop in plan.stops if not len(stop.endpoints.replicas.node)}
     for route, sent in zip(plan.routes, traffic.tally.sent, strict=True):
-        if (service := planned_services.get(route.path.name)) in without_pods:
+        service = planned_services.get(route.path.name)
+        if route.path.share and service in without_pods:
             rows.append({"path": route.path.name, "service": service, "sent": int(sent.sum())})
     return PLANNED_PATHS.table(rows if len(rows) < len(plan.routes) else [])  # -n may select only such paths
 
