@@ -79,6 +79,7 @@ def _override(
             pool,
             replace_stopped_after_s=entry.replace_after_s,
             replace_unready_after_s=math.inf,
+            max_reboot_s=0.0,
             keeps_size=pool.scaler is not Scaler.KARPENTER and math.isfinite(entry.replace_after_s),
         )
     return pool

@@ -212,6 +212,8 @@ class NodePool:
         The time from requesting a node until it takes pods.
     replace_stopped_after_s, replace_unready_after_s
         When a node is terminated because its host has stopped, or because it is not Ready. inf is never.
+    max_reboot_s
+        A host that is back within this time has only rebooted, and is not terminated for having stopped.
     keeps_size
         True if the cloud launches a replacement for each terminated instance.
     weight, requirements, labels, taints, startup_taints, node_class, disruption
@@ -237,6 +239,7 @@ class NodePool:
     start_source: StartTimeSource = StartTimeSource.DEFAULT
     replace_stopped_after_s: float = math.inf
     replace_unready_after_s: float = math.inf
+    max_reboot_s: float = 0.0
     keeps_size: bool = False
     weight: int = 0
     requirements: tuple[Requirement, ...] = ()

@@ -7,6 +7,7 @@ from gxsim.kube.node_pools.instances import retire, stop_host
 from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.model.base.fields import spec
 from gxsim.model.k8s.node import REGION_LABELS, ZONE_LABELS, Taint, zone_of
+from gxsim.model.k8s.node_pool import find_pool
 from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 
@@ -14,7 +15,17 @@ from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 def stop_node(context: FaultContext, node: int) -> None:
     """Stop the host of *node* and kill its containers. The control plane notices only later."""
     stop_host(context.state, node)
-    context.state.records.get_or_create(PoolActivity).lost_zones.update(_lost_zones(context, node))
+    activity = context.state.records.get_or_create(PoolActivity)
+    activity.lost_zones.update(_lost_zones(context, node))
+    if _is_as_brief_as_reboot(context, node):
+        activity.rebooting.add(node)
+
+
+def _is_as_brief_as_reboot(context: FaultContext, node: int) -> bool:
+    """Return True if the fault ends so soon that the pool of *node* waits for it to return."""
+    pool = find_pool(context.state.cluster.node_pools, context.state.nodes[node])
+    duration_s = context.fault.duration_s
+    return pool is not None and duration_s is not None and duration_s <= pool.max_reboot_s
 
 
 def repair_node(context: FaultContext, node: int) -> None:

@@ -114,7 +114,8 @@ def test_no_node_starts_in_a_lost_zone(simulate):
     [
         (fault("node-stop", "a"), [(220,)]),
         (fault("node-terminate", "a"), [(220,)]),
-        (fault("node-stop", "a", duration="100s"), []),
+        (fault("node-stop", "a", duration="5m"), []),
+        (fault("node-stop", "a", duration="6m"), [(220,)]),
         (fault("node-reboot", "a", duration="200s"), []),
         (fault("kubelet-stop", "a"), []),
         (fault("node-delete", "a"), []),
@@ -124,6 +125,13 @@ def test_no_node_starts_in_a_lost_zone(simulate):
 def test_an_eks_group_replaces_only_dead_instances(simulate, failure, requested_s):
     objects = [eks_node("a"), eks_node("b"), *app("api", "a"), *app("web", "b")]
     assert new_nodes(simulate(objects, failure), "requested_s") == requested_s
+
+
+def test_a_configured_delay_also_replaces_a_node_that_is_about_to_return(simulate):
+    objects = [eks_node("a"), eks_node("b"), *app("api", "a"), *app("web", "b")]
+    model = {"nodePools": [{"name": "workers", "replaceAfter": "1m"}]}
+    result = simulate(objects, fault("node-stop", "a", duration="3m"), model=model)
+    assert new_nodes(result, "requested_s") == [(160,)]
 
 
 def test_gke_repairs_a_node_that_is_not_ready_for_ten_minutes(simulate):

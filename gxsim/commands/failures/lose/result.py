@@ -23,6 +23,7 @@ from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.root_causes import RootCause
 from gxsim.kube.state import ClusterState
+from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import DOMAIN, POOL, ObjectTarget
 from gxsim.model.base.object_ref import ObjectRef
@@ -323,6 +324,14 @@ class LossAnswer(CommandResult):
         is_zonal = any(target.kind in AREA_KINDS and target.kind != POOL for target in self.targets)
         pool = next((target.name for target in self.targets if target.kind == POOL and len(target.nodes) > 1), "")
         return Unavailability(nodes, is_zonal, selector=self.selector, pool=pool)
+
+    @property
+    def terminated_nodes(self) -> list[str]:
+        """The nodes that were to return after ``duration_s``, but that their pools terminate first."""
+        if self.duration_s is None:
+            return []
+        terminated = self.health.timeline.state.records.read(PoolActivity).terminated
+        return [self.state.node_name(node) for node in self.unavailability.nodes if node in terminated]
 
     def for_default_screen(self) -> Self:
         return replace(self, advice=skip_trials_if_large(self.advice))

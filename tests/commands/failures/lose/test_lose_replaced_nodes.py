@@ -3,7 +3,9 @@
 import pytest
 
 import gxsim
+from gxsim.commands.report.render import render
 from tests.support import builders as k8s
+from tests.support.answers import screen
 from tests.support.node_pools import app, eks_node
 from tests.support.outages import outage_reasons
 
@@ -27,7 +29,7 @@ CLUSTER = k8s.snapshot(
 )
 
 
-@pytest.mark.parametrize("duration_s", [None, 200.0])
+@pytest.mark.parametrize("duration_s", [None, 600.0])
 def test_the_wait_for_a_volume_is_named_whether_or_not_the_replaced_node_was_to_return(duration_s):
     answer = gxsim.lose(CLUSTER, "node/a", duration_s=duration_s, advise=False)
     why = outage_reasons(answer, "shop/wiki")
@@ -36,6 +38,19 @@ def test_the_wait_for_a_volume_is_named_whether_or_not_the_replaced_node_was_to_
     assert list(outage_reasons(answer, "shop/web")) == ["ONLY_POD_AFFECTED"]
 
 
-def test_a_node_that_returns_before_its_replacement_keeps_the_volume():
-    answer = gxsim.lose(CLUSTER, "node/a", duration_s=90.0, advise=False)
+@pytest.mark.parametrize("duration_s", [90.0, 180.0, 300.0])
+def test_a_node_that_returns_as_after_a_reboot_keeps_the_volume(duration_s):
+    answer = gxsim.lose(CLUSTER, "node/a", duration_s=duration_s, advise=False)
     assert "WAITS_FOR_DETACH" not in outage_reasons(answer, "shop/wiki")
+    assert max(impact.downtime_s for impact in answer.impacts) == pytest.approx(duration_s, abs=30)
+    assert not answer.terminated_nodes
+
+
+@pytest.mark.parametrize(
+    ("options", "terminated"),
+    [({"duration_s": 600.0}, ["a"]), ({"duration_s": 600.0, "autoscaling": False}, []), ({}, [])],
+)
+def test_the_screen_says_if_a_node_does_not_return_as_asked(options, terminated):
+    answer = gxsim.lose(CLUSTER, "node/a", advise=False, **options)
+    assert answer.terminated_nodes == terminated
+    assert ("add --no-autoscaling" in screen(render(answer))) == bool(terminated)

@@ -344,6 +344,9 @@ def _facts(result: LossAnswer) -> Iterator[str]:
     yield from overloaded_already_facts(result.impacts)
     if result.namespace and (count := _count_down_elsewhere(result)):
         yield f"At least {counted(count, 'Service')} in other namespaces {plural(count, 'goes', 'go')} down."
+    if nodes := result.terminated_nodes:
+        subject = plural(len(nodes), "Its pool terminates", "Their pools terminate")
+        yield Essential(f"{subject} {listed(nodes, 2)} before the failure ends. To prevent that, add --no-autoscaling.")
     yield from _data_facts(result)
     yield from pool_facts(result.new_nodes, result.pool_refusals)
     down = {service["service"] for service in result.lost}
