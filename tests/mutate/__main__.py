@@ -1,5 +1,10 @@
 """Change one decision at a time, and list the changes that no quick test notices.
 
+A mutant changes a comparison, ``and`` or ``or``, ``not``, ``min`` or ``max``, ``any`` or ``all``, or drops a guard. The
+quick tests that execute its line then run in a copy of the checkout. By default, only the mirror folder and the tests
+that import the module count; ``--tests tests`` tries all, which takes far longer. Code that runs only during import, in
+another process or compiled by numba is listed as "not executed".
+
 The exit code is 0 even if mutants survive, because some do not change what the code does.
 """
 

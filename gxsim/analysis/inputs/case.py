@@ -216,6 +216,55 @@ def load(
     ScenarioError
         If the input is invalid. The error names the file, line and field.
 
+    Notes
+    -----
+    **Snapshots.** Every snapshot settles before it is judged. Terminating pods on Ready nodes leave, their controllers
+    replace them, and the pods that waited for them start. A pod is stuck only if its grace period ended over five
+    minutes before the snapshot.
+
+    **Manifests beside a snapshot.** A manifest without a namespace goes where the snapshot runs the workloads of the
+    same folder. If that is ambiguous, pass ``-n``. Of Helm and Argo CD hooks, gxsim checks only that their pods can
+    start. A field that your manifest omits keeps its live value, unless the snapshot records who set it.
+
+    **Sidecars.** New pods get the sidecars of Istio, Linkerd and Vault's agent. Their requests come from annotations,
+    or else from the injector's configuration, running pods or its defaults. Other injectors make capacity UNKNOWN
+    unless a snapshot has the workload's pods. So do policies that set requests, limits or placement, a namespace's node
+    selector, and Istio objects without their Namespace.
+
+    **Charts.** The APIs that a chart tests for come from a snapshot or ``--api-versions``. Otherwise they are assumed
+    to exist, except OpenShift's.
+
+    **GitOps.** Files that nothing deploys are skipped, except snapshots and gxsim's own documents. Beside a snapshot,
+    an unrendered release makes the answer UNKNOWN only if the snapshot shows no sign that it runs already. Variables
+    from an encrypted or external Secret get placeholders. Helm values from such a Secret are left out, which makes the
+    answer UNKNOWN.
+
+    **Incomplete input.** A missing ConfigMap, Secret or ServiceAccount is assumed to exist, unless the input lists all
+    of its kind. A volume without a PV is assumed to be a zonal disk, and a few missing nodes to be deleted.
+    Documentation, logs, Helm values, CI workflows, other programs' settings (even invalid ones in a folder) and common
+    custom resources without pods do not change the verdict. An UNKNOWN fails a command that has recovery targets,
+    because they stay undecided. The exceptions are an empty file, and an unknown kind that has no replicas, image or
+    pod template.
+
+    **Files.** CSV files work as spreadsheets save them, with semicolons, title lines or decimal commas. Files from
+    older releases of gxsim still open. A file from a newer format gives exit code 2. gxsim rejects input beyond 100,000
+    nodes, 1,000,000 pods, 2,000,000 spans, 10,000,000 CSV lines or ten simulated years. Rarer limits are named in their
+    errors. ``GXSIM_LIMITS=10`` raises them tenfold.
+
+    **Usage.** In a series, CPU counts at each workload's busiest 15 minutes. A throttled pod needs more than its
+    measurement shows. The replicas of a Deployment usually share their load, while DaemonSets, StatefulSets and
+    databases keep each pod's own usage.
+
+    Memory counts at the time when the pods of a node use the most together. Two pods that peak at 02:00 add up, while
+    peaks at 02:00 and 14:00 do not. Memory grows with ``--load`` only if the series shows that it follows CPU.
+
+    An answer that relies on usage is UNKNOWN if the usage omits a workload outside ``kube-system``, mixes clusters, or
+    covers fewer than half of a workload's pods. It is also UNKNOWN if it covers less than a day and less than half of
+    the requested period.
+
+    A busy node can hold a pod below its limit. The pod then gets a share in proportion to its requests, plus what the
+    others leave idle.
+
     Examples
     --------
     >>> case = gxsim.load("shop.yaml")

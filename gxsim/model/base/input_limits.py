@@ -1,4 +1,4 @@
-"""The environment variable that scales all input size limits. docs/guides/inputs.md lists the main ones."""
+"""The environment variable that scales all input size limits. ``gxsim.load`` lists the main ones."""
 
 import os
 

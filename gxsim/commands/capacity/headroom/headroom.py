@@ -212,6 +212,19 @@ def headroom(
     ScenarioError
         If the input is invalid, or more than one kind of copy is given.
 
+    Notes
+    -----
+    A pod costs its share of its node's price, by the larger of its request and its usage. CPU, memory and GPUs weigh
+    the same. With GPUs, the table ``devices`` counts those that are used, free, or stranded on a node without spare CPU
+    or memory. If moving up to four pods makes space for a Pending one, the fix offers that before a new node.
+
+    Nodes form pools. Tainted nodes with an API server or a control-plane role are the pool ``control-plane``, for which
+    no plan buys nodes. Node groups that differ only by zone, such as ``nodes-1a`` and ``nodes-1b``, are one pool
+    ``nodes``, or ``ng-7+ng-8`` if their names are unrelated. Each group keeps its minimum and maximum size, and one
+    that a pod selects stays a pool of its own. Any other NodePool or node group is a pool under its own name. Other
+    nodes with a taint, or a label that pods select, form a pool such as ``dedicated=db+ssd``. All remaining nodes are
+    ``workers``.
+
     Examples
     --------
     >>> result = gxsim.headroom("shop.yaml", workload="shop/web")

@@ -97,6 +97,16 @@ def quorum(case: Input, *, seed: int | None = None, namespace: str = "", autosca
     ScenarioError
         If the cluster has no consensus group.
 
+    Notes
+    -----
+    A member that is scaled to zero, or that has lost its Raft log, can still count towards the size of its group
+    without voting. Parts of a store without data of their own, such as Loki's querier or ``mongos``, lose none and need
+    no PVC.
+
+    Without a snapshot, gxsim reads the Settings of Longhorn from the ``defaultSettings`` of its chart. ``lose`` warns
+    if Longhorn's remaining disks cannot take the lost replicas, and an added node gets its instance manager. A
+    CloudNativePG archive with a base backup counts as a copy of the data.
+
     Examples
     --------
     >>> groups = gxsim.quorum("gx/node-loss").tables["consensus_groups"]

@@ -124,6 +124,21 @@ def survive(
     A fix for Pending pods prefers a setting to a node. Its nodes are the cheapest copies of the workers that suffice. A
     pod with a zonal volume gets a node in that zone, and an autoscaled pool gets a higher limit instead.
 
+    ``survive`` first checks every failure on the dependency graph. It then simulates one failure for each class of
+    similar pods, and estimates the downtime of others from those runs. If a failure is neither simulated nor proven
+    harmless, an OK becomes UNKNOWN. *max_losses* simulates more, and the column ``method`` of the table ``survival``
+    says how each row was obtained.
+
+    Once a failure is an error, the default output skips pairs of nodes and repeats in other scheduling orders. Above
+    1,000 pods, it also skips the durations of zone failures, and marks its fixes as "not simulated". ``-v``, JSON and
+    ``--out`` keep everything, and ``--advise`` simulates the fixes.
+
+    If pods stay Pending, the fix lists every setting and new node that they need, and names what blocks them. That
+    search stops early in a large cluster, and then says what remains. ``size`` counts all nodes.
+
+    In a GitOps repository, ``--out`` writes its fixes to files that only this cluster uses, such as its overlay. It
+    checks that the repository's other environments render as before.
+
     Examples
     --------
     >>> result = gxsim.survive("shop.yaml", sizes=1)
