@@ -262,7 +262,13 @@ def _simulate_plan(
         plan = replace(plan, observed=replace(plan.observed, classifier=get_classifier(start)))
         fix_budget = budget.reserve(FIX_WORK)
         advice = build_advice(
-            start=start, loss=drains.run.spec, health=health, from_s=BEGIN_S, replay=replay, budget=fix_budget
+            start=start,
+            loss=drains.run.spec,
+            health=health,
+            from_s=BEGIN_S,
+            replay=replay,
+            drain_node=partial(_drain_node, timeout_s=timeout_s),
+            budget=fix_budget,
         )
         plan = replace(plan, advice=advice)
     if with_range:
@@ -310,3 +316,7 @@ def _simulate_with_timings(
     pods = without_slow_pods_missing(build_eviction_table(drains.run, BEGIN_S))
     plan = build_drain_plan(start.state, order, drains, pods, (), helped_s)
     return with_outages(plan, observe_drain_run(start, drains.run), ())
+
+
+def _drain_node(start: SimulationStart, node: int, *, timeout_s: float) -> Health:
+    return Health(rerun_drains([node], timeout_s, start).timeline, start.case.model)

@@ -108,6 +108,8 @@ class AdviceTables(Mapping[str, Table]):
         The labels by which the failed nodes were chosen, if they were.
     is_drain, is_upgrade
         The run drains some nodes, or all nodes in turn. Neither reports a workload without a Service that recovers.
+    drain_node
+        If the run drains some nodes, the function that drains the node in another row instead.
     """
 
     case: Case
@@ -129,6 +131,7 @@ class AdviceTables(Mapping[str, Table]):
     selector: LabelSelector | None = None
     is_drain: bool = False
     is_upgrade: bool = False
+    drain_node: Callable[[SimulationStart, int], Health] | None = None
     replay: Callable[[SimulationStart], CompletedRun] | None = (
         None  # for faults that depend on the cluster, as those of a drain or a zone do
     )

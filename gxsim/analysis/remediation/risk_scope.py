@@ -33,12 +33,14 @@ from gxsim.simulation.dependencies.health import Health
 class RepeatedEvent(NamedTuple):
     """An event that is no plain failure of a node or zone. *rerun* repeats it, and it begins at *from_s*.
 
-    With *stops_nodes*, nothing happens in it but that nodes fail.
+    With *stops_nodes*, nothing happens in it but that nodes fail. If it is a drain, *drain_node* drains the node in
+    another row instead.
     """
 
     rerun: Callable[[SimulationStart], Health]
     from_s: float
     stops_nodes: bool = False
+    drain_node: Callable[[SimulationStart, int], Health] | None = None
 
 
 class _Watch(NamedTuple):
@@ -56,7 +58,7 @@ class RiskFailures:
 
     A fix may move pods off the node that failed, and must not get credit for that. So the node or zone that fails
     after the rollout is the one on which the victim then depends most. A *replay* stays as it is, but if its
-    nodes fail without any downtime, that worst node is tried too.
+    nodes fail or drain without any downtime, that worst node is tried too.
     """
 
     def __init__(
@@ -132,10 +134,22 @@ class RiskFailures:
         if self._replay is None:
             return self._fail_worst_node(trial, watch, is_direct=is_direct)
         downtime_s = _find_downtime_s(self._replayed(trial), watch, is_direct=is_direct)
-        if downtime_s == 0 and self._replay.stops_nodes and watch.hits_victims and not watch.is_zonal:
-            before_s = inf if advice.downtime_s is None else advice.downtime_s
-            return min(before_s, self._fail_worst_node(trial, watch, is_direct=is_direct))
-        return downtime_s
+        if downtime_s > 0 or watch.is_zonal or not watch.hits_victims:
+            return downtime_s
+        if self._replay.stops_nodes:
+            downtime_s = self._fail_worst_node(trial, watch, is_direct=is_direct)
+        else:
+            downtime_s = _find_downtime_s(self._drain_worst_node(trial, watch), watch, is_direct=is_direct)
+        return downtime_s if advice.downtime_s is None else min(advice.downtime_s, downtime_s)
+
+    def _drain_worst_node(self, trial: Trial, watch: _Watch) -> list[Impact]:
+        """Return the impacts of draining the node on which the victims depend most, if the replay drains others."""
+        if self._replay is None or self._replay.drain_node is None:
+            return []
+        [node] = _choose_failure(self._sweep(trial), watch).nodes
+        if trial.start.state.node_name(node) in watch.nodes:
+            return []
+        return _list_impacts(ObservedRun(trial.start, self._replay.drain_node(trial.start, node), self._replay.from_s))
 
     def _fail_worst_node(self, trial: Trial, watch: _Watch, *, is_direct: bool) -> float:
         """Return the downtime of the victims if the node or zone on which they depend most fails until repair."""
@@ -149,8 +163,11 @@ class RiskFailures:
 
     def _rerun(self, trial: Trial) -> list[Impact]:
         assert self._replay is not None
-        run = ObservedRun(trial.start, self._replay.rerun(trial.start), self._replay.from_s)
-        return [*RunSubjects(run).impacts, *detect_pauses(run)]
+        return _list_impacts(ObservedRun(trial.start, self._replay.rerun(trial.start), self._replay.from_s))
+
+
+def _list_impacts(run: ObservedRun) -> list[Impact]:
+    return [*RunSubjects(run).impacts, *detect_pauses(run)]
 
 
 def _find_downtime_s(impacts: Iterable[Impact], watch: _Watch, *, is_direct: bool) -> float:

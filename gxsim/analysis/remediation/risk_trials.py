@@ -103,7 +103,7 @@ def find_replay(event: Unavailability | None, advice: Mapping[str, Table]) -> Re
         return None
     if event and advice.is_plain_failure and (len(event.nodes) == 1 or (event.is_zonal and not event.selector)):
         return None
-    return RepeatedEvent(advice.rerun, advice.from_s, advice.only_stops_nodes)
+    return RepeatedEvent(advice.rerun, advice.from_s, advice.only_stops_nodes, advice.drain_node)
 
 
 def list_fixes(proposal: Proposal) -> Fixes:

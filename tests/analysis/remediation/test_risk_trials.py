@@ -14,6 +14,7 @@ from gxsim.analysis.remediation.risk_trials import explain_untried, find_replay
 from gxsim.analysis.targets.root_causes import Harm
 from gxsim.commands.report.render import render
 from tests.support import builders as k8s
+from tests.support.paths import ROOT
 
 
 class PlainFailure(AdviceTables):
@@ -58,3 +59,10 @@ def test_a_fix_is_tried_only_if_the_input_has_its_workload(has_deployment):
     result = gxsim.lose([*nodes, *exported, k8s.service("shop/web")], "a")
     [risk] = render(result).risks
     assert ("could not apply it" in str(risk.fix)) != has_deployment
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("node", "gain"), [("worker-2", "until uncordon → ~10s"), ("worker-1", "→ none")])
+def test_a_drain_gives_no_credit_for_moving_the_primary_but_does_for_a_second_replica(node, gain):
+    [risk] = render(gxsim.drain(ROOT / "docs" / "example" / "shop.yaml", node)).risks
+    assert gain in risk.fix
