@@ -265,6 +265,18 @@ def load(
     A busy node can hold a pod below its limit. The pod then gets a share in proportion to its requests, plus what the
     others leave idle.
 
+    **Operators.** Pods that are generated from a custom resource get their operator's default requests. Any other
+    manifest with ``scaleTargetRef`` and ``maxReplicas`` counts as an HPA whose metric is unknown. The following
+    resources stay UNKNOWN if the input lacks one that they refer to, if you add them to a snapshot, or if they have
+    these settings:
+
+    - Envoy Gateway's ``Gateway``, with its ``GatewayClass`` and ``EnvoyProxy``: ``mergeGateways``, ``mergeType``,
+      ``envoyDaemonSet`` or a ``patch``.
+    - ``RabbitmqCluster``: an ``override`` of replicas, PVCs or the rollout.
+    - Strimzi's ``Kafka`` and ``KafkaNodePool``: ``jmxTrans``.
+    - ECK's ``Elasticsearch`` and ``Kibana``: ``zoneAwareness``, ``monitoring``, or a Service with its own selector.
+    - ``OpenTelemetryCollector``: a sidecar with ``resources``, or a ``hostPort`` outside a DaemonSet.
+
     Examples
     --------
     >>> case = gxsim.load("shop.yaml")

@@ -226,6 +226,17 @@ def bench(
     ScenarioError
         If the suite, the baseline or the files of a case are invalid.
 
+    Notes
+    -----
+    With ``failOn: outcomes``, only Pending or rejected pods, the results of node failures and the score can fail the
+    comparison with a baseline. A renamed case fails until you update the baseline.
+
+    A document of ``kind: BenchSuite`` has the fields of a Suite, but applies only with ``--suite``. With it, an outage
+    that meets its targets is still reported. Prefer ``kind: Suite``.
+
+    Write percentages with their sign. A lower bound such as ``0.999`` could mean 99.9% or 0.999%, so it is undecided
+    and the check fails. A reserve for ``zone`` is undecided unless the nodes have zone labels.
+
     Examples
     --------
     >>> from pathlib import Path

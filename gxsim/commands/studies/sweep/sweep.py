@@ -67,6 +67,14 @@ def sweep(
     ScenarioError
         If the Study or its input is invalid, or the Dask cluster cannot run it.
 
+    Notes
+    -----
+    A changed value can move pods, so that a named node holds different pods in each combination. To avoid that, let the
+    fault pick its node with ``mode: one``.
+
+    A Dask scheduler needs the extra ``dask``. Workers need the same gxsim and Python, and ``--nthreads 1``. They
+    receive the whole input, including its Secrets.
+
     Examples
     --------
     >>> from pathlib import Path
