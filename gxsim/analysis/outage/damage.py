@@ -9,7 +9,7 @@ from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, MissingPods
-from gxsim.analysis.outage.impact import Impact, is_election, is_route, weigh_impacts, worst_verdict
+from gxsim.analysis.outage.impact import Impact, is_election, is_route, worst_verdict
 from gxsim.analysis.runs.failures import Failure
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import SCALABLE_KINDS
@@ -140,11 +140,6 @@ class Damage:
         at_risk = (impact for impact in self.impacts if impact.effect is Effect.AT_RISK)
         return tuple(impact.name for impact in at_risk if impact.object.kind == SERVICE)
 
-    @cached_property
-    def weight(self) -> tuple[float, ...]:
-        """The key by which failures are ranked. Larger is worse."""
-        return weigh_impacts(self.impacts)
-
     def takes_down(self, kind: str) -> bool:
         """Return True if an object of a *kind* goes down. A leader election does not count."""
         return any(impact.object.kind == kind and not is_election(impact) for impact in self.felt)
@@ -174,11 +169,6 @@ class Damage:
 def size_label(size: int) -> str:
     """Name the kind of failure in which *size* nodes fail, such as ``2 nodes``, for the column ``loss``."""
     return ONE_NODE if size == 1 else f"{size} nodes"
-
-
-def sort_worst_first(damages: Iterable[Damage]) -> list[Damage]:
-    """Sort by the weight of their impacts, keeping the order of equal ones."""
-    return sorted(damages, key=lambda damage: damage.weight, reverse=True)
 
 
 def add_failing_callers(graph: Graph, services: Iterable[str]) -> list[str]:

@@ -67,7 +67,7 @@ def find_impacts(observed: Iterable[Impact], classifier: ImpactClassifier, names
     """Return the impacts on *namespace*, or on the whole cluster, worst first.
 
     *observed* must hold the outages of all namespaces, because a host goes down with a proxy in another one. The
-    verdict of the result is ``worst_verdict``, and ``weigh_impacts`` compares two results.
+    verdict of the result is ``worst_verdict``.
     """
     impacts = list(observed)
     overloads = {impact.vertex: impact for impact in impacts if impact.is_overload and not impact.is_preexisting}

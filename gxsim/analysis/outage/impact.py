@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from functools import wraps
@@ -379,33 +379,6 @@ def is_election(impact: Impact) -> bool:
     """Return True if *impact* is a loss of quorum that is no longer than a leader election."""
     is_quorum = impact.object.kind in (GROUP, CONTROL_PLANE.kind)
     return is_quorum and impact.downtime_s is not None and impact.downtime_s <= MAX_ELECTION_S
-
-
-def weigh_impacts(impacts: Sequence[Impact]) -> tuple[float, ...]:
-    """Return a key that compares failures, or a failure before and after a fix, by their *impacts*. Larger is worse.
-
-    The control plane, user requests, quorums and DNS come first. Then each class counts before the next, with its
-    permanent outages before the others. Downtime and lesser effects break ties.
-    """
-    down = [impact for impact in impacts if impact.is_down]
-    kinds = {impact.object.kind for impact in down if not is_election(impact)}
-    weight: list[float] = [kind in kinds for kind in (CONTROL_PLANE.kind, PATH, GROUP, DNS.kind)]
-    for impact_class in (ImpactClass.CRITICAL, ImpactClass.ORDINARY):
-        in_class = [impact for impact in down if impact.impact_class is impact_class and not is_election(impact)]
-        services = [impact for impact in in_class if impact.object.kind == SERVICE]
-        weight.append(sum(impact.is_permanent for impact in services))
-        weight.append(sum(impact.is_entry_point for impact in in_class))
-        weight.append(len(services))
-        weight.append(sum(impact.is_permanent for impact in in_class))
-        weight.append(len(in_class))
-    counted = [impact for impact in impacts if not (impact.is_background or impact.is_preexisting)]
-    weight.append(round(sum(impact.observed_s for impact in counted if impact.is_down)))
-    overloads = [impact for impact in counted if impact.is_overload]
-    weight += sum(impact.is_permanent for impact in overloads), len(overloads)
-    weight.append(sum(impact.effect is Effect.AT_RISK for impact in counted))
-    weight.append(sum(impact.missing_pods for impact in counted))
-    weight.append(sum(impact.is_background and not impact.is_preexisting for impact in impacts))
-    return tuple(weight)
 
 
 IMPACTS = TableSchema(

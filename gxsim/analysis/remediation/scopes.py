@@ -119,7 +119,7 @@ class OneRun:
         return Importance(self.classifier, Applications(self.classifier))
 
     def list_problems(self) -> list[Problem]:
-        """Order by impact class and hosts, then by dependents. An upgrade puts the longest outages first instead."""
+        """Order by importance and hosts, then by dependents. An upgrade puts the longest outages first instead."""
         before = self.before
         subjects = [subject for subject in self.subjects if subject != API]
         causes = before.find_root_causes(subjects)
@@ -127,6 +127,8 @@ class OneRun:
         if self.candidates.is_upgrade:
             subjects.sort(key=lambda subject: -before.downtime_s[subject])
         subjects.sort(key=lambda subject: -before.count_hosts(subject, self.classifier))
+        importance = self.get_importance()
+        subjects.sort(key=lambda subject: importance.of(ObjectRef(*before.vertex(subject))).importance_class)
         problems = []
         for subject in [API, *subjects] if API in self.subjects else subjects:
             impact_class = before.impact_class(subject, self.classifier)
@@ -135,7 +137,7 @@ class OneRun:
             )
             problems.append(diagnose(advice, self.candidates, _name_dependency(before, subject, causes.get(subject))))
             self.goals.assign(advice, before.vertex(subject))
-        return sorted(problems, key=lambda problem: -problem.advice.impact_class)
+        return problems
 
     def downtime_s(self, trial: Trial, advice: Advice, *, is_direct: bool) -> float:
         after = self.simulate(trial)

@@ -7,6 +7,7 @@ This package decides:
 - By which mechanism does an impact come about? ``MechanismFinder`` in ``mechanisms``.
 - How much does a workload matter? ``Importance`` in ``importance``.
 - Which problem comes first? ``Stake`` in ``stakes``.
+- Which failure is worst? ``rank_failures`` in ``stakes``.
 - Does a pattern match a name? ``matches_pattern`` in ``applications``.
 - Which exception would accept it? ``propose_exceptions`` in ``proposals``.
 - Which backends does the input lack? ``find_absent_backends`` in ``unseen``.

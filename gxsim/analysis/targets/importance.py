@@ -137,9 +137,15 @@ class Importance:
         self._classifier, self._applications, self._graph = classifier, applications, classifier.graph
         self._targeted = tuple(targeted)
         self._ratings: dict[Vertex, Rating] = {}
+        self._by_object: dict[ObjectRef, Rating] = {}
 
     def of(self, ref: ObjectRef) -> Rating:
         """Return the rating of any object: that of the best workload behind it, or else of its application."""
+        if ref not in self._by_object:
+            self._by_object[ref] = self._of_object(ref)
+        return self._by_object[ref]
+
+    def _of_object(self, ref: ObjectRef) -> Rating:
         if workloads := self._applications.workloads(ref):
             return _find_best(map(self._of_workload, workloads))
         return self.of_application(self._applications.of(ref))

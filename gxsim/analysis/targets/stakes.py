@@ -2,25 +2,27 @@
 
 What needs no failure comes first, then missed targets, other errors, and outages; see ``Tier``. Within a tier, reach
 counts only in three bands. Otherwise a switchover of seconds with one more caller would precede an outage of minutes.
-Result tables keep their own released order, which breaks ties here.
+Result tables keep their own released order, which breaks ties here. ``rank_failures`` orders whole failures.
 """
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.impact import Impact
+from gxsim.analysis.outage.impact import Impact, is_election
 from gxsim.analysis.outage.user_harms import find_user_harms, has_modelled_outage
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.assessment import Assessment
-from gxsim.analysis.targets.importance import ImportanceClass, Rating
+from gxsim.analysis.targets.importance import Importance, ImportanceClass, Rating
 from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.analysis.targets.root_causes import RootCause
 from gxsim.analysis.targets.tiers import Tier
+from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, PATH, SERVICE
 
 BRIEF_S = 60.0  # a shorter outage yields to longer ones, whatever its reach
 WIDE_REACH = 3  # replicated callers
@@ -187,6 +189,56 @@ def rank_applications(assessment: Assessment) -> list[Application]:
         sorted((item for item in assessment.applications if item in ranks), key=lambda item: min(ranks[item]))
     )
     return [next(harmed) if application in ranks else application for application in assessment.applications]
+
+
+def rank_failures(importance: Importance, damages: Iterable[Damage]) -> list[Damage]:
+    """Sort *damages* worst first, keeping the order of equal ones."""
+    return sorted(damages, key=lambda damage: weigh_failure(importance, damage.impacts), reverse=True)
+
+
+def weigh_failure(importance: Importance, impacts: Sequence[Impact]) -> tuple[float, ...]:
+    """Return a key that compares failures by their *impacts*. Larger is worse.
+
+    The control plane, user requests, production quorums and DNS come first. Then outages of key workloads count before
+    ordinary ones, and those before tools and what is not production. Downtime and lesser effects break ties.
+    """
+    key: list[Impact] = []
+    ordinary: list[Impact] = []
+    minor: list[Impact] = []
+    for impact in impacts:
+        if not impact.is_felt or is_election(impact):
+            continue
+        rating = importance.of(impact.object)
+        if rating.is_key:
+            key.append(impact)
+        elif rating.is_minor:
+            minor.append(impact)
+        else:
+            ordinary.append(impact)
+    kinds = {impact.object.kind for impact in (*key, *ordinary)}
+    weight: list[float] = [kind in kinds for kind in (CONTROL_PLANE.kind, PATH, GROUP, DNS.kind)]
+    for outages in (key, ordinary, minor):
+        weight += _count_outages(outages)
+    counted = [impact for impact in impacts if not (impact.is_background or impact.is_preexisting)]
+    weight.append(round(sum(impact.observed_s for impact in counted if impact.is_down)))
+    overloads = [impact for impact in counted if impact.is_overload]
+    weight += sum(impact.is_permanent for impact in overloads), len(overloads)
+    weight.append(sum(impact.effect is Effect.AT_RISK for impact in counted))
+    weight.append(sum(impact.missing_pods for impact in counted))
+    weight.append(sum(impact.is_background and not impact.is_preexisting for impact in impacts))
+    return tuple(weight)
+
+
+def _count_outages(outages: Sequence[Impact]) -> tuple[int, ...]:
+    """Count *outages* of one importance, beginning with the kind that matters most."""
+    services = [impact for impact in outages if impact.object.kind == SERVICE]
+    return (
+        sum(impact.is_permanent for impact in services),
+        sum(impact.is_entry_point for impact in outages),
+        len(services),
+        sum(impact.is_permanent for impact in outages),
+        len(outages),
+    )
 
 
 def _classify_urgency(impact: Impact) -> Urgency:

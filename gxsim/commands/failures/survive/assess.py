@@ -22,7 +22,6 @@ from gxsim.analysis.outage.damage import (
     Damage,
     EvaluationMethod,
     size_label,
-    sort_worst_first,
 )
 from gxsim.analysis.outage.dead_ends import find_dead_ends
 from gxsim.analysis.outage.failure_sweep import FailureSweep
@@ -52,6 +51,7 @@ from gxsim.analysis.targets.assessment import Assessment, judge_race, needs_run
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.luck import find_luck
 from gxsim.analysis.targets.root_causes import JudgedFailure
+from gxsim.analysis.targets.stakes import rank_failures
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.failures.survive.damage_search import DamageSearch
 from gxsim.commands.failures.survive.drift import SourceDrift, find_source_drift
@@ -147,7 +147,8 @@ def assess(case: Case, suite: Suite, options: AssessOptions, sweep: FailureSweep
     """
     sweep = sweep or create_sweep(case, suite, options)
     judge = _create_judge(suite, sweep, options)
-    search = DamageSearch(sweep, WorkBudget(SWEEP_WORK, spent=sum(map(sweep.estimate_work, sweep.simulated))))
+    budget = WorkBudget(SWEEP_WORK, spent=sum(map(sweep.estimate_work, sweep.simulated)))
+    search = DamageSearch(sweep, budget, judge.importance)
     if sweep.start.case.cluster.has_placeholder_nodes:
         return AssessedCluster(_screen_placeholder_nodes(search, judge, options.owner_label), search)
     return AssessedCluster(_simulate_failures(search, judge, options), search)
@@ -476,7 +477,7 @@ def _with_damages(survival: Survival, sweep: FailureSweep, damages: Sequence[Dam
     """Return *survival* with *damages* and the tables built from them."""
     simulated = Counter(damage.kind for damage in damages if damage.method == EvaluationMethod.SIMULATED)
     ranks, ranked = dict[Failure, int](), Counter[str]()
-    for damage in sort_worst_first(damages):
+    for damage in rank_failures(survival.judge.importance, damages):
         ranked[damage.kind] += 1
         ranks[damage.failure] = ranked[damage.kind]
     kinds = list(survival.possible)

@@ -5,18 +5,19 @@ from collections import ChainMap
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
-from gxsim.analysis.outage.damage import Damage, sort_worst_first
+from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.downtime_estimates import Bound, DowntimeEstimator
 from gxsim.analysis.outage.failure_screen import FailureRisk
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
-from gxsim.analysis.outage.impact import weigh_impacts
 from gxsim.analysis.outage.scheduling_orders import OrderComparison, compare_orders
 from gxsim.analysis.outage.service_impact import ServiceImpact
 from gxsim.analysis.outage.standard_failures import DURATION_S
 from gxsim.analysis.runs.failures import BEGIN_S, Failure
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget
 from gxsim.analysis.targets.assessment import judge_alike
+from gxsim.analysis.targets.importance import Importance
 from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.stakes import rank_failures, weigh_failure
 
 PRINTED_ROWS = 14  # what the default table shows on a screen of 24 lines
 
@@ -24,8 +25,9 @@ PRINTED_ROWS = 14  # what the default table shows on a screen of 24 lines
 class DamageSearch:
     """Spends *budget* on the failures that the verdict and the tables of ``survive`` need most."""
 
-    def __init__(self, sweep: FailureSweep, budget: WorkBudget):
+    def __init__(self, sweep: FailureSweep, budget: WorkBudget, importance: Importance):
         self.sweep, self.budget, self.simulated = sweep, budget, sweep.simulated
+        self._importance = importance
         self._estimates: dict[Failure, Damage] = {}
 
     def damages(self, failures: Iterable[Failure]) -> list[Damage]:
@@ -116,15 +118,14 @@ class DamageSearch:
         return [damage.failure for damage in predicted[:PRINTED_ROWS]]
 
     def _printed(self, nodes: Sequence[Failure]) -> list[Failure]:
-        worst = sort_worst_first(filter(_has_impacts, self.quick_damages(nodes)))
+        worst = rank_failures(self._importance, filter(_has_impacts, self.quick_damages(nodes)))
         return [damage.failure for damage in worst[:PRINTED_ROWS]]
 
     def _predict_weight(self, damage: Damage) -> tuple[float, ...]:
         """Weigh a screened *damage* as if an outage is permanent when no pod of its object can be rescheduled."""
         stuck = self.sweep.screen.find_stuck(damage.failure.nodes)
-        return weigh_impacts(
-            [replace(impact, downtime_s=math.inf) if impact.vertex in stuck else impact for impact in damage.impacts]
-        )
+        impacts = [replace(item, downtime_s=math.inf) if item.vertex in stuck else item for item in damage.impacts]
+        return weigh_failure(self._importance, impacts)
 
     def simulate_other_nodes(self, nodes: Sequence[Failure], *, decides_verdict: bool) -> None:
         """Simulate further failures of *nodes* while the budget lasts, the riskiest first.

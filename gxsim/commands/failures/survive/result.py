@@ -19,7 +19,6 @@ from gxsim.analysis.outage.damage import (
     ZONES,
     Damage,
     EvaluationMethod,
-    sort_worst_first,
 )
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.find_impacts import WITHOUT_OUTAGE
@@ -38,6 +37,7 @@ from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.root_causes import ROOT_CAUSES, JudgedFailure, RootCause
+from gxsim.analysis.targets.stakes import rank_failures
 from gxsim.commands.failures.lose.result import LossAnswer
 from gxsim.commands.failures.survive.cause_groups import (
     CauseGroup,
@@ -332,13 +332,16 @@ class Survival(CommandResult):
                 "estimated": impact.is_estimated,
                 **impact_row(impact),
             }
-            for damage in sorted(sort_worst_first(listed), key=lambda damage: kinds.index(damage.kind))
+            for damage in sorted(self._sort_worst_first(listed), key=lambda damage: kinds.index(damage.kind))
             for impact in damage.impacts
         )
 
+    def _sort_worst_first(self, damages: Iterable[Damage]) -> list[Damage]:
+        return rank_failures(self.judge.importance, damages)
+
     def unsafe(self, kind: str = ONE_NODE) -> list[Damage]:
         """Return the failures of one *kind* that take anything down, even background software, worst first."""
-        return sort_worst_first(damage for damage in self.damages if damage.kind == kind and damage.down)
+        return self._sort_worst_first(damage for damage in self.damages if damage.kind == kind and damage.down)
 
     def single_points(self, kind: str = ONE_NODE) -> list[Damage]:
         """Return the ``unsafe`` failures of one *kind* that miss a target or do more than pause background software.
@@ -368,7 +371,7 @@ class Survival(CommandResult):
         damages = [damage for damage in self.damages if damage.kind == kind and damage.overloads]
         if kind in AREAS and not self.judge.suite.relaxes:
             damages = [damage for damage in damages if self._judge_area(damage.overloads)]
-        return sort_worst_first(damages)
+        return self._sort_worst_first(damages)
 
     @property
     def area_warnings(self) -> list[JudgedFailure]:
@@ -403,14 +406,14 @@ class Survival(CommandResult):
 
     def harmful(self, kind: str = ONE_NODE) -> list[Damage]:
         """Return the failures of one *kind* that have any impact, worst first."""
-        return sort_worst_first(damage for damage in self.damages if damage.kind == kind and damage.impacts)
+        return self._sort_worst_first(damage for damage in self.damages if damage.kind == kind and damage.impacts)
 
     def harmful_pairs(self) -> list[Damage]:
         """Return the pairs of nodes that do more damage than each node alone, with only that additional damage."""
         singles = {damage.label: damage for damage in self.damages if damage.kind == ONE_NODE}
         pairs = (pair for pair in self.damages if pair.kind == TWO_NODES)
         added = (replace(pair, impacts=pair.added_impacts(singles)) for pair in pairs)
-        return sort_worst_first(pair for pair in added if pair.impacts)
+        return self._sort_worst_first(pair for pair in added if pair.impacts)
 
     @property
     def already_down(self) -> dict[str, str]:

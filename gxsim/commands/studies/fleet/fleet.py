@@ -11,6 +11,7 @@ from gxsim.analysis.drain.blocked_drains import find_blocked_drains
 from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import SWEEP_WORK, WorkBudget, estimate_work
+from gxsim.analysis.targets.stakes import weigh_failure
 from gxsim.commands.capacity.headroom.headroom import headroom
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.commands.failures.survive.score import Score
@@ -163,7 +164,7 @@ def _severity(member: FleetMember) -> tuple[Any, ...]:
         row["nodes"] == 1,
         bool(unsafe),
         len(row["failing_before"]),
-        unsafe[0].weight if unsafe else (),
+        weigh_failure(member.survival.judge.importance, unsafe[0].impacts) if unsafe else (),
         len(unsafe) / row["nodes"],
         row["pending"] or 0,
         len(row["blocked_nodes"]),

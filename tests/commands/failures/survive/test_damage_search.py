@@ -14,6 +14,8 @@ from gxsim.analysis.outage.detectors import may_hide_effects
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget
+from gxsim.analysis.targets.applications import Applications
+from gxsim.analysis.targets.importance import Importance
 from gxsim.cli import app
 from gxsim.commands.failures.survive import damage_search
 from gxsim.commands.failures.survive.damage_search import DamageSearch
@@ -31,6 +33,10 @@ def workload(name: str, on: str, **options) -> list[Object]:
     return [*builders.running(builders.deployment(name, **options), on=on), builders.service(f"default/{name}")]
 
 
+def create_search(sweep: FailureSweep, budget: WorkBudget) -> DamageSearch:
+    return DamageSearch(sweep, budget, Importance(sweep.classifier, Applications(sweep.classifier)))
+
+
 def write_snapshot(folder: Path, objects: list[Object], nodes: str) -> Path:
     snapshot = builders.snapshot(*(builders.node(name, ready=True) for name in nodes), *objects)
     return builders.write_list(folder / "cluster.json", snapshot)
@@ -45,7 +51,7 @@ def test_screened_failures_match_their_simulation(tmp_path, cpu_percent, seed, s
     write_cluster(tmp_path, 12, cpu_share=cpu_percent / 100)
     case = resolve_case([tmp_path / "snapshot.json", tmp_path / "top.txt"]).with_seed(seed)
     sweep = FailureSweep(SimulationStart(case), horizon_s=900)
-    damages, missed = DamageSearch(sweep, WorkBudget(0)).damages(sweep.node_sets(1)), 0
+    damages, missed = create_search(sweep, WorkBudget(0)).damages(sweep.node_sets(1)), 0
     for predicted in damages:
         simulated = sweep.evaluate(predicted.failure)
         predicted_down, down = ({outage.object for outage in damage.outages} for damage in (predicted, simulated))
@@ -155,7 +161,7 @@ def test_other_scheduling_orders_leave_the_budget_to_the_tables(tmp_path):
     objects = [*workload("web", "ab", cpu="3", pod_spec=high), *workload("api", "cd", cpu="3")]
     path = write_snapshot(tmp_path, [builders.priority_class("high", 9), *objects], "abcd")
     sweep = FailureSweep(SimulationStart(resolve_case(path)), measure=measure_failure)
-    search, nodes = DamageSearch(sweep, WorkBudget()), sweep.node_sets(1)
+    search, nodes = create_search(sweep, WorkBudget()), sweep.node_sets(1)
     search.simulate(nodes, "node failures")
     spent = search.budget.spent
     assert any(sweep.screen.may_preempt(failure.nodes) for failure in nodes)

@@ -19,6 +19,7 @@ from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.kube.state.selection import ONLY_WITH_SERVICE
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.loader.source_locations import ObjectField
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.denied_dependencies import find_denied_declared
@@ -351,10 +352,14 @@ def _fix(inspection: Inspection, point: SinglePoint, name: str) -> Proposal | st
 
 
 def rank_outages(inspection: Inspection, down: Iterable[Vertex]) -> list[Vertex]:
-    """Sort the objects that are *down* as a summary names them: quorums, cluster DNS, and then by impact class."""
-    vertices, classifier = sorted(set(down)), inspection.side.classifier
+    """Sort the objects that are *down* as a summary names them: quorums, cluster DNS, and then by importance."""
+    vertices, importance = sorted(set(down)), inspection.side.importance
     dns = set(inspection.single_points.graph.with_dependencies([DNS])) if DNS in vertices else set()
-    return sorted(vertices, key=lambda vertex: (vertex.kind != GROUP, vertex not in dns, -classifier.classify(vertex)))
+
+    def rank(vertex: Vertex) -> tuple[bool, bool, tuple[int, ...]]:
+        return vertex.kind != GROUP, vertex not in dns, importance.of(ObjectRef(*vertex)).rank
+
+    return sorted(vertices, key=rank)
 
 
 def _felt_with_node(inspection: Inspection, point: SinglePoint) -> tuple[Impact, ...]:

@@ -30,6 +30,8 @@ from gxsim.analysis.runs.failures import Failure, FailureKey, failures_by_key
 from gxsim.analysis.runs.parallel import Nodes
 from gxsim.analysis.runs.reschedule import Rescheduling
 from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.targets.applications import Applications
+from gxsim.analysis.targets.importance import Importance
 from gxsim.commands.changes.review.base.edits import ObjectEdit, ObjectEdits, at_path
 from gxsim.commands.changes.review.base.failure_causes import measure_causes
 from gxsim.commands.changes.review.base.selectable_pods import SelectablePods
@@ -104,6 +106,11 @@ class ClusterView:
     def classifier(self) -> ImpactClassifier:
         """The entry points and impact classes of this cluster."""
         return ImpactClassifier(self.placed.case, self.state)
+
+    @cached_property
+    def importance(self) -> Importance:
+        """How much each workload of this cluster matters, whatever its recovery targets."""
+        return Importance(self.classifier, Applications(self.classifier))
 
     @cached_property
     def sweep(self) -> FailureSweep:

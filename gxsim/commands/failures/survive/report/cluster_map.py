@@ -14,12 +14,11 @@ from gxsim.analysis.outage.damage import (
     ZONES,
     Damage,
     EvaluationMethod,
-    sort_worst_first,
 )
 from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.targets.assessment import Assessment, JudgedFailure
 from gxsim.analysis.targets.judge import Judge, Judgement, disruption_of
-from gxsim.analysis.targets.stakes import rank_applications
+from gxsim.analysis.targets.stakes import rank_applications, rank_failures
 from gxsim.analysis.targets.suite import Suite
 from gxsim.commands.failures.survive.result import Survival
 from gxsim.loader.scenario.targets import LABELS
@@ -102,7 +101,8 @@ def map_context(survival: Survival) -> dict[str, object]:
 
 def map_zones(survival: Survival) -> list[Zone]:
     """Group the nodes by zone. Their ids follow the damage, so ``node-0`` is the worst."""
-    singles = {damage.nodes[0]: damage for damage in sort_worst_first(survival.damages) if damage.kind == ONE_NODE}
+    worst_first = rank_failures(survival.judge.importance, survival.damages)
+    singles = {damage.nodes[0]: damage for damage in worst_first if damage.kind == ONE_NODE}
     ranked = list(dict.fromkeys((*singles, *survival.nodes)))
     kind, zone_of = _find_zones(survival)
     members = defaultdict[str, list[MapItem]](list)
