@@ -70,12 +70,15 @@ def verdict_html(answer: Answer) -> str:
     return f'<p class="verdict {answer.tone}"><strong>{badge}{_text(answer.headline)}</strong></p>'
 
 
-def risks_html(risks: Sequence[Risk], max_rows: int | None = None) -> str:
-    """Return the first *risks* as a numbered list. The others are named, and a collapsed table has all of them."""
+def risks_html(risks: Sequence[Risk], max_rows: int | None = None, *, with_trials: bool = False) -> str:
+    """Return the first *risks* as a numbered list. The others are named, and a collapsed table has all of them.
+
+    *with_trials* adds the options of the command line that simulate each fix.
+    """
     if not risks:
         return ""
     shown = RiskList.of(risks)
-    items = "".join(map(_block_html, shown.blocks))
+    items = "".join(_block_html(risk, with_trial=with_trials) for risk in shown.blocks)
     numbered = f'<ol class="risks" style="padding-left:1.6em">{items}</ol>'
     if len(split_risks(risks)) == len(shown.blocks):
         return numbered
@@ -83,10 +86,13 @@ def risks_html(risks: Sequence[Risk], max_rows: int | None = None) -> str:
     return numbered + paragraph(shown.describe_rest()) + table
 
 
-def _block_html(risk: Risk) -> str:
+def _block_html(risk: Risk, *, with_trial: bool) -> str:
+    contents = {label: _text(text) for label, text in risk.list_sentences()}
+    if with_trial and risk.trial_options:
+        contents["Try"] = code(risk.trial_options)
     entries = []
-    for label, text in risk.list_sentences():
-        entries.append(f'<dt style="font-weight:600">{label}</dt><dd style="margin:0">{_text(text)}</dd>')
+    for label, content in contents.items():
+        entries.append(f'<dt style="font-weight:600">{label}</dt><dd style="margin:0">{content}</dd>')
     style = "display:grid;grid-template-columns:4em 1fr;gap:0.1em 0.5em;margin:0.2em 0 0.8em"
     return f'<li><strong>{_text(risk.title)}</strong><dl style="{style}">{"".join(entries)}</dl></li>'
 

@@ -18,7 +18,6 @@ This package decides:
   ``replica_trials`` gives it the pods that do not exist yet, and ``plan_nodes`` the questions of the planner.
 - Is there evidence that a workload can run twice? ``needs_confirmation`` in ``second_replica``.
 - When does the default screen leave out the trials? ``skip_trials_if_large`` in ``advice_tables``.
-- Which fix of a run comes first? ``rank_advice`` in ``ranking``.
 - Which outages need a fix? ``Goals`` in ``goals``.
 - Which remedy ends a root cause? ``RemedyChooser`` in ``chooser``. All remedies are members of ``remedy.Remedy``.
 """

@@ -1,4 +1,4 @@
-"""The one source of the fixes on the screens of ``survive``, ``check``, ``lose``, ``drain``, ``run`` and ``whatif``.
+"""The one source of the fixes of ``survive``, ``check``, ``lose``, ``drain``, ``run``, ``paths`` and ``whatif``.
 
 Start with ``Adviser.propose``. ``Adviser.recommend`` adds the place of each fix and what it gains.
 """
@@ -54,6 +54,7 @@ from gxsim.model.base.table import Table, TypedCell
 from gxsim.model.spec.suite import Disruption
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.reasons import ReasonCode
+from gxsim.simulation.results.unrecovered import UNRECOVERED
 from gxsim.util.units import listed
 
 Trouble = RootCause | Impact | Proposal  # a finding brings its own Proposal
@@ -107,6 +108,8 @@ class Adviser:
         The nodes that fail or are drained, if all trouble stems from one event.
     advice
         The ``advice`` attribute of the result of that event.
+    unrecovered
+        The table of a Scenario's run that says why pods are down at its end. Its remedies are the last resort.
     """
 
     def __init__(
@@ -116,8 +119,10 @@ class Adviser:
         start: SimulationStart | None = None,
         event: Unavailability | None = None,
         advice: Mapping[str, Table] = {},
+        unrecovered: Table | None = None,
     ):
         self._judge, self._start, self._event, self._advice = judge, start, event, advice
+        self._unrecovered = unrecovered or UNRECOVERED.table(())
         self._case, self._state = judge.classifier.case, judge.classifier.state
         self._chooser, self._finder = RemedyChooser(judge, event), RemedyFinder(self._state, self._case.objects)
         self._proposals: dict[int, tuple[Trouble, tuple[Proposal, ...]]] = {}  # hashing a RootCause is slow
@@ -248,7 +253,7 @@ class Adviser:
         """Yield the proposals for *cause*, the more specific ones first."""
         impact = cause.lead.impact
         if cause.own and impact.obstacle and impact.obstacle.remedy:
-            yield _convert_obstacle_remedy(impact.obstacle.remedy, cause.object)
+            yield _convert_recorded_remedy(impact.obstacle.remedy, cause.object)
         is_preempted = ReasonCode.PREEMPTED_BY in list_reason_codes(impact.reason)  # more pods would only lose too
         for known in () if is_preempted else self._finder.for_cause(cause, self._judge.applications):
             yield Proposal.from_known(known, str(cause.object))
@@ -269,7 +274,18 @@ class Adviser:
         drains_quorum = cause.object.kind == GROUP and cause.failure is Disruption.DRAIN
         if drains_quorum and cause.harm is Harm.OUTAGE and not heals:
             return Proposal(Remedy.SPREAD_MEMBERS, str(cause.object))
-        return Proposal(Remedy.ACCEPT if heals else Remedy.UNKNOWN, str(focus_on_victim(self._judge, cause).object))
+        victim = focus_on_victim(self._judge, cause).object
+        if heals:
+            return Proposal(Remedy.ACCEPT, str(victim))
+        return self._find_recorded_remedy(victim) or Proposal(Remedy.UNKNOWN, str(victim))
+
+    def _find_recorded_remedy(self, ref: ObjectRef) -> Proposal | None:
+        """Return the remedy that the run has recorded for the pods behind *ref* that are still down at its end."""
+        workload = find_workload(self._judge, ref)
+        for pods in self._unrecovered.typed_rows():
+            if pods["workload"] == str(workload) and pods["remedy"]:
+                return _convert_recorded_remedy(pods["remedy"], workload)
+        return None
 
     def _find_place(self, trouble: Trouble, proposal: Proposal) -> FixLocation | None:
         """Return where the user makes the change of *proposal*. A new node has no such place."""
@@ -318,7 +334,7 @@ def propose_for_races(races: Table) -> list[Proposal]:
     return [propose_for_preemption(Preempted(listed(names, 2), by)) for by, names in services.items()]
 
 
-def _convert_obstacle_remedy(remedy: TypedCell | str, subject: ObjectRef) -> Proposal:
+def _convert_recorded_remedy(remedy: TypedCell | str, subject: ObjectRef) -> Proposal:
     if isinstance(remedy, Proposal):
         return remedy
     patches = remedy.patches if isinstance(remedy, DrainRemedy) else ()

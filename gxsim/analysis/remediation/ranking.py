@@ -1,46 +1,21 @@
-"""Rank the rows of the tables ``advice`` and ``recovery_actions``: users and their data first. Lower ranks lead."""
+"""Read the rows of the table ``advice``, and rank those of ``recovery_actions``."""
 
 import math
-from collections.abc import Mapping, Sequence
-from enum import IntEnum, auto
+from collections.abc import Mapping
 from typing import Any
 
 from gxsim.analysis.outage.impact import ImpactClass
-from gxsim.analysis.outage.user_harms import UserHarm
 
 Row = Mapping[str, Any]
 
 STUCK_S = 600.0  # longer than detection, eviction and a restart take: a volume or pod is stuck on the node
 
 
-class _Benefit(IntEnum):
-    ENDS_ONGOING = auto()
-    PREVENTS_PERMANENT = auto()
-    PREVENTS_TEMPORARY = auto()
-    ENDS_PERMANENT = auto()
-    SHORTENS_TEMPORARY = auto()
-    NOT_ENOUGH_ALONE = auto()
-
-
-def rank_advice(advice: Row, harms: Sequence[UserHarm]) -> tuple[int, int, int]:
-    """Rank a change by the first of *harms* that it addresses, then by the class of its workload and its benefit."""
-    benefit = _Benefit.PREVENTS_PERMANENT if advice["none_s"] is None else _Benefit.PREVENTS_TEMPORARY
-    if advice["change"] and advice["is_tried"] and advice["none_s"] == advice["none_with_change_s"]:
-        benefit = _Benefit.NOT_ENOUGH_ALONE
-    return _find_harm(advice, harms), -advice["impact_class"], benefit
-
-
-def rank_recovery(action: Row, harms: Sequence[UserHarm]) -> tuple[int, int, int]:
-    """Rank a recovery *action* as ``rank_advice`` does. Prevention comes first, unless the outage is under way."""
+def rank_recovery(action: Row) -> int:
+    """Rank first an *action* that ends an outage under way, and then one that would end a permanent outage."""
     if action["is_under_way"]:
-        return 0, -ImpactClass.CRITICAL, _Benefit.ENDS_ONGOING
-    benefit = _Benefit.ENDS_PERMANENT if action["left_s"] is None else _Benefit.SHORTENS_TEMPORARY
-    return len(harms), -ImpactClass.ORDINARY, benefit
-
-
-def _find_harm(advice: Row, harms: Sequence[UserHarm]) -> int:
-    names = {advice["object"], advice["workload"]}
-    return next((position for position, harm in enumerate(harms) if harm.causes & names), len(harms))
+        return 0
+    return 1 if action["left_s"] is None else 2
 
 
 def needs_fix(advice: Row) -> bool:

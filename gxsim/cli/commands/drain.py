@@ -4,7 +4,6 @@ Without targets, the exit code says only whether the drain finishes. A cluster w
 in every upgrade, and could otherwise never pass.
 """
 
-from collections.abc import Sequence
 from dataclasses import replace
 from enum import StrEnum
 from functools import partial
@@ -26,7 +25,6 @@ from gxsim.cli.common.output import Files, NoAutoscaling, Runs, Scheduler, Shape
 from gxsim.cli.common.targets import MaxDowntime, Suites
 from gxsim.cli.common.view import View, with_view
 from gxsim.util.progress import SIMULATE, announce_verdict, step
-from gxsim.util.shell_command import command_words
 
 if TYPE_CHECKING:
     from gxsim.analysis.drain.drain_plan import DrainPlan
@@ -108,7 +106,6 @@ def drain(
     from gxsim.cli.common.answers import previewing_verdict, show_answer
     from gxsim.cli.common.output import variables_of
     from gxsim.commands.report.render import render
-    from gxsim.report.common.advice import in_documents
 
     is_drain = not every_node
     if is_drain and not (nodes or selector):
@@ -123,18 +120,6 @@ def drain(
     case = with_confirmed_replicas(case, confirm_replica, view.namespace)
     source = invocation.get_parameter_source("timeout")
     has_timeout = source is not None and source.name != "DEFAULT"
-    options: dict[str, Sequence[object] | None] = {
-        "-l": [selector],
-        "--surge": [surge or None],
-        "--for": [duration],
-        "--timeout": [timeout] if has_timeout else [],
-        "--seed": [seed],
-        "--with": changes,
-        "--suite": suite,
-        "--max-downtime": [max_downtime],
-    }
-    targets = [*(nodes or ()), "--all"] if every_node else nodes or []
-    command: Sequence[str] = (*command_words(["drain", *targets], options), *view.input_options)
     common: dict[str, Any] = {
         **({"timeout_s": timeout} if has_timeout else {}),
         "seed": seed,
@@ -172,7 +157,7 @@ def drain(
         from gxsim.commands.failures.drain.report.page import drain_files
         from gxsim.report.page.files import write_texts
 
-        texts = drain_files(plan, in_documents(command, case), edits.list_flags(changes))
+        texts = drain_files(plan, edits.list_flags(changes))
         paths = write_texts(texts, out, case, replaces_patches=False)
         patches = [*plan.remedy_patches, *advised_patches(plan.advice)]
         instructions = write_patches(patches, out, case, advised_plan(plan.advice), beside=paths, risks=answer.risks)

@@ -139,7 +139,6 @@ def lose(
         "--max-downtime": [max_downtime],
     }
     question = command_words(["lose", *(targets or ())], options)
-    command = (*question, *view.input_options)
     with_fixes = not (view.quiet or view.is_data)
     if view.is_terminal:
         result = replace(result, advice=limit_to_quick_trials(result.advice))
@@ -154,7 +153,7 @@ def lose(
     )
     show_answer(answer, view, reserved_lines=1 if out else 0)
     if out is not None:
-        _write_report(result, out, command)
+        _write_report(result, out)
     raise typer.Exit(_exit_code(result, fail_on))
 
 
@@ -169,10 +168,10 @@ def _exit_code(result: "LossAnswer | ImmediateImpact", fail_on: VerdictLevel | N
     return exit_code(result.verdict, fail_on, misses_target=misses_target, fails_by_default=is_outage)
 
 
-def _write_report(result: "LossAnswer", folder: Path, command: tuple[str, ...]) -> None:
+def _write_report(result: "LossAnswer", folder: Path) -> None:
     """Write the page, tables and patches that ``gxsim run`` would write for the same failure."""
     from gxsim.commands.report import write as writing
     from gxsim.report.page import files
 
-    written = writing.write_loss(result, folder, command=command)
+    written = writing.write_loss(result, folder)
     echo(f"Written: {files.summary(written, folder)}", err=True)

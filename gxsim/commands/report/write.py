@@ -59,11 +59,11 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
 
 
 @use_name_lists(None)
-def write_loss(loss: LossAnswer, folder: str | Path, *, page: bool = True, command: tuple[str, ...] = ()) -> list[Path]:
-    """Write *loss* like the run of the same failure. With the words of *command*, each fix shows how to simulate it."""
+def write_loss(loss: LossAnswer, folder: str | Path, *, page: bool = True) -> list[Path]:
+    """Write *loss* like the run of the same failure."""
     from gxsim.commands.failures.lose.lose import rerun_as_scenario
 
-    return _write_run(replace(rerun_as_scenario(loss), command=command), folder, page=page, loss=loss)
+    return _write_run(rerun_as_scenario(loss), folder, page=page, loss=loss)
 
 
 def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnswer | None = None) -> list[Path]:

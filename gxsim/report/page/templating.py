@@ -4,7 +4,7 @@ import json
 import re
 from collections.abc import Callable
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from typing import Any, NamedTuple
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
@@ -56,7 +56,7 @@ def _environment() -> Environment:
     environment.globals.update(palette=PALETTE, version=VERSION)
     environment.filters.update(
         verdict=_trusted(html.verdict_html),
-        risks=_trusted(html.risks_html),
+        risks=_trusted(partial(html.risks_html, with_trials=True)),
         table=_trusted(html.page_table_html),
         fixes=_trusted(html.fixes_html),
         code=_trusted(html.code),

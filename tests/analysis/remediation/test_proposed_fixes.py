@@ -9,7 +9,7 @@ from gxsim.analysis.remediation.advice_tables import advised_patches
 from gxsim.analysis.remediation.fixes import NOT_SIMULATED, Objection, ObjectionCode
 from gxsim.analysis.remediation.scopes import OneRun
 from gxsim.analysis.runs.work_budget import WorkBudget
-from gxsim.report.common.advice import advice_caveats, advice_fixes
+from gxsim.commands.report.render import render
 from tests.support.builders import deployment, node, running, service, snapshot, write_list
 
 NODES = [node(name, ready=True, zone=name) for name in "abc"]
@@ -40,10 +40,8 @@ def test_a_proposed_fix_is_marked_has_no_patch_and_ends_the_outage(simulate, kin
     assert row["options"] == " ".join(f"--with {kind}=shop/web" for kind in ("replica", *kinds.split()))
     assert (row["is_tried"], row["none_with_change_s"], row["caveat"].items[0]) == (False, None, NOT_SIMULATED)
     assert advised_patches(result.advice) == []
-    [fix] = advice_fixes(result.advice)
-    assert NOT_SIMULATED in fix.text
-    assert "downtime" not in fix.text
-    assert len(advice_caveats(result.advice)) == 1
+    [risk] = render(result).risks
+    assert NOT_SIMULATED in risk.fix
     assert result.verdict.is_error
     assert not simulate(path, changes=row["options"].split()[1::2], advise=False).verdict.is_error
 

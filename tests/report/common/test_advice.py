@@ -1,4 +1,4 @@
-"""Advice tables become ranked fixes, with safeguards before destructive commands."""
+"""Recovery actions become ranked fixes, with safeguards before destructive commands."""
 
 import pytest
 
@@ -10,8 +10,7 @@ from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, RESTOR
 from gxsim.analysis.remediation.remedy import OPTIONS, Remedy
 from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.table import Joined
-from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, instruction, short_instruction
-from tests.support.answers import grid_rows
+from gxsim.report.common.advice import describe_benefit, instruction, recovery_fixes, short_instruction
 
 
 def change(name, kind):
@@ -62,39 +61,32 @@ def tables(changes=(), actions=()):
 
 @pytest.mark.parametrize(("after_s", "shows_benefit"), [(None, False), (0.0, True)])
 def test_unchanged_downtime_is_not_shown_as_a_benefit(after_s, shows_benefit):
-    (fix,) = advice_fixes(tables([advice("db", before_s=None, after_s=after_s)]))
-    assert ("→" in fix.text) == shows_benefit
+    assert ("→" in describe_benefit([advice("db", before_s=None, after_s=after_s)])) == shows_benefit
 
 
-def test_the_same_change_to_several_workloads_is_one_fix_with_a_command_each():
-    (fix,) = advice_fixes(tables([advice("cart"), advice("web")]), ["gxsim", "lose", "a"])
-    assert "cart and web" in fix.text
-    assert fix.commands == ["gxsim lose a --with replica=shop/cart", "gxsim lose a --with replica=shop/web"]
-    assert not fix.is_destructive
-
-
-def test_fixes_rank_ongoing_then_permanent_then_temporary_outages():
-    changes = [advice("stuck", Remedy.PDB, None, None), advice("web"), advice("db", Remedy.STANDBY, None)]
+def test_actions_rank_ongoing_then_permanent_then_temporary_outages():
+    script = RecoveryScript((), ("x",))
     actions = [
-        action("later", TAINT, RecoveryScript((), ("x",))),
-        action("now", TAINT, RecoveryScript((), ("y",)), is_under_way=True),
+        action("brief", TAINT, script) | {"left_s": 360.0},
+        action("stuck", RESTORE, script),
+        action("now", RESTORE, script, is_under_way=True),
     ]
-    fixes = advice_fixes(tables(changes, actions))
-    assert all(name in fix.text for name, fix in zip(["now", "db", "web", "later", "stuck"], fixes, strict=True))
+    fixes = recovery_fixes(tables(actions=actions))
+    assert all(name in fix.text for name, fix in zip(["now", "stuck", "brief"], fixes, strict=True))
+
+
+@pytest.mark.parametrize(("after_s", "is_contingency"), [(0.0, True), (None, False)])
+def test_the_taint_is_only_a_contingency_if_a_change_prevents_the_outage(after_s, is_contingency):
+    changes, actions = [advice("db", before_s=None, after_s=after_s)], [action("db", TAINT, RecoveryScript((), ("x",)))]
+    (fix,) = recovery_fixes(tables(changes, actions))
+    assert fix.is_contingency == is_contingency
 
 
 def test_all_safeguards_precede_the_destructive_commands():
     actions = [action(name, RESTORE, RecoveryScript((f"retain {name}",), (f"delete {name}",))) for name in "ab"]
-    (fix,) = advice_fixes(tables(actions=actions))
+    (fix,) = recovery_fixes(tables(actions=actions))
     assert (fix.safeguard, fix.commands) == (["retain a", "retain b", "# A risk."], ["delete a", "delete b"])
     assert fix.is_destructive
-
-
-def test_outages_without_a_fix_are_grouped_by_reason():
-    rejected = [advice(name, None, tried="spread") for name in "ab"]
-    shown = tables([*rejected, advice("c", None, is_tried=False)])
-    assert [row["Down"] for row in grid_rows(advice_grids(shown)[0])] == ["shop/a, shop/b", "shop/c"]
-    assert (advice_fixes(shown), len(advice_caveats(shown))) == ([], 1)
 
 
 @pytest.mark.parametrize("kind", [*NODE_FIXES, *CONTROL_PLANE_FIXES, Remedy.MOVE_VOLUME])

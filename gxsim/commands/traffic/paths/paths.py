@@ -160,7 +160,10 @@ def paths(
         result.health,
         advise=is_failing and advise,
     )
-    advice = replace(advice, left_out=_find_harmless(result))
+    harmless = frozenset(_find_harmless(result))
+    advice = replace(advice, left_out=harmless)
+    assert result.cluster_run is not None
+    result = replace(result, cluster_run=replace(result.cluster_run, advice=advice), harmless=harmless)
     routing = try_local_routing(result) if local_routing and advise is not False else LocalRoutingTrial()
     if not local_routing and advise is None:
         result = replace(result, has_untried_routing=bool(find_local_candidates(result)))

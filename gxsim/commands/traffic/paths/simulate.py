@@ -64,6 +64,7 @@ from gxsim.util.rng import Streams
 if TYPE_CHECKING:
     from gxsim.analysis.inputs.input_summary import InputSummary
     from gxsim.analysis.latency.objectives import ObjectiveResult
+    from gxsim.analysis.scenario.result import Result
     from gxsim.kube.state.timeline import FaultEvent, Timeline
     from gxsim.loader.case import Case
     from gxsim.model.spec.model import Model
@@ -132,6 +133,7 @@ class PathsAnswer(CommandResult):
     ``unmeasured_dependencies`` have neither spans nor usage, and get more load or other pods than today.
     ``objectives`` are those of the Suites and the Scenario. ``has_untried_routing`` is True if the trial of local
     routing applies, but was not asked for. ``unscoped_traffic`` also has the paths that ``scope`` leaves out.
+    ``cluster_run`` is the run of the cluster that the requests met. ``harmless`` names what makes no request fail.
     """
 
     case: Case
@@ -150,6 +152,8 @@ class PathsAnswer(CommandResult):
     has_untried_routing: bool = field(default=False, repr=False)
     objectives: Sequence[ObjectiveResult] = field(default=(), repr=False)
     unscoped_traffic: Traffic | None = field(default=None, repr=False)
+    cluster_run: Result | None = field(default=None, repr=False, compare=False)
+    harmless: frozenset[str] = field(default=frozenset(), repr=False)
 
     @property
     def is_contradicted(self) -> bool:
@@ -172,7 +176,10 @@ class PathsAnswer(CommandResult):
         return sweep_load(self.health.timeline, self.case.scenario.seed, traffic, until_p99=self.case.document is None)
 
     def for_default_screen(self) -> Self:
-        return dataclasses.replace(self, tables=skip_trials_if_large(self.tables))
+        run = self.cluster_run
+        if run is not None:
+            run = dataclasses.replace(run, advice=skip_trials_if_large(run.advice))
+        return dataclasses.replace(self, tables=skip_trials_if_large(self.tables), cluster_run=run)
 
     @property
     def bottleneck(self) -> Row | None:
@@ -510,6 +517,7 @@ def _simulate_seed(
         scope=scope,
         traffic=traffic,
         unscoped_traffic=unscoped,
+        cluster_run=result,
         failures=failures,
         fault_events=tuple(timeline.fault_events),
         beginning=result.beginning,

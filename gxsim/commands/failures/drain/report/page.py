@@ -11,12 +11,11 @@ from gxsim.analysis.targets.assessment import Assessment
 from gxsim.analysis.targets.judge import Judgement
 from gxsim.analysis.targets.root_causes import Harm, RootCause
 from gxsim.analysis.targets.stakes import weigh_impact
-from gxsim.commands.failures.drain.report.drain_outages import DrainWording, Plan, outage_end
+from gxsim.commands.failures.drain.report.drain_outages import DrainWording, Plan
 from gxsim.commands.failures.drain.report.drain_timeline import build_timeline
 from gxsim.commands.failures.drain.report.risks import describe_safeguards
 from gxsim.commands.failures.drain.report.screen import drain_answer, upgrade_answer
 from gxsim.model.spec.suite import Disruption
-from gxsim.report.common.advice import advice_fixes
 from gxsim.report.common.answer import Answer, FixLine, verdict_tone
 from gxsim.report.common.gaps import explain_gaps
 from gxsim.report.common.risk import Risk, split_risks
@@ -32,12 +31,12 @@ MAX_FIRST_STEPS = 4
 
 
 @use_name_lists(None)
-def drain_files(plan: Plan, command: Sequence[str] = (), changed_by: Sequence[str] = ()) -> dict[str, str]:
-    """Return the page, result.json and the tables by file name.
-
-    The fixes repeat *command*. The input was *changed_by* these options.
-    """
-    report = upgrade_answer(plan) if isinstance(plan, UpgradePlan) else drain_answer(plan)
+def drain_files(plan: Plan, changed_by: Sequence[str] = ()) -> dict[str, str]:
+    """Return the page, result.json and the tables by file name. The input was *changed_by* these options."""
+    if isinstance(plan, UpgradePlan):
+        report = upgrade_answer(plan, with_advice=True)
+    else:
+        report = drain_answer(plan, with_advice=True)
     answer, assessment = explain_gaps(report), plan.judged
     assert assessment is not None
     wording = DrainWording(plan, assessment.judge)
@@ -52,7 +51,6 @@ def drain_files(plan: Plan, command: Sequence[str] = (), changed_by: Sequence[st
         changed_by=changed_by,
         outcome_titles=[f"During the {event}"],
         first_steps=_list_first_steps(plan, answer),
-        simulated_fixes=advice_fixes(plan.advice, command, outage_end(plan)),
         timeline=build_timeline(plan),
     )
     return report_files(page, answer, plan.tables)

@@ -109,11 +109,11 @@ def upgrade_answer(
     plan = replace(plan, namespace=namespace)
     impacts, verdict = plan.impacts, plan.verdict
     risks = _find_risks(plan)
-    headline = _headline(f"The upgrade of {_name_nodes(plan)}" if plan.is_partial else "The upgrade", plan, risks.all)
+    headline = _headline(_name_upgrade(plan), plan, risks.all)
     if plan.sealed_stores:
         headline = _with_unsealing(headline, plan)
     if set(plan.nodes.columns["outcome"]) == {NOT_READY}:
-        headline = "No node is Ready, so none can be upgraded."
+        headline = "No node is Ready, so none can be drained."
     course, quorum = list(_upgrade_course(plan)), _quorum_summary(plan)
     fields = {name: getattr(plan, name) for name in (*RUN_FIELDS, "keeps_quorum", "surge", "away_s")}
     fields["summary"] = [" ".join(course), headline, quorum]
@@ -133,6 +133,14 @@ def upgrade_answer(
         document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(verdict), **fields),
         about=(*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES),
     )
+
+
+def _name_upgrade(plan: UpgradePlan) -> str:
+    """Name *plan* by what it does. Whether that is for an upgrade or only a reboot is unknown."""
+    verb = "Replacing" if plan.surge else "Draining"
+    if len(plan.nodes) == 1:
+        return f"{verb} {_name_nodes(plan)}"
+    return f"{verb} {_name_nodes(plan) if plan.is_partial else 'all nodes'} in turn"
 
 
 def _name_nodes(plan: Plan) -> str:
@@ -170,7 +178,7 @@ def _answer(
             *_unseal_fixes(plan),
             *([] if has_new_limit else pool_fixes(plan.pool_refusals)),
             *race_fixes(races),
-            *(recovery_fixes(advice, outage_end(plan), harms) if with_advice else ()),
+            *(recovery_fixes(advice, outage_end(plan)) if with_advice else ()),
         ],
         caveats=[*load_caveats(impacts, harms, plan.beginning), *race_caveats(races), *_caveats(plan)],
         details=lambda: [
@@ -194,7 +202,7 @@ def _answer(
 def _unseal_fixes(plan: Plan) -> Iterator[FixLine]:
     if isinstance(plan, UpgradePlan) and plan.sealed_stores:
         names = listed([str(store.workload) for store in plan.sealed_stores], 2)
-        yield FixLine(f"Configure auto-unseal for {names}, or keep its key holders on hand during the upgrade.")
+        yield FixLine(f"Configure auto-unseal for {names}, or keep its key holders on hand while nodes are drained.")
 
 
 def _races(plan: Plan, namespace: str) -> Table:
@@ -225,7 +233,7 @@ def _with_unsealing(headline: str, plan: UpgradePlan) -> str:
     is_certain = any(store.is_certain for store in plan.sealed_stores)
     need = f"{'cannot' if is_certain else 'may not'} run unattended: somebody must unseal each restarted pod of {names}"
     if plan.done_runs == plan.runs and not plan.is_forced and worst_verdict(plan.impacts) is Verdict.OK:
-        return f"The upgrade {need}."
+        return f"{_name_upgrade(plan)} {need}."
     return f"{headline} It {need}."
 
 
@@ -330,10 +338,10 @@ def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
     nodes = [node for node in plan.nodes.rows() if node["outcome"] != NOT_READY]
     stops = [node for node in nodes if node["blocked"] or node["ends_s"] is None]
     if stops:
-        first, reason = stops[0], STOP_REASONS.get(stops[0]["outcome"], "its drain is blocked")
+        first, reason = stops[0], STOP_REASONS.get(stops[0]["outcome"], "an eviction is blocked")
         if first["blocked"] and first["provider"]:
             reason = f"{first['provider']} gives up on a drain after {duration(first['timeout_s'])}"
-        yield f"The upgrade stops at {first['node']} (node {nodes.index(first) + 1} of {len(nodes)}): {reason}."
+        yield f"The drain stops at {first['node']} (node {nodes.index(first) + 1} of {len(nodes)}): {reason}."
     if forced := [node for node in nodes if node["forced"]]:
         names, wait = join_nodes([node["node"] for node in forced], 40), duration(forced[0]["timeout_s"])
         yield f"{forced[0]['provider']} waits {wait} for {names}, and then ignores PDBs."
@@ -343,8 +351,9 @@ def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
         return
     slowest_s = [node["slowest_ends_s"] for node in nodes]
     times_s = [max(node["fastest_ends_s"] for node in nodes), None if None in slowest_s else max(slowest_s)]
-    pace = f"replacing {plan.surge} at a time" if plan.surge else "one at a time"
-    subject = "Once unblocked, upgrading" if stops else "Upgrading"
+    action = "replacing" if plan.surge else "draining and rebooting"
+    pace = f"{plan.surge} at a time" if plan.surge > 1 else "one at a time"
+    subject = f"Once unblocked, {action}" if stops else action.capitalize()
     yield f"{subject} {counted(len(nodes), 'node')} takes {time_range(times_s)}, {pace}."
 
 
@@ -365,7 +374,7 @@ def _caveats(plan: Plan) -> Iterator[str]:
         yield "With the slowest pod timings, a drain times out."
     if isinstance(plan, UpgradePlan):
         if skipped := [node["node"] for node in plan.nodes.rows() if node["outcome"] == NOT_READY]:
-            yield f"Not Ready, so not upgraded: {join_nodes(skipped, 60)}."
+            yield f"Not Ready, so skipped: {join_nodes(skipped, 60)}."
         if plan.runs == 1 and not len(plan.races) and PREEMPTED in plan.obstacles.columns["cause"]:
             yield "Which pods are preempted may vary; use --runs 24."
         if plan.is_away_assumed:

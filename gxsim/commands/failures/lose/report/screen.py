@@ -100,7 +100,7 @@ def lose_answer(
     arguments = arguments or _default_arguments(result)
     harms = find_user_harms(result.impacts, result.case.model)
     if with_advice:
-        fixes += recovery_fixes(advice, harms=harms)
+        fixes += recovery_fixes(advice)
     answer = Answer(
         verdict=result.verdict,
         headline=headline,

@@ -6,12 +6,9 @@ from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, StoreLoss
-from gxsim.analysis.remediation.adviser import Adviser
-from gxsim.analysis.remediation.proposal import Proposal
-from gxsim.analysis.remediation.remedy import Remedy
 from gxsim.analysis.runs.races import RACES
 from gxsim.analysis.scenario.result import Result
-from gxsim.commands.failures.run.assess import find_failed_nodes
+from gxsim.commands.failures.run.assess import create_adviser
 from gxsim.commands.failures.run.report.expectations import describe_expectations, expectation_caveats
 from gxsim.commands.failures.run.report.result_json import result_document
 from gxsim.commands.failures.run.report.summary import RunSummary
@@ -25,7 +22,6 @@ from gxsim.model.base.notes import (
 from gxsim.report.common.advice import recovery_fixes
 from gxsim.report.common.answer import Answer, Essential
 from gxsim.report.common.faults import describe_faults
-from gxsim.report.common.risk import Risk
 from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.arrange_risks import arrange_risks
 from gxsim.report.failures.data_recovery import disk_loss_facts
@@ -35,7 +31,6 @@ from gxsim.report.failures.user_fixes import load_caveats
 from gxsim.report.sections.beyond_horizon import horizon_caveats
 from gxsim.report.sections.node_pools import find_pool_tables, pool_facts
 from gxsim.report.text.grid import Grid
-from gxsim.simulation.results.unrecovered import UNRECOVERED
 
 
 def run_answer(
@@ -60,16 +55,14 @@ def run_answer(
     answer = summary_answer(summary, with_fixes=with_fixes)
     if not (with_fixes and with_advice) or result.verdict is Verdict.OK:
         return answer
-    fixes = recovery_fixes(result.tables, harms=summary.harms)
+    fixes = recovery_fixes(result.tables)
     return replace(answer, fixes=[*answer.fixes, *fixes])
 
 
 def summary_answer(summary: RunSummary, *, with_fixes: bool = True) -> Answer:
     """Report a run from its precomputed *summary*. *with_fixes* is as in ``run_answer``."""
-    result, judge = summary.result, summary.judged.judge
-    adviser = Adviser(judge, start=result.start, event=find_failed_nodes(result, judge), advice=result.advice)
-    risks = [_with_recorded_remedy(risk, result, adviser) for risk in summary.risks] if with_fixes else summary.risks
-    arranged = arrange_risks(risks, adviser if with_fixes else None)
+    result = summary.result
+    arranged = arrange_risks(summary.risks, create_adviser(result, summary.judged.judge) if with_fixes else None)
     headline = summary.headline()
     expectations = Essential(describe_expectations(result))  # they decide the exit code
     facts = list(filter(None, [describe_faults(result), expectations]))
@@ -120,17 +113,6 @@ def about_run(result: Result) -> tuple[str, ...]:
     """
     of_nodes = (ABOUT_NODE_FAILURE, ABOUT_CONTROL_PLANE_NODES) if len(result.tables["node_losses"]) else ()
     return *ABOUT_OUTAGES, ABOUT_ETCD, *of_nodes
-
-
-def _with_recorded_remedy(risk: Risk, result: Result, adviser: Adviser) -> Risk:
-    """Give *risk* the remedy for its pods that are down at the end, if *adviser* knows none."""
-    if risk.trouble is None or adviser.propose(risk.trouble)[0].remedy is not Remedy.UNKNOWN:
-        return risk
-    for pods in result.tables[UNRECOVERED.name].typed_rows() if UNRECOVERED.name in result.tables else ():
-        if pods["workload"] == str(risk.subject) and (remedy := pods["remedy"]):
-            proposal = remedy if isinstance(remedy, Proposal) else Proposal.from_text(str(remedy), risk.subject)
-            return replace(risk, trouble=proposal)
-    return risk
 
 
 def _explain_command(summary: RunSummary) -> tuple[str, ...]:

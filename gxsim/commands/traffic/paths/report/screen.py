@@ -1,6 +1,7 @@
 """The report of ``gxsim paths``: which requests fail or are slow, and where the bottleneck is."""
 
 import math
+import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -9,8 +10,11 @@ import numpy as np
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.latency.trace_comparison import MIN_SLOWDOWN, TraceComparison
+from gxsim.analysis.outage.impact import is_route
 from gxsim.analysis.remediation.request_remedies import REMEDIES, SEE_ADVICE
 from gxsim.analysis.scenario.traffic_problems import Problem, ProblemKind, format_rate, step_name, table_rows
+from gxsim.commands.failures.run.assess import create_adviser
+from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.commands.traffic.paths.bottleneck import list_process_bound
 from gxsim.commands.traffic.paths.report.objectives import (
     describe_open_objectives,
@@ -56,12 +60,14 @@ from gxsim.kube.demand.processes import find_pod_process_limit
 from gxsim.model.base.notes import ABOUT_DELAYS, ABOUT_PATHS, ABOUT_SERVICES, ASSUMED
 from gxsim.report.capacity.extrapolation import INSIDE_RANGE
 from gxsim.report.capacity.names import join_names, shared_namespace
-from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, as_sentence
+from gxsim.report.common.advice import as_sentence, recovery_fixes, recovery_grids
 from gxsim.report.common.answer import Answer, Detail, Essential, FixLine
 from gxsim.report.common.assumed import assumed_caveats, mark_assumed
 from gxsim.report.common.caveats import describe_planned
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
+from gxsim.report.common.risk import Risk
+from gxsim.report.failures.arrange_risks import arrange_risks
 from gxsim.report.failures.overloads import with_load
 from gxsim.report.sections import request_grids
 from gxsim.report.sections.beyond_horizon import requests_outside
@@ -71,6 +77,7 @@ from gxsim.report.sections.request_grids import problems_grid
 from gxsim.report.sections.scalings import scalings_grid
 from gxsim.report.text.formatting import approximate_duration, duration, latency, listed
 from gxsim.report.text.grid import Grid, Heading, headings, row
+from gxsim.simulation.dependencies.graph import ENTRY
 from gxsim.simulation.results.overloads import Basis
 from gxsim.traffic.results.tables import QUANTILES, is_endless
 from gxsim.traffic.run import ASSUMPTIONS
@@ -315,7 +322,7 @@ def _details(result: PathsAnswer) -> Iterator[Grid]:
     )
     columns = headings(REMEDIES, "step", "failed", "finding")
     yield Grid(name=REMEDIES.name, title="Weaknesses of failing Services", columns=columns, rows=findings)
-    yield from advice_grids(tables)
+    yield from recovery_grids(tables)
     yield from local_routing_grids(tables)
     if result.has_planned_requests:
         planned = (
@@ -338,6 +345,28 @@ def _details(result: PathsAnswer) -> Iterator[Grid]:
     yield Grid(name="assumptions", title="Traffic model", columns=(Heading("Assumption"),), rows=rows)
 
 
+def _list_outage_risks(result: PathsAnswer) -> list[Risk]:
+    """Return the outages in the cluster that make requests fail, worst first and each with its fix."""
+    run = result.cluster_run
+    if run is None or not len(result.tables["request_failures"]):
+        return []
+    summary = RunSummary(run)
+    risks = []
+    for risk in summary.risks:
+        impact = risk.impacts[0]
+        if impact.is_down and not is_route(impact) and not risk.keys <= result.harmless:
+            risks.append(risk)
+    return arrange_risks(risks, create_adviser(run, summary.judged.judge)).risks
+
+
+def _risk_fix(risk: Risk, command: Sequence[str]) -> FixLine:
+    """Word the fix of *risk* to stand without its block. A merged fix, or one from the catalogue, names no workload."""
+    is_unnamed = risk.parts or (risk.proposal and risk.proposal.known)
+    opening = f"{listed(risk.subjects, 3)}:" if is_unnamed and risk.subject.kind != ENTRY else ""
+    commands = [f"{shlex.join(command)} {risk.trial_options}"] if command and risk.trial_options else []
+    return FixLine(" ".join(filter(None, [opening, risk.fix, risk.where])), commands)
+
+
 def _fixes(
     result: PathsAnswer, failures: Sequence[FailureGroup], problems: Sequence[Problem], command: Sequence[str]
 ) -> Iterator[FixLine]:
@@ -354,11 +383,16 @@ def _fixes(
     for call in denied:
         target = "DNS" if call["lookup"] else call["called"]
         yield FixLine(f"Allow {call['caller']} to reach {target} on {call['port']} in the NetworkPolicies.")
-    if failures and failures[0].cause == "edge_down":
+    risks = _list_outage_risks(result)
+    is_entry_first = bool(failures) and failures[0].cause == "edge_down"
+    if is_entry_first:
+        risks.sort(key=lambda risk: risk.subject.kind != ENTRY)
+    if is_entry_first and not (risks and risks[0].subject.kind == ENTRY):  # such as a failover that is only slow
         dns = result.case.model.dns
         by_dns = "shorten the DNS TTL" if dns and dns.check_interval_s else "add health checks to DNS"
         yield FixLine(f"Put a health-checking load balancer in front of the nodes, or {by_dns}.")
-    yield from advice_fixes(result.tables, command, with_decisions=True)
+    yield from (_risk_fix(risk, command) for risk in risks)
+    yield from recovery_fixes(result.tables)
     yield from map(FixLine, serving_fixes(result.traffic.plan))
     yield from (FixLine(problem.fix) for problem in problems if problem.fix and problem.verdict >= Verdict.DEGRADED)
     steps, failed = defaultdict[tuple[str, str], list[str]](list), sum(group.failed for group in failures)
@@ -425,4 +459,3 @@ def _caveats(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[
         yield "No fault is simulated; add a Scenario with -f."
     if failures:
         yield "Only retries configured in the Model are simulated."
-    yield from advice_caveats(result.tables)

@@ -17,7 +17,7 @@ from gxsim.commands.failures.run.report.page.tiles import tiles
 from gxsim.commands.failures.run.report.screen import summary_answer
 from gxsim.commands.failures.run.report.summary import RunSummary
 from gxsim.report.charts.time_axis import STEPS_S, all_marks, zoom_spans
-from gxsim.report.common.advice import advice_fixes, in_documents
+from gxsim.report.common.advice import recovery_fixes
 from gxsim.report.common.answer import Answer, FixLine
 from gxsim.report.common.closing import list_separate_fixes
 from gxsim.report.common.faults import describe_faults
@@ -72,14 +72,11 @@ def render(result: Result, loss: LossAnswer | None = None) -> str:
     If *result* is the run of a *loss*, the page opens with the verdict, root causes and fixes of ``gxsim lose``.
     """
     summary, scenario = RunSummary(result, result.namespace), result.case.scenario
-    command = in_documents(result.command, result.case)
     answer = replace(summary_answer(summary, with_fixes=loss is None), facts=recorded_lines(scenario))
     answer = _explain_gaps_portably(answer) if loss is None else _as_loss(answer, loss)
-    if result.verdict is not Verdict.OK:  # the page has space for all that the patches contain
+    if result.verdict is not Verdict.OK:
         advice = result.tables if loss is None else loss.advice
-        answer = replace(
-            answer, fixes=[*list_separate_fixes(answer), *advice_fixes(advice, command, harms=summary.harms)]
-        )
+        answer = replace(answer, fixes=[*list_separate_fixes(answer), *recovery_fixes(advice)])
     picture = draw_causes(loss.judged) if loss is not None and loss.judged else None
     context: dict[str, Any] = page_context(answer) | {"picture": picture}
     if picture:  # it stands for the causes, so the fixes follow it at once
