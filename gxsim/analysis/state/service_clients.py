@@ -8,6 +8,7 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.ingresses import find_backends, find_routes
 from gxsim.model.k8s.cluster import SCALABLE_KINDS, Service
+from gxsim.model.spec.dependencies import TELEMETRY
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import PATH, Graph, Vertex, service_vertex
 from gxsim.util.nested_fields import field_at
@@ -45,7 +46,13 @@ class ServiceClients:
         if service.type == "LoadBalancer" or service.key in self._routed:
             return True
         callers = self._graph.direct_dependents(service_vertex(service.key))
+        if self.is_switched_off(service):  # a scrape target that is left in a configuration keeps nobody waiting
+            callers = [caller for caller in callers if not self._is_only_telemetry(caller, service)]
         return any(self.is_running(caller) for caller in callers if counts_paths or caller.kind != PATH)
+
+    def _is_only_telemetry(self, caller: Vertex, service: Service) -> bool:
+        edges = self._graph.direct_dependencies(caller)
+        return all(edge.kind == TELEMETRY for edge in edges if edge.target == service_vertex(service.key))
 
     def is_referenced(self, service: Service) -> bool:
         """Return True if an APIService or a route of any kind names the exported *service*."""
@@ -59,8 +66,8 @@ class ServiceClients:
         """Return False if *caller* is scaled to zero, a suspended CronJob, or an exported Job that has ended."""
         for row in self._graph.workloads.get(caller, ()):
             workload = self._state.owners[row].workload
-            if workload.kind == "CronJob":
-                return not workload.suspend
+            if workload.cron:
+                return not workload.cron.suspend
             if workload.kind == "Job" and workload.uid:
                 return len(active_pods_of(self._state, row)) > 0
         return not is_scaled_to_zero(self._state, self._graph, caller)

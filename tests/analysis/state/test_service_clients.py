@@ -111,6 +111,14 @@ def test_a_change_that_empties_an_exported_service_is_an_error(tmp_path):
 # ---- workloads that are scaled to zero ----
 
 
+@pytest.mark.parametrize(("kind", "is_down"), [("telemetry", False), ("answer", True)])
+def test_a_scrape_does_not_need_a_workload_that_is_scaled_to_zero(kind, is_down):
+    prizes = [*b.running(b.deployment("shop/prizes"), []), b.service("shop/prizes")]
+    dependency = {"from": "shop/Deployment/ordersapi", "to": "Service/prizes", "kind": kind, "source": "chosen"}
+    objects = [*b.snapshot(*NODES, *ORDERS, *prizes), b.document("Model", needs=[dependency])]
+    assert ("shop/prizes" in gxsim.place(objects).beginning.unready_services) == is_down
+
+
 def build_deployment_config(name, on, **options):
     """Build the ReplicationController of a DeploymentConfig, with a pod on each node in *on*."""
     owner = {"ownerReferences": [b.owner_reference("DeploymentConfig", name) | {"apiVersion": "apps.openshift.io/v1"}]}
