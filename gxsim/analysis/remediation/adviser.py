@@ -58,6 +58,7 @@ from gxsim.simulation.results.unrecovered import UNRECOVERED
 from gxsim.util.units import listed
 
 Trouble = RootCause | Impact | Proposal  # a finding brings its own Proposal
+HITS_ANY_POD = frozenset({ReasonCode.PREEMPTED_BY, ReasonCode.PVC_NOT_FOUND})  # so more pods would not help
 EACH = "each of them"  # the title of a merged risk has the names
 # The remedies that edit nothing in the manifests of the harmed workload.
 OUTSIDE_MANIFESTS = frozenset(
@@ -254,8 +255,8 @@ class Adviser:
         impact = cause.lead.impact
         if cause.own and impact.obstacle and impact.obstacle.remedy:
             yield _convert_recorded_remedy(impact.obstacle.remedy, cause.object)
-        is_preempted = ReasonCode.PREEMPTED_BY in list_reason_codes(impact.reason)  # more pods would only lose too
-        for known in () if is_preempted else self._finder.for_cause(cause, self._judge.applications):
+        hits_any_pod = not HITS_ANY_POD.isdisjoint(list_reason_codes(impact.reason))
+        for known in () if hits_any_pod else self._finder.for_cause(cause, self._judge.applications):
             yield Proposal.from_known(known, str(cause.object))
         yield from propose_for_standbys(self._state, (judgement.impact for judgement in cause.judgements))
         yield from filter(None, map(propose_for_timeout, cause.own))

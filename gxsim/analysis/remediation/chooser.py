@@ -178,6 +178,7 @@ REJECTS_PODS = frozenset(
         ReasonCode.INVALID_WITH_DEFAULTS,
         ReasonCode.API_SERVER_REJECTS,
         ReasonCode.MISSING_CONFIGURATION,
+        ReasonCode.PVC_NOT_FOUND,
         ReasonCode.IMAGE_PULL_FAILED,
         ReasonCode.IMAGE_NEVER_PULLED,
         ReasonCode.IMAGE_IN_NO_REGISTRY,

@@ -271,3 +271,11 @@ def test_a_temporary_failure_gives_no_credit_for_moving_the_primary():
     [temporary] = render(gxsim.lose(shop, "worker-2", duration_s=3600)).risks
     assert "→ ~65s" in permanent.fix
     assert "~1h → ~65s" in temporary.fix
+
+
+@pytest.mark.slow
+def test_a_missing_pvc_is_not_fixed_with_more_pods():
+    answer = render(gxsim.run("gx/2025-12-14-prometheus-claim"))
+    [risk] = answer.risks
+    assert answer.headline.startswith(f"{risk.name} is down")
+    assert (risk.name, risk.fix.startswith("Create the PVC")) == ("monitoring/prometheus", True)
