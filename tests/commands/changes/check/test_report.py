@@ -39,6 +39,12 @@ def test_findings(check, request):
     assert_transcript(request, "check_findings_verbose", screen(checked, verbose=True))
 
 
+def test_a_finding_holds_although_other_pods_were_not_exported(check):
+    answer = render(check(*snapshot(*NODES, *running(deployment("shop/web"), "aa"), service("shop/web"))))
+    assert answer.verdict_line.startswith("UNKNOWN  Losing a ")
+    assert answer.headline.endswith("Not counted: the pods that were not exported.")
+
+
 @pytest.mark.slow
 def test_objects_with_the_same_cause_and_fix_share_a_block(check):
     objects = [

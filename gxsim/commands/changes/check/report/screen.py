@@ -42,6 +42,7 @@ from gxsim.util.units import counted
 # What is found in spite of these gaps still holds.
 ONLY_HIDE_FINDINGS = (
     GapReason.MISSING_PDBS,
+    GapReason.MISSING_PODS,
     GapReason.MISSING_PVS,
     GapReason.MISSING_SERVICES,
     GapReason.UNKNOWN_CONTROLLER,
