@@ -90,7 +90,10 @@ def _join_quorums(risks: Sequence[Risk]) -> list[Risk]:
 
 
 def _weigh_lost_data(risk: Risk) -> Risk:
-    """Rank the data in an emptyDir like any other, because a drain deletes it without any failure."""
-    if risk.stake.urgency is not Urgency.EPHEMERAL_DATA_LOSS:
+    """Rank the data in an emptyDir like any other, because a drain deletes it without any failure.
+
+    Tools and test environments are the exception: they keep caches and scratch data there on purpose.
+    """
+    if risk.stake.urgency is not Urgency.EPHEMERAL_DATA_LOSS or risk.stake.is_minor:
         return risk
     return replace(risk, stake=replace(risk.stake, urgency=Urgency.DATA_LOSS))

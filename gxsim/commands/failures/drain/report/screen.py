@@ -274,9 +274,10 @@ def _describe_length(plan: Plan, risk: Risk) -> str:
     impact = risk.impacts[0]
     if impact.is_permanent:
         return outage_end_of(plan, impact)
-    if lasts_while_blocked(impact):
-        return "for as long as it is blocked"
-    return f"for {time_range(impact.downtimes_s)}" if impact.downtimes_s else ""
+    if not impact.downtimes_s:
+        return ""
+    length = f"for {time_range(impact.downtimes_s)}"
+    return f"{length} plus the time that it is blocked" if lasts_while_blocked(impact) else length
 
 
 def _get_model(plan: Plan) -> Model:

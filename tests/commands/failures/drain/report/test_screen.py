@@ -9,6 +9,7 @@ import gxsim
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.cli import app
 from gxsim.commands.report.render import render
+from gxsim.report.text.formatting import time_range
 from gxsim.simulation.reasons import ReasonCode
 from tests.support import builders
 from tests.support.answers import assert_fits_screen, assert_transcript, outcomes, reason_codes, risks, screen
@@ -64,6 +65,28 @@ def test_erased_data_gets_a_block_and_a_warning_before_the_drain_is_unblocked(tm
     assert outcomes(answer)[:2] == [("web", "blocks the drain"), ("db", "data loss")]
     assert "Back up" in answer.risks[1].fix
     assert "Before you unblock the drain, apply the fix for db." in screen(answer)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("namespace", "is_first"), [("shop", True), ("kube-system", False)])
+def test_the_empty_dir_of_a_tool_yields_to_an_outage(tmp_path, namespace, is_first):
+    container = builders.container() | {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+    pod_spec = {"volumes": [{"name": "data", "emptyDir": {}}]}
+    store = builders.stateful_set(f"{namespace}/cache", 2, containers=[container], pod_spec=pod_spec)
+    web = [builders.deployment(f"{namespace}/web", 1), builders.service(f"{namespace}/web")]
+    answer = render(gxsim.upgrade(written(tmp_path, *workers(2), store, *web), advise=False))
+    assert any(risk.stake.loses_data for risk in answer.risks)
+    assert answer.risks[0].stake.loses_data == is_first
+
+
+@pytest.mark.slow
+def test_the_headline_and_the_block_agree_on_an_outage_that_a_blocked_drain_prolongs(tmp_path):
+    objects = [*workload("web", 2), builders.pdb("web", minAvailable=2), *workload("db", 1, local=True)]
+    answer = render(gxsim.upgrade(written(tmp_path, *workers(2), *objects), advise=False))
+    [outage] = [risk for risk in answer.risks if risk.stake.is_down]
+    length = f"for {time_range(outage.downtimes_s)} plus the time"
+    assert length in outage.outcome
+    assert length in answer.headline
 
 
 def test_the_verdict_follows_the_namespace(tmp_path):
