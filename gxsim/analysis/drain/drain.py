@@ -134,6 +134,15 @@ def drain(
     ScenarioError
         If no node is given or a node does not exist.
 
+    Notes
+    -----
+    The slow end of a range assumes that pods use their whole grace period, and start as slowly as their probes allow.
+    CloudNativePG instances are assumed to need at most three minutes for each. ``--max-downtime`` ignores these
+    extremes.
+
+    A pod that tolerates the cordon can return to the drained node. ``kubectl drain`` then succeeds although the node is
+    not empty, and gxsim warns.
+
     Examples
     --------
     >>> plan = gxsim.drain("shop.yaml", "worker-3")

@@ -118,6 +118,11 @@ def paths(
     around faults and bursts, near saturation, and with retries or closed-loop ``users``. An overload is extrapolated
     only after the last change, once its share of failures is stable. Failures rarer than 15 in a million may go unseen.
 
+    A request fails if it takes over 60 seconds, or its path's ``answerTimeout``. A rollout drops a few requests unless
+    the pods have a ``preStop`` sleep. The rate limits, retries and timeouts in ingress-nginx annotations are simulated.
+    A p99 needs 10,000 successful requests, so give a rare path a Scenario with a long ``horizon``. The first large run
+    compiles the simulator, which takes up to 20 seconds.
+
     Examples
     --------
     >>> result = gxsim.paths(["shop.yaml", "model.yaml"], rate=0.1)
