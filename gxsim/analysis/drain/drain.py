@@ -1,6 +1,6 @@
 """Plan ``kubectl drain``: order the nodes, simulate their drains, and collect the obstacles and outages."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -28,6 +28,7 @@ from gxsim.analysis.drain.drain_plan import (
     with_outages,
 )
 from gxsim.analysis.drain.drain_run import (
+    DrainSequence,
     find_side_effects,
     rerun_drains,
     simulate_drains,
@@ -56,11 +57,12 @@ from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.remediation.proposal import DrainRemedy
-from gxsim.analysis.runs.races import find_races, pending_at_end_table
+from gxsim.analysis.runs.races import OrderRuns, pending_at_end_table, try_orders
 from gxsim.analysis.runs.reschedule import pods_on_nodes
 from gxsim.analysis.runs.runner import SimulationStart, reuse_start
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.runs.work_budget import FIX_WORK, WorkBudget, count_work
+from gxsim.analysis.targets.scheduling_orders import choose_worst_order
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
@@ -108,7 +110,7 @@ def drain(
         Timeout of each drain, in seconds or as a duration such as ``"10m"``.
     with_range : bool, default True
         Also simulate the fastest and slowest pod timings, where they are not configured or are configured as ranges,
-        and other scheduling orders if pods compete for capacity.
+        and other scheduling orders if pods compete for capacity. The plan then describes the worst order.
     seed : int, optional
         Seed of the first run. Defaults to the Scenario's seed.
     runs : int, default 1
@@ -208,20 +210,27 @@ def _simulate_plan(
     """Simulate the drains with one *seed* (None for that of *case*) and build the plan.
 
     *with_range* adds the fastest and slowest pod timings. *build_advice* creates the advice tables. It is given for the
-    first run only, which also gets the table ``races``. If this *is_only_run* and it decides the verdict on
-    *namespace*, other timings and orders are simulated only within the budget. For *given*, see ``reuse_start``.
+    first run only, which is then that of the worst scheduling order. If this *is_only_run* and it decides the verdict
+    on *namespace*, other timings are simulated only within the budget. For *given*, see ``reuse_start``.
     """
-    case = case.with_seed(seed)
-    start = reuse_start(case, given)
-    state = start.state
-    drained_nodes = [state.node_index[name] for name in nodes]
+    start = reuse_start(case.with_seed(seed), given)
+    drained_nodes = [start.state.node_index[name] for name in nodes]
     predicted = {node: predict_obstacles(start, node, tuple(drained_nodes)) for node in drained_nodes}
-    order = sorted(drained_nodes, key=lambda node: (len(predicted[node]), int((state.pod_node == node).sum()), node))
-    drains = simulate_drains(start, order, timeout_s)
-    blocked = [node for node, ends_s in zip(order, drains.ends, strict=True) if ends_s is None]
-    if blocked and blocked != order[-len(blocked) :]:
-        order = [node for node in order if node not in blocked] + blocked
+    order, drains = _order_nodes(start, predicted, timeout_s)
+    replay, orders = partial(rerun_drains, order, timeout_s), OrderRuns()
+    if with_range and build_advice:
+        orders = try_orders(
+            start,
+            drains.run.timeline,
+            lambda other: replay(other).timeline,
+            from_s=BEGIN_S,
+            decides_verdict=None not in drains.ends,  # whatever else goes wrong, a blocked drain sets the exit code
+        )
+        orders = choose_worst_order(orders, start, namespace)
+    if orders.shown:
+        start = start.in_order(orders.shown)
         drains = simulate_drains(start, order, timeout_s)
+    case, state = start.case, start.state
     pods, unrecovered = build_eviction_table(drains.run, BEGIN_S), list[Obstacle]()
     health, uncordoned = Health(drains.run.timeline, case.model), None
     observed = observe_drain_run(start, drains.run, health, pods_on_nodes(state, order))
@@ -264,7 +273,7 @@ def _simulate_plan(
     plan = with_outages(plan, observed, obstacles)
     pending = pending_at_end_table(drains.run.timeline)
     plan = replace(plan, failing=failing, pending=pending, still_refused=frozenset(denied), model=case.model)
-    replay = partial(rerun_drains, order, timeout_s)
+    plan, initial = replace(plan, races=orders.races), initial.with_notes(orders.notes)
     run_work = count_work(drains.run.timeline)
     budget = WorkBudget(spent=run_work)
     if build_advice:
@@ -279,23 +288,13 @@ def _simulate_plan(
             drain_node=partial(_drain_node, timeout_s=timeout_s),
             budget=fix_budget,
         )
-        plan = replace(plan, advice=advice)
+        plan = replace(plan, advice=replace(advice, case=advice.case.in_order(case.pod_order)))
     if with_range:
         is_decided = is_only_run and plan.is_decided(namespace)
         if is_decided:
             announce_verdict(replace(plan, beginning=initial).with_impacts)
         timings = find_extreme_timings(start, drains.run.state, evicted, in_turn=len(order) > 1)
         timings = timings.limit_to(budget, run_work, is_required=not is_decided)
-        if build_advice:
-            races = find_races(
-                start,
-                drains.run.timeline,
-                lambda other: replay(other).timeline,
-                from_s=BEGIN_S,
-                budget=budget,
-                decides_verdict=not is_decided,
-            )
-            plan = replace(plan, races=races)
         plan = replace(plan, assumed=timings.assumed, is_drawn=bool(timings.sampled))
         initial = initial.with_notes([*timings.notes(), *budget.notes])
         for variant in timings.variants:
@@ -311,6 +310,20 @@ def _simulate_plan(
         affected_pods=find_affected_pods(state, drains.run.state, plan.away.columns["service"], obstacles),
         beginning=initial.with_run(health, has_outage=len(failing) + len(plan.away) > 0),
     )
+
+
+def _order_nodes(
+    start: SimulationStart, predicted: Mapping[int, Sequence[Obstacle]], timeout_s: float
+) -> tuple[list[int], DrainSequence]:
+    """Order the nodes that have the *predicted* obstacles, and simulate their drains in that order."""
+    pod_nodes = start.state.pod_node
+    order = sorted(predicted, key=lambda node: (len(predicted[node]), int((pod_nodes == node).sum()), node))
+    drains = simulate_drains(start, order, timeout_s)
+    blocked = [node for node, ends_s in zip(order, drains.ends, strict=True) if ends_s is None]
+    if blocked and blocked != order[-len(blocked) :]:
+        order = [node for node in order if node not in blocked] + blocked
+        drains = simulate_drains(start, order, timeout_s)
+    return order, drains
 
 
 def _simulate_with_timings(

@@ -191,7 +191,7 @@ def with_outages(plan: DrainPlan, run: ObservedRun, obstacles: Sequence[Obstacle
         quorums=build_quorums_table(observed.quorums),
         jobs=find_failed_jobs(run),
         only_control_plane_node=api_nodes[0] if drains_only_api_node else "",
-        seed=start.seed,
+        seed=start.case.scenario.seed,
         done_runs=int(plan.done),
         **as_range(duration_s=plan.duration_s, helped_s=plan.helped_s),
     )

@@ -27,7 +27,7 @@ from gxsim.analysis.outage.channel_stalls import with_channel_stalls
 from gxsim.analysis.outage.connection_errors import find_stale_dns_errors
 from gxsim.analysis.outage.detectors import detect_run
 from gxsim.analysis.outage.effects import DrainOutage, Effect, InterruptedJob, MissingPods, PodObstacle, UnselectedPods
-from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts, race_impacts
+from gxsim.analysis.outage.find_impacts import find_impacts, outage_impacts, race_impacts, with_order_shares
 from gxsim.analysis.outage.impact import CLUSTER, Impact, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.analysis.outage.observed_run import ObservedRun
@@ -290,7 +290,7 @@ def find_plan_impacts(observed: Observations, *, jobs: Table, races: Table, cour
     impacts += race_impacts(races)
     if course is not Verdict.OK:
         impacts.append(Impact(CLUSTER, Effect.DRAIN_BLOCKED, severity=course))
-    return find_impacts(impacts, observed.classifier)
+    return with_order_shares(find_impacts(impacts, observed.classifier), races)
 
 
 def _job_impact(job: Mapping[str, Any]) -> Impact:

@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from gxsim.analysis.base.arguments import name_nodes, parse_seconds
 from gxsim.analysis.drain.blockers import OBSTACLES
@@ -47,10 +48,11 @@ from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
-from gxsim.analysis.runs.races import find_races
-from gxsim.analysis.runs.runner import SimulationStart
+from gxsim.analysis.runs.races import OrderRuns, try_orders
+from gxsim.analysis.runs.runner import CompletedRun, SimulationStart
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, SWEEP_WORK, WorkBudget, count_work
+from gxsim.analysis.targets.scheduling_orders import choose_worst_order
 from gxsim.analysis.targets.suite import SuiteInput, resolve_suite
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.node_pools.upgrades import DrainPolicy, find_drain_policy
@@ -235,6 +237,7 @@ def _simulate_plan(
     namespace: str = "",
     is_only_run: bool = False,
     routine_jobs_until_s: float = math.inf,
+    orders: OrderRuns | None = None,
 ) -> UpgradePlan:
     """Simulate the upgrade with one *seed* (None for that of *case*), including the fastest and slowest pod timings.
 
@@ -243,9 +246,10 @@ def _simulate_plan(
     and *is_away_assumed* says that it is the default. *policies* are those of the managed nodes, by name.
     *build_advice* creates the advice tables, if they are wanted. If this *is_only_run* and it decides the verdict on
     *namespace*, other timings are simulated only within the budget. If it does not, and Jobs were left out after
-    *routine_jobs_until_s*, raise _NeedsEveryJobError.
+    *routine_jobs_until_s*, raise _NeedsEveryJobError. With advice, the plan is that of the worst scheduling order.
+    *orders* are given once that is known.
     """
-    start = SimulationStart(case.with_seed(seed))
+    start = SimulationStart(case.with_seed(seed).in_order(orders.shown if orders else 0))
     if not start.state.nodes:
         raise ScenarioError("drain", "the input has no node; add some, for example ", EXAMPLE)
     get_graph(start.state, start.case.model)  # cached for all runs
@@ -286,7 +290,7 @@ def _simulate_plan(
             away_s=away_s,
             is_away_assumed=is_away_assumed,
             sealed_stores=find_sealed_stores(start.state, {turn.node for turn in simulated.turns}),
-            seed=run.start.seed,
+            seed=run.start.case.scenario.seed,
             beginning=initial,
         )
         return replace(plan, observed=observed, done_runs=int(plan.done), **as_range(duration_s=plan.duration_s))
@@ -300,11 +304,36 @@ def _simulate_plan(
     budget = WorkBudget(SWEEP_WORK, spent=run_work)
     fix_budget = budget.reserve(DEFAULT_WORK)  # each trial is a whole upgrade
     is_decided = is_only_run and plan.is_decided(namespace)
+    omitted = simulated.run.state.records.read(Jobs).omitted
+    if omitted and not is_decided:
+        raise _NeedsEveryJobError
+    options: dict[str, Any] = {
+        "only": only,
+        "surge": surge,
+        "away_s": away_s,
+        "timeout_s": timeout_s,
+        "policies": policies,
+    }
+    replay = partial(rerun_upgrade, **options, routine_jobs_until_s=routine_jobs_until_s)
+    if build_advice and orders is None:
+        orders = _find_worst_order(start, simulated, replay, namespace, is_decided=is_decided)
+        if orders.shown:
+            return _simulate_plan(
+                case,
+                seed,
+                **options,
+                is_away_assumed=is_away_assumed,
+                build_advice=build_advice,
+                namespace=namespace,
+                is_only_run=is_only_run,
+                routine_jobs_until_s=routine_jobs_until_s,
+                orders=orders,
+            )
+    if orders:
+        plan, initial = replace(plan, races=orders.races), initial.with_notes(orders.notes)
     if is_decided:
         announce_verdict(plan.with_impacts)
-    if omitted := simulated.run.state.records.read(Jobs).omitted:
-        if not is_decided:
-            raise _NeedsEveryJobError
+    if omitted:
         skipped = (
             f"the Jobs of {counted(len(omitted), 'CronJob')} delay no pod after {human_duration(routine_jobs_until_s)}"
         )
@@ -330,37 +359,10 @@ def _simulate_plan(
         plan.jobs, order.start, lambda longer: simulate(longer, progress=lambda fraction: None).run
     )
     if build_advice:
-        replay = partial(
-            rerun_upgrade,
-            only=only,
-            surge=surge,
-            away_s=away_s,
-            timeout_s=timeout_s,
-            policies=policies,
-            routine_jobs_until_s=routine_jobs_until_s,
+        advice = build_advice(
+            start=start, loss=simulated.run.spec, health=simulated.health, from_s=0.0, replay=replay, budget=fix_budget
         )
-        plan = replace(
-            plan,
-            advice=build_advice(
-                start=start,
-                loss=simulated.run.spec,
-                health=simulated.health,
-                from_s=0.0,
-                replay=replay,
-                budget=fix_budget,
-            ),
-        )
-        if not is_decided and not plan.with_impacts().verdict.is_error:
-            timeline = simulated.run.timeline
-            races = find_races(
-                start,
-                timeline,
-                lambda other: replay(other).timeline,
-                from_s=0.0,
-                only_with_preemption=True,
-                budget=budget,
-            )
-            plan = replace(plan, races=races)
+        plan = replace(plan, advice=replace(advice, case=advice.case.in_order(start.case.pod_order)))
     affected = find_affected_pods(order.start.state, simulated.run.state, plan.services.columns["service"], obstacles)
     return replace(
         plan,
@@ -369,6 +371,21 @@ def _simulate_plan(
         affected_pods=affected,
         beginning=initial.with_notes(notes),
     )
+
+
+def _find_worst_order(
+    start: SimulationStart,
+    first: UpgradeRun,
+    replay: Callable[[SimulationStart], CompletedRun],
+    namespace: str,
+    *,
+    is_decided: bool,
+) -> OrderRuns:
+    """Repeat the *first* run of the upgrade in other scheduling orders, with a budget of their own."""
+    orders = try_orders(
+        start, first.run.timeline, lambda other: replay(other).timeline, from_s=0.0, decides_verdict=not is_decided
+    )
+    return choose_worst_order(orders, start, namespace)
 
 
 def _report_extremes_progress(progress: Callable[[float], None], number: int, count: int, fraction: float) -> None:

@@ -43,7 +43,7 @@ def replace_drifted_nodes(before: Placed, drifts: Sequence[DriftedNode]) -> Roll
     model = remove_nodes_from_model(case.model, [row["node"] for row in rows if row["replaced"]])[0]
     cluster = replace(case.cluster, shown_namespaces=namespaces_with_known_pods(before.case.cluster))
     result = summarise_rollout(before, run, place_case(replace(case, cluster=cluster, model=model)), lambda: start)
-    return replace(result, rolled_out=False, took_s=0.0, drifted=rows, race_finders=())
+    return replace(result, rolled_out=False, took_s=0.0, drifted=rows, orders=())
 
 
 def _build_rows(initial: ClusterState, final: ClusterState, replacement: DriftReplacement) -> Iterator[dict[str, Any]]:

@@ -12,11 +12,11 @@ from gxsim.simulation.dependencies.graph import SERVICE, Vertex
 
 if TYPE_CHECKING:
     from gxsim.analysis.drain.node_removal import NodeRemoval
+    from gxsim.analysis.edits.rollout_orders import RolloutOrders
     from gxsim.analysis.outage.impact import Impact
     from gxsim.analysis.runs.preemption import Preemptor
     from gxsim.analysis.runs.runner import SimulationStart
     from gxsim.model.base.object_ref import KindAndName
-    from gxsim.model.base.table import Table
     from gxsim.simulation.results.overloads import Overload
 
 Rows = tuple[dict[str, Any], ...]
@@ -66,7 +66,7 @@ class RolloutResult:
     unprobed: tuple[str, ...] = ()  # the Services whose requests may reach a new pod before it listens
     possible_interruptions: tuple[RolloutInterruption, ...] = ()  # of Services that may call an interrupted one
     removals: tuple[NodeRemoval, ...] = ()
-    race_finders: tuple[Callable[..., Table], ...] = ()  # ``find_races`` for each simulation
+    orders: tuple[RolloutOrders, ...] = ()  # one for each simulation
     overload_finders: tuple[Callable[[], list[Overload]], ...] = ()  # ``find_overloads`` for each simulation
     impact_finders: tuple[Callable[[], list[Impact]], ...] = ()  # what the detectors observe, except during drains
 

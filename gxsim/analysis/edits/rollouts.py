@@ -10,6 +10,7 @@ import numpy as np
 
 from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
 from gxsim.analysis.drain.node_removal import describe_obstacle
+from gxsim.analysis.edits.rollout_orders import RolloutOrders
 from gxsim.analysis.edits.rollout_result import RolloutInterruption, RolloutResult
 from gxsim.analysis.inputs.input_summary import pending_pods_table
 from gxsim.analysis.inputs.rollout_run import (
@@ -26,7 +27,6 @@ from gxsim.analysis.outage.impact import Impact
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.unprobed_starts import find_unprobed_starts
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.runs.races import find_races
 from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.state.service_status import find_unready_services
 from gxsim.analysis.utilisation.meter import LoadMeter, has_load
@@ -37,7 +37,7 @@ from gxsim.kube.state import PENDING, pod_workload_key, top_owner
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.object_ref import KindAndName
-from gxsim.model.base.table import Column, Table, TableSchema, or_inf
+from gxsim.model.base.table import Column, TableSchema, or_inf
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages, outage_candidates
@@ -227,7 +227,7 @@ def summarise_rollout(
         baseline_interruptions=tuple(baseline),
         unprobed=tuple(sorted(impact.name for impact in unprobed)),
         possible_interruptions=tuple(possible),
-        race_finders=(partial(_find_races, run.case, run.start, run.removed_nodes, run.timeline),) if run else (),
+        orders=(RolloutOrders(run.case, run.start, run.removed_nodes, run.timeline),) if run else (),
         overload_finders=(partial(find_rollout_overloads, run.case, run.timeline),) if run else (),
         impact_finders=(partial(_observe_impacts, run, unchanged),)
         if run and unchanged and not run.drains.turns
@@ -281,24 +281,6 @@ def find_rollout_overloads(case: Case, timeline: Timeline) -> list[Overload]:
     if not has_load(model, timeline.state):
         return []
     return find_overloads(timeline, LoadMeter(model, timeline.state), APPLY_AT_S)
-
-
-def _find_races(
-    case: Case,
-    start: SimulationStart,
-    removed_nodes: Sequence[str],
-    timeline: Timeline,
-    *,
-    only_with_preemption: bool = False,
-) -> Table:
-    """Tabulate the outcomes of the rollout in *timeline* that depend on the order in which pods are scheduled."""
-    return find_races(
-        start,
-        timeline,
-        lambda other: ManifestRollout(case, other, removed_nodes).timeline,
-        from_s=APPLY_AT_S,
-        only_with_preemption=only_with_preemption,
-    )
 
 
 def _find_image_pull_errors(placed: Placed) -> dict[KindAndName, str]:
@@ -365,7 +347,7 @@ def combine_steps(steps: Sequence[RolloutResult]) -> RolloutResult:
         unprobed=tuple(sorted({name for step in steps for name in step.unprobed})),
         possible_interruptions=tuple(gap for step in steps for gap in step.possible_interruptions),
         removals=tuple(removal for step in steps for removal in step.removals),
-        race_finders=tuple(finder for step in steps for finder in step.race_finders),
+        orders=tuple(orders for step in steps for orders in step.orders),
         overload_finders=tuple(finder for step in steps for finder in step.overload_finders),
         impact_finders=tuple(finder for step in steps for finder in step.impact_finders),
     )

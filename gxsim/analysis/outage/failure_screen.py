@@ -164,6 +164,10 @@ class FailureScreen:
         pods = (pod for pod in self._baseline.intrinsic.pods(workload) if pod < len(self._pod_nodes))
         return any(self._has_data(pod) or self._has_work(pod) for pod in pods if self._pod_nodes[pod] in nodes)
 
+    def has_ample_room(self, nodes: Nodes) -> bool:
+        """Return True if every displaced pod provably fits, in any scheduling order. False is inconclusive."""
+        return self._capacity.rescheduler.passes_precheck(nodes)
+
     def may_preempt(self, nodes: Nodes) -> bool:
         """Return True if replacement pods may preempt others, in some scheduling order."""
         return self._capacity.may_preempt(nodes)
@@ -427,7 +431,7 @@ class _CapacityBounds:
     """Conservative bounds on rescheduling. They add up per node, so that a pair costs no further scheduling."""
 
     def __init__(self, state: ClusterState, case: Case):
-        self._state, self._rescheduler = state, FailureRescheduler(state, case.profile)
+        self._state, self.rescheduler = state, FailureRescheduler(state, case.profile)
         self._by_node: dict[int, _Displaced] = {}
         self.jobs = JobPreemptionScreen(state, case.profile)
         model, bound = case.model, state.pod_active & (state.pod_node != PENDING)
@@ -452,10 +456,10 @@ class _CapacityBounds:
 
         Where the bound fails for a single node, its pods are rescheduled. There are too many pairs for that.
         """
-        pods, hosts = zip(*(self._rescheduler.count_hosts((node,)) for node in nodes), strict=True)
+        pods, hosts = zip(*(self.rescheduler.count_hosts((node,)) for node in nodes), strict=True)
         if min(hosts) - (len(nodes) - 1) >= sum(pods):
             return True
-        return len(nodes) == 1 and self._rescheduler.has_slack(nodes)
+        return len(nodes) == 1 and self.rescheduler.has_slack(nodes)
 
     def may_preempt(self, nodes: Nodes) -> bool:
         return any(self._displaced(node).can_preempt for node in nodes) and not self.all_pods_fit(nodes)

@@ -29,6 +29,7 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifie
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
+from gxsim.analysis.runs.competition import has_lacked_room
 from gxsim.analysis.runs.failures import BEGIN_S, Failure, FailureKind, fail_nodes
 from gxsim.analysis.runs.parallel import map_runs
 from gxsim.analysis.runs.reschedule import choose_node_sets
@@ -241,6 +242,7 @@ class FailureSweep:
             method=EvaluationMethod.SIMULATED,
             impacts=find_impacts(caused, self.classifier, self.namespace),
             has_preemption=has_preempted(run.timeline),
+            lacks_room=has_lacked_room(run.timeline, run.lost_s),
             metrics=self._measure(run) if self._measure else {},
         )
 
@@ -397,6 +399,19 @@ class FailureSweep:
         """Like ``inspect``, for any nodes, zones and workloads that fail together."""
         faults = simulated_failure.build_target_faults(self.start.state, targets, self.begin_s, self.duration_s)
         return self._observe(targets, self._complete(faults, self._end_s(self.begin_s), self._routine_jobs_s))
+
+    def in_order(self, pod_order: int) -> "FailureSweep":
+        """Return a sweep like this one, without its outcomes, whose runs handle pods in another order."""
+        return FailureSweep(
+            self.start.in_order(pod_order),
+            namespace=self.namespace,
+            at_s=self.begin_s,
+            duration_s=self.duration_s,
+            horizon_s=self._horizon_s,
+            warm_up_s=self.begin_s,
+            tolerance=self.tolerance,
+            measure=self._measure,
+        )
 
     def _observe(self, targets: tuple[ObjectTarget, ...], run: CompletedRun) -> SimulatedFailure:
         return SimulatedFailure(

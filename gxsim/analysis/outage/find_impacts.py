@@ -25,7 +25,7 @@ from gxsim.analysis.outage.impact import (
 from gxsim.analysis.outage.impact_classes import ImpactClassifier, Route
 from gxsim.analysis.outage.roles import may_follow_role
 from gxsim.analysis.outage.startup_waits import StartupWaits
-from gxsim.analysis.runs.races import POD_OUTCOMES, SERVICE_OUTCOMES
+from gxsim.analysis.runs.races import SERVICE_OUTCOMES, find_blocked_share, find_outage_share, find_pending_share
 from gxsim.analysis.state.service_status import ServiceStatus
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Table
@@ -36,7 +36,6 @@ from gxsim.simulation.dependencies.graph import (
     CONTROL_PLANE,
     ENTRY,
     GROUP,
-    NODE,
     PATH,
     PROVIDER_NAMES,
     SERVICE,
@@ -229,12 +228,27 @@ def denial_impact(link: Mapping[str, Any], namespace: str) -> Impact:
 def race_impacts(races: Table) -> Iterator[Impact]:
     """Yield an impact for each outcome in the table *races*, which depends on the order in which pods are scheduled."""
     for race in races.rows():
-        reason = Reason(ReasonCode.SCHEDULING_ORDER)
-        if race["outcome"] in SERVICE_OUTCOMES:
-            yield Impact(object_ref(race["object"], SERVICE), Effect.MAY_GO_DOWN, reason)
-        else:
-            kind = WORKLOAD if race["outcome"] in POD_OUTCOMES else NODE
-            yield Impact(object_ref(race["object"], kind), Effect.DEPENDS_ON_ORDER, reason)
+        effect = Effect.MAY_GO_DOWN if race["outcome"] in SERVICE_OUTCOMES else Effect.DEPENDS_ON_ORDER
+        yield Impact(object_ref(race["object"], race["kind"]), effect, Reason(ReasonCode.SCHEDULING_ORDER))
+
+
+def with_order_shares(impacts: Sequence[Impact], races: Table) -> tuple[Impact, ...]:
+    """Give each of *impacts* that only some scheduling orders cause its share, from the table *races*."""
+    if not len(races):
+        return tuple(impacts)
+    shared = []
+    for impact in impacts:
+        share = None
+        if impact.verdict is Verdict.BLOCKED:
+            share = find_blocked_share(races)
+        elif impact.is_down:
+            # A host has no row, but the Service behind it does.
+            name = str(impact.root_object) if is_route(impact) else impact.name
+            share = find_outage_share(races, [name], is_permanent=impact.is_permanent)
+        elif impact.missing_pods:
+            share = find_pending_share(races, [impact.name])
+        shared.append(replace(impact, order_share=share))
+    return tuple(shared)
 
 
 def other_run_impacts(metrics: Table | None, runs: int) -> Iterator[Impact]:

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect, Meaning, MissingPods, Payload, PodObstacle, StoreLoss
+from gxsim.analysis.runs.races import OrderShare
 from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema, TypedCell, or_inf
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, ENTRY, GROUP, PATH, SERVICE, Vertex
@@ -122,6 +123,8 @@ class Impact:
         The overload and the possible downtime that add to this outage. Each lasts only the time that it adds.
     impact_class, is_entry_point
         Set by ``find_impacts``. An entry point is a host, a route without one, or a LoadBalancer Service.
+    order_share
+        How often the impact occurs, if that depends on the order in which pods are scheduled.
     """
 
     object: ObjectRef
@@ -147,6 +150,7 @@ class Impact:
     extensions: tuple["Impact", ...] = field(default=(), kw_only=True, repr=False, compare=False)
     impact_class: ImpactClass = field(default=ImpactClass.ORDINARY, kw_only=True)
     is_entry_point: bool = field(default=False, kw_only=True)
+    order_share: OrderShare | None = field(default=None, kw_only=True)
 
     def payload_as(self, payload_type: type[PayloadType]) -> PayloadType:
         """Return the payload, which must be of *payload_type*."""

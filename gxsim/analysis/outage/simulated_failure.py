@@ -15,7 +15,7 @@ from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.placement.new_node import is_fargate_pod
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.races import find_races, races_in_namespace
+from gxsim.analysis.runs.races import OrderRuns, try_orders
 from gxsim.analysis.runs.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
@@ -25,7 +25,6 @@ from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workloa
 from gxsim.kube.state.pod_names import find_pods_named
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.loader.scenario.targets import DOMAIN, KINDS, LABELS, POOL, ObjectTarget
-from gxsim.model.base.table import Table
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.spec.fault import Fault, FaultSelector
@@ -188,9 +187,9 @@ class SimulatedFailure(ObservedRun):
             return False
         return any(missing.cause == Cause.NOT_EVICTED for missing in self.not_replaced_by_workload.values())
 
-    def find_races(self, budget: WorkBudget, *, decides_verdict: bool) -> Table:
-        """Tabulate the outcomes in the requested namespace that depend on the order in which pods are scheduled."""
-        races = find_races(
+    def try_orders(self, budget: WorkBudget, *, decides_verdict: bool) -> OrderRuns:
+        """Repeat the failure in other orders of pods. See ``races.try_orders``."""
+        return try_orders(
             self.start,
             self.timeline,
             lambda start: next(simulate_failures(start, (), [self.run.spec])).timeline,
@@ -200,7 +199,6 @@ class SimulatedFailure(ObservedRun):
             budget=budget,
             decides_verdict=decides_verdict,
         )
-        return races_in_namespace(races, self.namespace)
 
     def _do_pools_cover_all_pods(self) -> bool:
         """Return True if no pod has to win a race, at the end or before the repair.

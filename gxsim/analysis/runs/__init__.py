@@ -5,8 +5,8 @@
 
 This package decides:
 
-- Does the outcome depend on scheduling order? ``find_races`` in ``races``, for a sweep through
-  ``analysis.outage.scheduling_orders``.
+- How many scheduling orders are tried? ``OrderSearch`` in ``races``.
+- Does the outcome depend on the order? ``try_orders`` in ``races``.
 - Is a cluster so large that the default screen does less? ``is_large_cluster`` in ``work_budget``.
 - Which failure domains are there? ``list_failure_domains`` in ``failures``.
 """

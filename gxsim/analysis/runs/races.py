@@ -3,32 +3,34 @@
 Controllers create replacement pods concurrently, and the scheduler takes each one as it arrives. When capacity is
 scarce, that order decides which pods stay Pending and which are preempted. Such a run is repeated with other seeds.
 
-``drain``, ``whatif``, ``lose`` and ``run`` compare orders for their own run, and ``diff`` for its rollout. ``survive``
-and ``drain --all`` do so only before they answer that nothing goes down, or where a target depends on preemption.
+``OrderSearch`` decides how many orders are tried, for every command. ``try_orders`` applies it to a simulated run, and
+``choose_worst_order`` in ``analysis/targets/scheduling_orders.py`` picks the order that an answer describes.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
+from gxsim.analysis.runs.competition import Competition
 from gxsim.analysis.runs.preemption import Preemptor, find_service_preemptors
 from gxsim.analysis.runs.work_budget import WorkBudget, count_work
-from gxsim.kube.state import PENDING, PHASE_PENDING, ClusterState, pod_workload_key, pod_workload_kind
-from gxsim.kube.state.node_pools import PoolActivity
+from gxsim.kube.state import PENDING, PHASE_PENDING, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.timeline import Timeline
+from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.base.object_ref import ObjectRef
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.simulation.dependencies.graph import SERVICE
+from gxsim.simulation.dependencies.graph import NODE, SERVICE
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.outages import find_outages
+from gxsim.simulation.dependencies.outages import OutageKind, find_outages
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
@@ -37,14 +39,13 @@ if TYPE_CHECKING:
 
 # An outcome with a probability of 10% shows in 32 runs with a probability of 97%.
 MAX_RUNS = 32
-MIN_RUNS = 4  # whatever the budget, if another order may change the verdict
-AGREEING_RUNS = 12  # where pods can be preempted, the search ends if this many runs have the same outcome
+MIN_RUNS = 4  # suffice if they agree, and each leaves room to spare
 
 
 class Outcome(StrEnum):
     """An outcome that can differ between runs. Only counts of Pending pods have values above 1."""
 
-    GOES_DOWN = "goes down"  # a Service
+    GOES_DOWN = "goes down"  # a Service, a workload without one, or a quorum
     STAYS_DOWN = "stays down"
     DOWN_UNTIL_REPAIR = "is down until repair"
     DRAINED = "is drained"  # a node
@@ -58,7 +59,7 @@ RACES = TableSchema(
     "races",
     "Outcomes that differ between runs, because pods compete for capacity and reach the scheduler in any order",
     (
-        Column("object", str, "Name of the Service, workload or node", "Object"),
+        Column("object", str, "Name of the Service, workload, consensus group or node", "Object"),
         Column("outcome", str, f"One of: {', '.join(Outcome)}", "Outcome"),
         Column("value", int, "Its value in the run that the other tables describe: 0 or 1, or a number of pods"),
         Column("min", int, "Minimum over all runs", "Min"),
@@ -66,6 +67,7 @@ RACES = TableSchema(
         Column("runs_affected", int, "Runs in which the value is above 0", "Runs affected"),
         Column("runs", int, "Runs that were compared", "Runs"),
         Column("preempted_by", str, "The workload that preempts the pods of the Service in some run; may be empty"),
+        Column("kind", str, "Kind of the object"),
     ),
     given_by=("gxsim drain", "gxsim drain --all", "gxsim lose", "gxsim whatif", "gxsim run"),
 )
@@ -79,7 +81,52 @@ PENDING_AT_END = TableSchema(
     given_by=("gxsim drain", "gxsim lose"),
 )
 
-Outcomes = Counter[tuple[Outcome, str]]
+JUDGED_OUTAGES = (OutageKind.SERVICE, OutageKind.WORKLOAD, OutageKind.QUORUM)
+
+Outcomes = Counter[tuple[Outcome, ObjectRef]]
+
+
+class OrderShare(NamedTuple):
+    """An outcome occurs in *affected* of the scheduling *orders* that were tried."""
+
+    affected: int
+    orders: int
+
+
+@dataclass(frozen=True, slots=True)
+class OrderRuns:
+    """The *outcomes* of one disturbance by order of pods. They are empty if one run suffices.
+
+    The answer describes the order *shown*. *notes* say if the budget ended the search.
+    """
+
+    outcomes: Mapping[int, Outcomes] = field(default_factory=dict)
+    shown: int = 0
+    preemptors: Mapping[str, Preemptor] = field(default_factory=dict)
+    notes: tuple[Note, ...] = ()
+
+    @property
+    def races(self) -> Table:
+        """The table of the outcomes that differ between the orders, Services and the most frequent first."""
+        runs, rows = self.outcomes.values(), []
+        affected = Counter(key for run in runs for key in run)
+        for key in sorted(affected, key=lambda key: (list(Outcome).index(key[0]), -affected[key], str(key[1]))):
+            (outcome, subject), values = key, [run[key] for run in runs]
+            if min(values) < max(values):
+                rows.append(
+                    {
+                        "object": str(subject),
+                        "outcome": outcome.value,
+                        "value": self.outcomes[self.shown][key],
+                        "min": min(values),
+                        "max": max(values),
+                        "runs_affected": affected[key],
+                        "runs": len(runs),
+                        "preempted_by": self.preemptors.get(str(subject), "") if outcome in SERVICE_OUTCOMES else "",
+                        "kind": subject.kind,
+                    }
+                )
+        return RACES.table(rows)
 
 
 class OrderSearch:
@@ -131,8 +178,16 @@ class OrderSearch:
             self._budget.charge(self._run_work)
             yield order
 
+    def list_notes(self) -> list[Note]:
+        """Return a note if the budget ended the search. Only that of a tight one could change the answer."""
+        if not self.is_cut_short:
+            return []
+        tried = f"the worst of only {self.runs} scheduling orders" if self.runs > 1 else "one scheduling order"
+        reason = f"the limit on simulations ended the search; --runs {MAX_RUNS} compares more"
+        return [Note(category=ASSUMED, subject=tried, reason=reason, first=self.is_tight)]
 
-def find_races(
+
+def try_orders(
     start: SimulationStart,
     timeline: Timeline,
     rerun: Callable[[SimulationStart], Timeline],
@@ -142,58 +197,74 @@ def find_races(
     only_with_preemption: bool = False,
     budget: WorkBudget | None = None,
     decides_verdict: bool = True,
-) -> Table:
-    """Build the ``races`` table for the run *timeline*, which began at *start* and is disturbed from *from_s* on.
+) -> OrderRuns:
+    """Repeat the run *timeline*, which began at *start* and is disturbed from *from_s* on, in other orders of pods.
 
     *rerun* simulates the same disturbance from another start. *repair_s* is when a temporary failure ends.
     *only_with_preemption* skips the search if no pod can be preempted. Order then decides how long a Service is down,
     but not whether it goes down.
 
-    Repeats are charged to *budget*. They raise a verdict to AT_RISK at most, so pass ``decides_verdict=False`` if it is
-    that bad already. They are then optional.
+    Repeats are charged to *budget*. Pass ``decides_verdict=False`` if the verdict is an error already.
     """
-    from gxsim.analysis.runs.runner import SimulationStart, create_simulation  # results need no simulator
+    from gxsim.analysis.runs.runner import create_simulation  # results need no simulator
 
-    can_preempt = start.case.profile.preemption and _can_preempt(timeline.state, from_s)
-    if (only_with_preemption and not can_preempt) or not _is_capacity_contested(start, timeline, from_s):
-        return RACES.table(())
-    budget, run_work = budget or WorkBudget(), count_work(timeline)
-    if not decides_verdict and not budget.can_afford(run_work):
-        budget.note_skipped("one scheduling order", "--runs 2 compares others")
-        return RACES.table(())
+    first_order, competition = start.case.pod_order, Competition(start, timeline, from_s)
+    if (only_with_preemption and not competition.can_preempt) or competition.has_ample_room:
+        return OrderRuns(shown=first_order)
 
     @cache
     def baseline() -> Health:
         simulation = create_simulation(start, start.copy_state_for(()), Streams(start.seed), ())
         return Health(simulation.run(timeline.horizon_s), start.case.model)
 
+    search = OrderSearch(budget or WorkBudget(), count_work(timeline), decides_verdict=decides_verdict)
+    outcomes: dict[int, Outcomes] = {}
     preemptors: dict[str, Preemptor] = {}
 
-    def measure(run: Timeline) -> Outcomes:
+    def measure(order: int, run: Timeline, competition: Competition) -> None:
         health = Health(run, start.case.model)
-        outcomes = Counter(_list_outcomes(health, baseline, from_s, repair_s))
-        down = [name for outcome, name in outcomes if outcome is Outcome.GOES_DOWN and name not in preemptors]
-        preemptors.update(find_service_preemptors(health, down))
-        return outcomes
+        outcomes[order] = Counter(_list_outcomes(health, baseline, from_s, repair_s))
+        search.record(frozenset(outcomes[order].items()), is_tight=search.is_tight or competition.is_tight)
+        down = [str(ref) for outcome, ref in outcomes[order] if outcome is Outcome.GOES_DOWN and ref.kind == SERVICE]
+        preemptors.update(find_service_preemptors(health, [name for name in down if name not in preemptors]))
 
-    runs = [measure(timeline)]
+    measure(first_order, timeline, competition)
     with step(SIMULATE, "scheduling orders"):
-        for seed in range(start.seed + 1, start.seed + MAX_RUNS):
-            runs.append(measure(rerun(SimulationStart(start.case.with_seed(seed), state=start.state))))
-            budget.charge(run_work)
-            if _has_enough_runs(runs, can_preempt=can_preempt):
-                break
-            if decides_verdict and len(runs) < MIN_RUNS:
-                continue
-            is_open = decides_verdict and _differing_outcomes(runs).isdisjoint(SERVICE_OUTCOMES)
-            if not budget.count_runs(run_work, 1, decides_verdict=is_open):
-                break
-    return RACES.table(_compare_runs(runs, preemptors))
+        for offset in search:
+            other = start.in_order(first_order + offset)
+            run = rerun(other)
+            measure(first_order + offset, run, Competition(other, run, from_s))
+    return OrderRuns(outcomes, first_order, preemptors, tuple(search.list_notes()))
+
+
+def find_outage_share(races: Table, names: Collection[str], *, is_permanent: bool) -> OrderShare | None:
+    """Return how often one of *names* has the outage of the run that is shown; None if every order has it."""
+    if is_permanent:
+        return _find_share(races, names, Outcome.STAYS_DOWN)
+    return _find_share(races, names, Outcome.DOWN_UNTIL_REPAIR) or _find_share(races, names, Outcome.GOES_DOWN)
+
+
+def find_pending_share(races: Table, names: Collection[str]) -> OrderShare | None:
+    """Return how often one of *names* has Pending pods, as in the run that is shown; None if every order has some."""
+    return _find_share(races, names, Outcome.PENDING) or _find_share(races, names, Outcome.PENDING_BEFORE_REPAIR)
+
+
+def _find_share(races: Table, names: Collection[str], outcome: Outcome) -> OrderShare | None:
+    for race in races.rows():
+        if race["outcome"] == outcome and race["object"] in names and race["value"] and not race["min"]:
+            return OrderShare(race["runs_affected"], race["runs"])
+    return None
+
+
+def find_blocked_share(races: Table) -> OrderShare | None:
+    """Return how often a drain is blocked that is so in the run that is shown; None if it is in every order."""
+    drains = [race for race in races.rows() if race["outcome"] == Outcome.DRAINED and not race["value"]]
+    return max((OrderShare(race["runs"] - race["runs_affected"], race["runs"]) for race in drains), default=None)
 
 
 def pending_at_end_table(timeline: Timeline) -> Table:
     """Build the ``pending_at_end`` table of a run."""
-    counts = Counter(_pending_workloads(timeline, timeline.horizon_s))
+    counts = Counter(map(str, _pending_workloads(timeline, timeline.horizon_s)))
     return PENDING_AT_END.table({"workload": name, "pods": pods} for name, pods in sorted(counts.items()))
 
 
@@ -220,99 +291,35 @@ def races_verdict(races: Table) -> Verdict:
     return derive_verdict(is_at_risk=bool(services), has_warnings=len(races) > 0)
 
 
-def _is_capacity_contested(start: SimulationStart, timeline: Timeline, from_s: float) -> bool:
-    """Return True if another order of the pods created from *from_s* on could change which pods run.
-
-    That is assumed unless no pod lacked resources, and one more copy of each new pod would still fit at the end.
-    """
-    state = timeline.state
-    new_pods = _competing_pods(state, from_s)
-    new_keys = {state.pod_key(pod) for pod in new_pods}
-    for event in timeline.events:
-        if event.reason == "Preempted" and event.time_s >= from_s:
-            return True
-        lacks_resources = event.fit_error is not None and Constraint.RESOURCE in event.fit_error.constraints
-        if lacks_resources and event.name in new_keys and len(new_pods) > 1:
-            return True
-    movable = (pod for pod in new_pods if state.pod_active[pod] and pod_workload_kind(state, pod) != "DaemonSet")
-    scheduled = [pod for pod in movable if state.pod_node[pod] != PENDING]
-    if len(new_pods) < 2 or not scheduled:
-        return False
-    scheduler = start.create_scheduler(state.copy())
-    pod_by_template = {int(state.pod_template[pod]): pod for pod in scheduled}
-    return not all(scheduler.feasible(pod).any() for pod in pod_by_template.values())
-
-
-def _competing_pods(state: ClusterState, from_s: float) -> list[int]:
-    """List the pods created from *from_s* on, without the DaemonSet pods that a pool's new node starts with."""
-    rows = {state.node_index[launch.node.name] for launch in state.records.read(PoolActivity).joined}
-    pods = np.flatnonzero(state.pod_created_s >= from_s).tolist()
-    return [pod for pod in pods if state.pod_node[pod] not in rows or pod_workload_kind(state, pod) != "DaemonSet"]
-
-
-def _can_preempt(state: ClusterState, from_s: float) -> bool:
-    """Return True if a pod created from *from_s* on may preempt, and has a higher priority than some other pod."""
-    priorities = np.array([template.priority for template in state.templates])[state.pod_template]
-    may_preempt = np.array([template.preemption_policy != "Never" for template in state.templates])[state.pod_template]
-    competing = priorities[[pod for pod in _competing_pods(state, from_s) if may_preempt[pod]]]
-    return len(competing) > 0 and bool(competing.max() > priorities.min())
-
-
-def _has_enough_runs(runs: Sequence[Outcomes], *, can_preempt: bool) -> bool:
-    """Return True if further runs are unlikely to put another Service at risk.
-
-    Without preemption no bystander is affected, so a few runs suffice unless they differ in more than Pending pods.
-    """
-    differing = _differing_outcomes(runs)
-    if can_preempt:
-        return len(runs) >= AGREEING_RUNS and not differing
-    return len(runs) >= MIN_RUNS and differing.issubset(POD_OUTCOMES)
-
-
-def _differing_outcomes(runs: Sequence[Outcomes]) -> set[Outcome]:
-    return {outcome for run in runs for outcome, _ in (run - runs[0]) + (runs[0] - run)}
-
-
 def _list_outcomes(
     health: Health, baseline: Callable[[], Health], from_s: float, repair_s: float | None
-) -> Iterator[tuple[Outcome, str]]:
-    """Yield each outcome of one run with the name of its object, and Pending pods once per pod."""
+) -> Iterator[tuple[Outcome, ObjectRef]]:
+    """Yield each outcome of one run with its object, and Pending pods once per pod."""
     timeline = health.timeline
-    services = [vertex for vertex in health.graph.vertices if vertex.kind == SERVICE]
-    for outage in find_outages(health, baseline, from_s=from_s, vertices=services):
-        yield Outcome.GOES_DOWN, outage.name
+    for outage in find_outages(health, baseline, from_s=from_s):
+        if outage.kind not in JUDGED_OUTAGES:
+            continue
+        subject = ObjectRef(*outage.vertex)
+        yield Outcome.GOES_DOWN, subject
         if outage.is_permanent:
-            yield Outcome.STAYS_DOWN, outage.name
+            yield Outcome.STAYS_DOWN, subject
         if repair_s is not None and any(part.from_s < repair_s <= part.to_s for part in outage.intervals):
-            yield Outcome.DOWN_UNTIL_REPAIR, outage.name
+            yield Outcome.DOWN_UNTIL_REPAIR, subject
     for node in dict.fromkeys(event.name for event in timeline.events if event.reason == "NodeDrained"):
-        yield Outcome.DRAINED, node
-    yield from ((Outcome.PENDING, name) for name in _pending_workloads(timeline, timeline.horizon_s))
+        yield Outcome.DRAINED, ObjectRef(NODE, "", node)
+    for workload in _pending_workloads(timeline, timeline.horizon_s):
+        yield Outcome.PENDING, workload
     if repair_s is not None:
-        before_s = float(np.nextafter(repair_s, 0.0))
-        yield from ((Outcome.PENDING_BEFORE_REPAIR, name) for name in _pending_workloads(timeline, before_s))
+        for workload in _pending_workloads(timeline, float(np.nextafter(repair_s, 0.0))):
+            yield Outcome.PENDING_BEFORE_REPAIR, workload
 
 
-def _pending_workloads(timeline: Timeline, time_s: float) -> list[str]:
+def _pending_workloads(timeline: Timeline, time_s: float) -> list[ObjectRef]:
     """Return the workload of each pod that waits for a node at *time_s*."""
     exists, node, phase = (timeline.at(name, time_s) for name in ("pod_exists", "pod_node", "pod_phase"))
     pods = np.flatnonzero((exists > 0) & (node == PENDING) & (phase == PHASE_PENDING))
-    return [pod_workload_key(timeline.state, pod) for pod in pods.tolist()]
-
-
-def _compare_runs(runs: Sequence[Outcomes], preemptors: Mapping[str, Preemptor]) -> Iterator[dict[str, Any]]:
-    """Yield a ``RACES`` row for each outcome that differs between *runs*, Services and the most frequent first."""
-    affected = Counter(key for run in runs for key in run)
-    for outcome, name in sorted(affected, key=lambda key: (list(Outcome).index(key[0]), -affected[key], key[1])):
-        values = [run[outcome, name] for run in runs]
-        if min(values) < max(values):
-            yield {
-                "object": name,
-                "outcome": outcome.value,
-                "value": values[0],
-                "min": min(values),
-                "max": max(values),
-                "runs_affected": affected[outcome, name],
-                "runs": len(runs),
-                "preempted_by": preemptors.get(name, "") if outcome in SERVICE_OUTCOMES else "",
-            }
+    workloads = []
+    for pod in pods.tolist():
+        namespace, _, name = pod_workload_key(timeline.state, pod).partition("/")
+        workloads.append(ObjectRef(pod_workload_kind(timeline.state, pod), namespace, name))
+    return workloads

@@ -106,11 +106,19 @@ class SimulationStart:
         case.check_names()
         self.case = case
         self.checked_horizon_s = -math.inf  # the longest run whose size has been checked
-        self.seed = case.scenario.seed if seed is None else seed
-        self._ties = tie_breaker(case, Streams(self.seed))
+        placement_seed = case.scenario.seed if seed is None else seed
         if state is None:
-            state, _ = build_initial_state(case, case.placement, self._ties, absent=absent, earlier=earlier)
+            ties = tie_breaker(case, Streams(placement_seed))
+            state, _ = build_initial_state(case, case.placement, ties, absent=absent, earlier=earlier)
         self.state = state
+        self.seed = placement_seed + case.pod_order
+        self._ties = tie_breaker(case.with_seed(self.seed) if case.pod_order else case, Streams(self.seed))
+
+    def in_order(self, pod_order: int) -> "SimulationStart":
+        """Return a start with the same initial state, whose runs handle pods in another order. See ``Case``."""
+        if pod_order == self.case.pod_order:
+            return self
+        return SimulationStart(self.case.in_order(pod_order), self.seed - self.case.pod_order, state=self.state)
 
     def create_scheduler(self, state: ClusterState) -> Framework:
         """Create a scheduler for *state*, a copy of the initial state. It breaks ties alike in every run."""
@@ -125,7 +133,8 @@ class SimulationStart:
     def with_seed(self, seed: int) -> "SimulationStart":
         """Return a copy with the same initial placement that uses *seed* for all later random draws."""
         clone = self._clone()
-        clone.case, clone.seed = replace(self.case, scenario=replace(self.case.scenario, seed=seed)), seed
+        clone.case = replace(self.case, scenario=replace(self.case.scenario, seed=seed), pod_order=0)
+        clone.seed = seed
         clone._ties = tie_breaker(clone.case, Streams(seed))
         return clone
 

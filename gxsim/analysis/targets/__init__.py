@@ -8,6 +8,7 @@ This package decides:
 - How much does a workload matter? ``Importance`` in ``importance``.
 - Which problem comes first? ``Stake`` in ``stakes``.
 - Which failure is worst? ``rank_failures`` in ``stakes``.
+- Which scheduling order is worst? ``choose_worst_order`` in ``scheduling_orders``.
 - Does a pattern match a name? ``matches_pattern`` in ``applications``.
 - Which exception would accept it? ``propose_exceptions`` in ``proposals``.
 - Which backends does the input lack? ``find_absent_backends`` in ``unseen``.

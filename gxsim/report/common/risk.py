@@ -1,6 +1,6 @@
 """One risk, with its cause and its fix. Headlines, screens, pages and pull requests all read this record."""
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -13,6 +13,7 @@ if TYPE_CHECKING:  # the capacity commands do not load the simulator
     from gxsim.analysis.outage.impact import Impact
     from gxsim.analysis.remediation.adviser import Trouble
     from gxsim.analysis.remediation.proposal import Proposal
+    from gxsim.analysis.runs.races import OrderShare
     from gxsim.analysis.targets.applications import Application
     from gxsim.analysis.targets.judge import Judgement
     from gxsim.analysis.targets.mechanisms import Mechanism
@@ -42,6 +43,8 @@ class Risk:
     trigger, shared_trigger
         The failure that sets it off, such as "if its node fails", and its plural if it has one. It is empty if the
         question names the failure, or if none is needed.
+    order_share
+        How often the harm occurs, if that depends on the order in which pods are scheduled.
     why, breaks, fix
         Whole sentences: the mechanism, who else suffers (empty if nobody is known to), and one action.
     place
@@ -72,6 +75,7 @@ class Risk:
     downtimes_s: tuple[float, ...] = ()
     trigger: str = ""
     shared_trigger: str = ""
+    order_share: "OrderShare | None" = None
     why: str
     breaks: str = ""
     fix: str = ""
@@ -109,7 +113,13 @@ class Risk:
     def outcome(self) -> str:
         """What happens, for how long and in which failure, such as "down for ~6m if its node fails"."""
         length = f"for {time_range(self.downtimes_s)}" if self.downtimes_s else ""
-        return " ".join(filter(None, [self.harm, length, self.trigger]))
+        share = describe_shares(self.order_shares)
+        return " ".join(filter(None, [self.harm, length, self.trigger, share]))
+
+    @property
+    def order_shares(self) -> list["OrderShare"]:
+        """The ``order_share`` of all that it stands for."""
+        return [risk.order_share for risk in self.parts or (self,) if risk.order_share]
 
     @property
     def title(self) -> str:
@@ -136,6 +146,14 @@ class Risk:
         fix = f"{self.fix} {self.where}".strip() if with_place else self.fix
         texts = {"Owner": ", ".join(self.owners), "Why": self.why, "Breaks": self.breaks, "Fix": fix}
         return [(label, text) for label, text in texts.items() if text]
+
+
+def describe_shares(shares: Collection["OrderShare"]) -> str:
+    """Return a remark such as "(18 of 32 orders)", or "" if there is no share."""
+    if not shares:
+        return ""
+    affected, orders = max(shares, key=lambda share: share.affected / share.orders)
+    return f"({'up to ' if len(set(shares)) > 1 else ''}{affected} of {orders} orders)"
 
 
 def _join_subjects(names: Sequence[str]) -> str:

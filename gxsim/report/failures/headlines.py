@@ -8,7 +8,7 @@ from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.targets.applications import Application
 from gxsim.analysis.targets.judge import Judge
 from gxsim.report.capacity.names import MAX_TWO_LINES, first_that_fits
-from gxsim.report.common.risk import Risk
+from gxsim.report.common.risk import Risk, describe_shares
 from gxsim.report.failures.dependants import describe_hosts, name_object
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.simulation.dependencies.graph import GROUP
@@ -66,12 +66,23 @@ def describe_problem(judge: Judge, risks: Sequence[Risk], length: str) -> str:
     if not impact.is_down:
         verb = "overloads" if impact.effect is Effect.OVERLOADED else "disrupts"
         return f"{verb if impact.is_certain else 'may take down'} {names}"
-    phrase = f"{'takes' if impact.is_certain else 'may take'} down {names} {length}".strip()
+    phrase = describe_outage(names, length, risks, is_certain=impact.is_certain)
     hosts = describe_hosts(judge, [judgement for risk in risks for judgement in risk.dependants])
     if hosts is None:
         return phrase
     link = plural(len(risks), "with it", "with them") if hosts.is_certain else "may take down"
     return f"{phrase}, and {link} {hosts.names}"
+
+
+def describe_outage(names: str, length: str, risks: Sequence[Risk], *, is_certain: bool = True) -> str:
+    """Return a verb phrase for the outage of *risks*, such as "can take down shop/db for ~9m (3 of 32 orders)"."""
+    shares = [share for risk in risks for share in risk.order_shares]
+    verb = "takes"
+    if not is_certain:
+        verb = "may take"
+    elif shares:
+        verb = "can take"
+    return " ".join(filter(None, [f"{verb} down {names}", length, describe_shares(shares)]))
 
 
 def join_actions(judge: Judge, first: Risk, outage: Risk, action: str) -> str:
@@ -93,11 +104,12 @@ def describe_event(judge: Judge, risks: Sequence[Risk], describe_length: Callabl
     named = [first]
     second = next((risk for risk in outages if risk.application != first.application), None)
     is_as_serious = second and second.stake.rating.is_key == first.stake.rating.is_key
-    if second and is_as_serious and second.stake.is_minor == first.stake.is_minor and describe_length(second) == length:
+    is_as_long = second and describe_length(second) == length and second.order_shares == first.order_shares
+    if second and is_as_serious and second.stake.is_minor == first.stake.is_minor and is_as_long:
         named.append(second)
     clause, brief = (
         describe_problem(judge, named, length),
-        f"takes down {name_in_headline(judge, first)} {length}".strip(),
+        describe_outage(name_in_headline(judge, first), length, [first]),
     )
     if risks[0] is not first:
         clause = join_actions(judge, risks[0], first, describe_problem(judge, [first], length))

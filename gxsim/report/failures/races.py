@@ -6,10 +6,12 @@ from gxsim.analysis.remediation.adviser import propose_for_races
 from gxsim.analysis.runs.races import POD_OUTCOMES, SERVICE_OUTCOMES, Outcome, race_objects
 from gxsim.model.base.table import Table
 from gxsim.report.capacity.names import join_names
-from gxsim.report.common.answer import FixLine
+from gxsim.report.common.answer import Essential, FixLine
 from gxsim.report.common.proposals import proposal_fix
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Grid, Heading, row
+
+ORDER_MATTERS = "Pods compete for room, so their scheduling order matters."
 
 
 def race_clause(races: Table) -> str:
@@ -20,18 +22,23 @@ def race_clause(races: Table) -> str:
     return f"may take down {join_names(services, 32)}" if services else ""
 
 
-def race_facts(races: Table) -> Iterator[str]:
-    """Yield one sentence on the Services that are at risk, and one on a drain that is blocked in some runs."""
-    if services := race_objects(races, *SERVICE_OUTCOMES):
-        first = next(races.rows())
-        only_one = f"{first['object']} {first['outcome']} in {first['runs_affected']} of {first['runs']} runs"
-        subject = only_one if len(services) == 1 else join_names(services, 56)
+def race_facts(races: Table, *, is_worst_shown: bool = True) -> Iterator[str]:
+    """Yield a sentence that explains the shares of orders, and one on what goes down only in other orders."""
+    outages = [race for race in races.rows() if race["outcome"] in SERVICE_OUTCOMES]
+    if is_worst_shown and len(races):
+        yield Essential(f"{ORDER_MATTERS} This is the worst of {max(races.columns['runs'])} orders.")
+        outages = [race for race in outages if not race["value"]]
+    if not outages:
+        return
+    first, names = outages[0], list(dict.fromkeys(race["object"] for race in outages))
+    share = f"{first['runs_affected']} of {first['runs']}"
+    if not is_worst_shown:
+        subject = join_names(names, 56) if names[1:] else f"{names[0]} {first['outcome']} in {share} orders"
         yield f"May go down, depending on scheduling order: {subject}."
-    for race in races.rows():
-        if race["outcome"] == Outcome.DRAINED:
-            blocked_runs = race["runs"] - race["runs_affected"]
-            yield f"Depending on scheduling order, the drain is blocked in {blocked_runs} of {race['runs']} runs."
-            return
+    elif names[1:]:
+        yield Essential(f"In other orders, {join_names(names, 56)} can go down or stay down.")
+    else:
+        yield Essential(f"In {share} orders, {names[0]} {first['outcome']}.")
 
 
 def race_fixes(races: Table) -> Iterator[FixLine]:

@@ -68,6 +68,7 @@ def build_risk(
         name=name_subject(judge, subject),
         harm=harm,
         downtimes_s=tuple(downtimes_s),
+        order_share=impacts[0].order_share,
         why=why or (describe_mechanism(mechanism) if mechanism else ""),
         mechanism=None if why else mechanism,
         breaks=breaks,

@@ -1,10 +1,14 @@
 """Outcomes that depend on the order in which pods reach the scheduler."""
 
+from functools import partial
+
 import pytest
+from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.runs.races import Outcome, race_objects
+from gxsim.analysis.runs.races import MAX_RUNS, MIN_RUNS, OrderSearch, Outcome, race_objects
+from gxsim.cli import app as cli
 from tests.support import builders, node_pools
 
 
@@ -50,17 +54,19 @@ def replicated(tmp_path):
 
 
 @pytest.mark.slow
-def test_drain_marks_a_service_that_is_preempted_in_some_orders_as_at_risk(bystander):
+def test_drain_shows_the_order_that_preempts_a_service_and_its_share(bystander):
     plan = gxsim.drain(bystander, "a", timeout_s=60, advise=False)
-    assert len(plan.away) == 0
+    assert list(plan.away.columns["service"]) == ["shop/search"]
     assert ranges(plan.races) == {
         ("shop/search", Outcome.GOES_DOWN): (0, 1),
         ("shop/search", Outcome.STAYS_DOWN): (0, 1),
         ("shop/search", Outcome.PENDING): (0, 1),
         ("shop/batch", Outcome.PENDING): (0, 1),
     }
-    assert plan.verdict.is_error
-    assert "may take down shop/search" in str(plan)
+    assert (plan.verdict, plan.seed) == (Verdict.PERMANENT_OUTAGE, 1)
+    (share,) = (impact.order_share for impact in plan.impacts if impact.is_down)
+    assert 0 < share.affected < share.orders == MAX_RUNS
+    assert f"can take down shop/search until uncordon ({share.affected} of 32 orders)" in " ".join(str(plan).split())
 
 
 @pytest.mark.slow
@@ -76,33 +82,46 @@ def test_lose_reports_the_race_and_the_workloads_that_compete(bystander):
     result = gxsim.lose(bystander, "a", advise=False)
     assert race_objects(result.races, Outcome.GOES_DOWN) == ["shop/search"]
     assert result.contending == ("shop/batch", "shop/search")
-    assert result.verdict >= Verdict.AT_RISK
+    assert (result.verdict, [outage.name for outage in result.outages]) == (Verdict.PERMANENT_OUTAGE, ["shop/search"])
+    assert list(result.pending.columns["workload"]) == ["shop/search"]
+
+
+@pytest.mark.slow
+def test_the_worst_order_is_that_of_the_namespace_that_is_asked_about(bystander, tmp_path):
+    idle = builders.write_list(tmp_path / "idle.json", [builders.deployment("team/idle", replicas=0)])
+    lose = partial(gxsim.lose, [bystander, idle], "a", advise=False)
+    lucky = next(seed for seed in range(9) if lose(seed=seed, namespace="shop").case.pod_order)
+    result = lose(seed=lucky, namespace="team")
+    assert (result.case.pod_order, len(result.races)) == (0, 0)
 
 
 @pytest.mark.slow
 def test_whatif_reports_the_race_of_a_removed_node(bystander):
     result = gxsim.whatif(bystander, remove_node="a")
     assert race_objects(result.races, Outcome.GOES_DOWN) == ["shop/search"]
-    assert result.verdict >= Verdict.AT_RISK
+    assert list(result.difference.down_services.columns["service"]) == ["shop/search"]
+    assert result.fails_on()
+    assert result.after.case.pod_order == 0  # later failures are compared with those before the change
+    assert "can take down shop/search permanently (" in " ".join(str(result).split())
 
 
 @pytest.mark.slow
 def test_survive_is_not_safe_where_lose_is_at_risk(replicated, tmp_path):
     scenario = builders.write_json(tmp_path / "seed.json", builders.document("Scenario", seed=2))
     result = gxsim.survive([replicated, scenario], sizes=1, score=False)
-    assert not result.unsafe()
-    assert result.at_risk == {"d": ("shop/search",)}
+    assert {damage.label for damage in result.unsafe()} == {"a", "d"}
+    assert all(impact.order_share for damage in result.unsafe() for impact in damage.down)
     assert result.resilient_services == ["shop/api", "shop/batch"]
     assert result.verdict is Verdict.AT_RISK
-    assert gxsim.survive([replicated, scenario], sizes=1, score=False, max_downtime="1h").verdict is Verdict.UNKNOWN
+    assert gxsim.survive([replicated, scenario], sizes=1, score=False, max_downtime="1h").assessment.fails
 
 
 @pytest.mark.slow
 def test_an_upgrade_is_not_safe_by_a_lucky_order(replicated):
     plan = gxsim.upgrade(replicated, seed=4, advise=False)
-    assert len(plan.services) == 0
+    assert list(plan.services.columns["service"]) == ["shop/search"]
     assert race_objects(plan.races, Outcome.GOES_DOWN) == ["shop/search"]
-    assert plan.verdict is Verdict.AT_RISK
+    assert (plan.verdict, plan.seed) == (Verdict.OUTAGE, 4)
 
 
 @pytest.mark.slow
@@ -129,12 +148,53 @@ def test_run_reports_the_race_of_a_fixed_fault(bystander, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_race_is_found_although_every_pod_fits_in_the_reported_run(tmp_path):
+def test_a_race_is_found_although_every_pod_fits_in_the_first_run(tmp_path):
     """If small comes first, it takes the only node that large fits on."""
     objects = [*app("large", "3", ["a"]), *app("small", "1", ["a"])]
-    plan = gxsim.drain(write_cluster(tmp_path, {"a": "4", "b": "3", "c": "1"}, *objects), "a", advise=False)
-    assert len(plan.pending) == 0
+    path = write_cluster(tmp_path, {"a": "4", "b": "3", "c": "1"}, *objects)
+    lucky = next(seed for seed in range(9) if not len(gxsim.drain(path, "a", seed=seed, with_range=False).pending))
+    plan = gxsim.drain(path, "a", advise=False, seed=lucky)
+    assert list(plan.pending.columns["workload"]) == ["shop/large"]
     assert ranges(plan.races) == {("shop/large", Outcome.STAYS_DOWN): (0, 1), ("shop/large", Outcome.PENDING): (0, 1)}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("spare_cpu", "exit_code"), [("1", 1), ("3", 0)])
+def test_a_drain_that_is_blocked_in_some_order_exits_with_1(tmp_path, spare_cpu, exit_code):
+    """If small takes node b, the first pod of large stays Pending, and its PDB keeps the second on node a."""
+    objects = [*app("large", "3", ["a", "a"]), *app("small", "1", ["a"]), builders.pdb("shop/large", maxUnavailable=1)]
+    path = write_cluster(tmp_path, {"a": "8", "b": "3", "c": spare_cpu}, *objects)
+    lucky = next(seed for seed in range(1, 9) if gxsim.drain(path, "a", seed=seed, with_range=False).done)
+    result = CliRunner().invoke(cli, ["drain", "a", "-f", str(path), "--seed", str(lucky), "--no-advise"])
+    assert (result.exit_code, "blocked by a PDB (shop/large) in" in result.stdout) == (exit_code, bool(exit_code))
+
+
+@pytest.fixture
+def recorded(monkeypatch):
+    """The searches to which an order was reported, once for each order."""
+    searches, record = [], OrderSearch.record
+
+    def spy(search, outcome, *, is_tight):
+        searches.append(search)
+        record(search, outcome, is_tight=is_tight)
+
+    monkeypatch.setattr(OrderSearch, "record", spy)
+    return searches
+
+
+@pytest.mark.parametrize(("cpu", "runs"), [("5", MIN_RUNS), pytest.param("2", MAX_RUNS, marks=pytest.mark.slow)])
+def test_few_orders_suffice_only_while_each_leaves_room_to_spare(tmp_path, recorded, cpu, runs):
+    """No proof covers a pod with a hard spread constraint."""
+    spread = {"maxSkew": 9, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
+    objects = [*app("cart", "1", ["a"], topologySpreadConstraints=[spread]), *app("web", "1", ["a"])]
+    result = gxsim.lose(write_cluster(tmp_path, {"a": "4", "b": cpu}, *objects), "a", advise=False)
+    assert (len(recorded), len(result.races)) == (runs, 0)
+
+
+def test_a_pod_that_fits_nowhere_on_its_own_is_no_race(tmp_path, recorded):
+    objects = [*app("large", "6", ["a"]), *app("small", "1", ["a"])]
+    result = gxsim.lose(write_cluster(tmp_path, {"a": "8", "b": "4"}, *objects), "a", advise=False)
+    assert (list(result.pending.columns["workload"]), recorded) == (["shop/large"], [])
 
 
 def test_ample_capacity_needs_no_further_runs(tmp_path, monkeypatch):
@@ -158,15 +218,13 @@ def test_ample_capacity_needs_no_further_runs(tmp_path, monkeypatch):
 )
 @pytest.mark.usefixtures("few_scheduling_orders")
 def test_pools_spare_further_runs_only_if_no_pod_can_lose_a_race(
-    tmp_path, monkeypatch, duration_s, limit_cpu, pod_spec, is_repeated
+    tmp_path, recorded, duration_s, limit_cpu, pod_spec, is_repeated
 ):
     objects = [*node_pools.app("api", "a", pod_spec=pod_spec), *node_pools.app("web", "b"), *node_pools.app("db", "c")]
     objects += [*map(node_pools.karpenter_node, "abc"), node_pools.node_pool(limits={"cpu": limit_cpu})]
     path = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
-    compared = []
-    monkeypatch.setattr("gxsim.analysis.runs.races._compare_runs", lambda runs, _: compared.extend(runs) or ())
     gxsim.lose(path, ["node/a", "node/b"], duration_s=duration_s, advise=False)
-    assert bool(compared) == is_repeated
+    assert bool(recorded) == is_repeated
 
 
 @pytest.mark.slow
@@ -183,9 +241,9 @@ def test_a_pod_that_is_evicted_earlier_gets_the_capacity_in_every_order(tmp_path
 
 @pytest.mark.slow
 def test_preemptions_in_one_burst_see_the_same_pdb_status(tmp_path):
-    """Both new pods preempt web, although its PDB allows one disruption. With a current status, cart would go too."""
+    """Both new pods preempt web, although its PDB allows one disruption. A current status would spare one."""
     objects = [*app("web", "1", ["a", "b"], priority=-5), *app("cart", "1", ["c"]), *app("api", "1", ["d"], priority=9)]
     path = write_cluster(tmp_path, dict.fromkeys("abcd", "1"), *objects, builders.pdb("shop/web", maxUnavailable=1))
     result = gxsim.whatif(path, scale="shop/api=3")
-    assert list(result.difference.tables["preempted"].rows()) == [{"workload": "Deployment shop/web", "pods": 2}]
+    assert {"workload": "Deployment shop/web", "pods": 2} in list(result.difference.tables["preempted"].rows())
     assert race_objects(result.races, Outcome.GOES_DOWN) == ["shop/cart"]

@@ -2,6 +2,7 @@
 
 import dataclasses
 
+import numpy as np
 import pytest
 from hypothesis import given, settings
 
@@ -60,3 +61,24 @@ def test_a_pod_that_needs_a_lost_neighbour_is_not_covered() -> None:
 def test_pods_that_change_what_fits_on_other_nodes_are_not_covered(rules: dict[str, object]) -> None:
     web = deployment("web", 1, template("web", 100, 64, **rules))
     assert not outcome([node("a"), node("b")], [web])[0]
+
+
+@pytest.mark.parametrize(("cpus", "is_covered"), [((5000,), True), ((3000, 2500), True), ((2500, 2500), False)])
+def test_a_roomy_node_takes_several_pods_to_block(cpus: tuple[int, ...], is_covered: bool) -> None:
+    """Two small pods can leave neither of two 2500m nodes with room for the large one."""
+    workloads = [
+        deployment("small", 2, template("small", 600, 64)),
+        deployment("large", 1, template("large", 2000, 64)),
+    ]
+    assert outcome([node(f"n{row}", cpu) for row, cpu in enumerate(cpus)], workloads)[0] == is_covered
+
+
+def test_a_pod_that_repels_another_blocks_its_node_however_roomy() -> None:
+    for repelled, is_covered in (("cache", False), ("other", True)):
+        db = deployment("db", 1, template("db", 100, 64, pod_anti_affinity=apart(repelled)))
+        cache = deployment("cache", 1, template("cache", 100, 64))
+        state = running(Cluster(nodes=(node("a", 1000), node("b", 2000)), workloads=(db, cache)))
+        for pod in (0, 1):
+            state.unbind(pod)
+        precheck = ReschedulePrecheck(state, DEFAULT_PROFILE)
+        assert precheck.fit_in_any_order([0, 1], np.array([False, True])) == is_covered

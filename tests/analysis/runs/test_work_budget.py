@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.drain.drain_run import simulate_drains
 from gxsim.analysis.inputs.case import resolve_case
-from gxsim.analysis.runs.races import MIN_RUNS, find_races
+from gxsim.analysis.runs.races import MIN_RUNS, try_orders
 from gxsim.analysis.runs.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.runs.work_budget import WorkBudget, count_work
 from tests.support import builders
@@ -55,9 +55,9 @@ def test_drain_skips_slow_timings_only_if_the_verdict_is_decided(tmp_path, monke
     assert any("--runs" in note.reason for note in plan.beginning.notes) != is_repeated
 
 
-@pytest.mark.parametrize(("decides_verdict", "repeats", "notes"), [(True, MIN_RUNS - 1, 0), (False, 0, 1)])
-def test_without_budget_orders_are_compared_only_for_the_verdict(tmp_path, decides_verdict, repeats, notes):
-    start = SimulationStart(resolve_case(write_snapshot(tmp_path, web("aabbcc", cpu="2"))))
+@pytest.mark.parametrize(("decides_verdict", "repeats"), [(True, MIN_RUNS - 1), (False, 0)])
+def test_without_budget_orders_are_compared_only_for_the_verdict(tmp_path, decides_verdict, repeats):
+    start = SimulationStart(resolve_case(write_snapshot(tmp_path, web("aabbc", cpu="2"))))
     spec, seeds = RunSpec(faults=(node_stop_fault(["a"], 1, None),), horizon_s=600), []
 
     def simulate(other: SimulationStart):
@@ -65,8 +65,8 @@ def test_without_budget_orders_are_compared_only_for_the_verdict(tmp_path, decid
         return next(simulate_failures(other, (), [spec])).timeline
 
     budget = WorkBudget(0)
-    find_races(start, simulate(start), simulate, from_s=1, budget=budget, decides_verdict=decides_verdict)
-    assert (len(seeds) - 1, len(budget.notes)) == (repeats, notes)
+    orders = try_orders(start, simulate(start), simulate, from_s=1, budget=budget, decides_verdict=decides_verdict)
+    assert (len(seeds) - 1, [note.first for note in orders.notes]) == (repeats, [True])
 
 
 def test_refused_evictions_count_as_work_beyond_their_one_event(tmp_path):

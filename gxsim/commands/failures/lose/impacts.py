@@ -7,7 +7,13 @@ from typing import Any
 
 from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.outage.effects import Effect
-from gxsim.analysis.outage.find_impacts import find_impacts, judge_preexisting, other_run_impacts, race_impacts
+from gxsim.analysis.outage.find_impacts import (
+    find_impacts,
+    judge_preexisting,
+    other_run_impacts,
+    race_impacts,
+    with_order_shares,
+)
 from gxsim.analysis.outage.impact import CLUSTER, WORKLOAD, Impact, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
 from gxsim.commands.failures.lose.result import LossAnswer
@@ -25,7 +31,8 @@ def with_impacts(result: LossAnswer, detected: Iterable[Impact], classifier: Imp
     detected = judge_preexisting(detected, result.beginning.services, result.case.cluster, result.lost_s)
     observed = [_refine_outage(impact, metrics) for impact in detected]
     observed += [*_broken_input(result), *_unconfirmed(result), *race_impacts(result.races)]
-    return replace(result, impacts=find_impacts(observed, classifier, result.namespace))
+    impacts = find_impacts(observed, classifier, result.namespace)
+    return replace(result, impacts=with_order_shares(impacts, result.races))
 
 
 def _refine_outage(impact: Impact, metrics: Mapping[Any, Any]) -> Impact:

@@ -26,11 +26,12 @@ from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
 from gxsim.analysis.runs.failures import BEGIN_S
-from gxsim.analysis.runs.races import POD_OUTCOMES, race_objects
+from gxsim.analysis.runs.races import POD_OUTCOMES, race_objects, races_in_namespace
 from gxsim.analysis.runs.runner import CompletedRun, SimulationStart, reuse_start, simulate_failures
 from gxsim.analysis.runs.seeds import check_runs, start_extra_runs
-from gxsim.analysis.runs.work_budget import BRIEF_WORK, FIX_WORK, WorkBudget, count_work
+from gxsim.analysis.runs.work_budget import BRIEF_WORK, FIX_WORK, WorkBudget, count_work, is_large_cluster
 from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.scheduling_orders import choose_worst_order
 from gxsim.analysis.targets.suite import Suite, SuiteInput, resolve_suite
 from gxsim.commands.failures.lose.immediate_impact import ImmediateImpact, find_immediate_impact
 from gxsim.commands.failures.lose.result import AREA_KINDS, LossAnswer, extract_failure_metrics
@@ -76,6 +77,9 @@ def lose(
 ) -> LossAnswer | Any:  # an ImmediateImpact only without Nodes, which callers need not rule out
     """Simulate a failure and report which Services go down, for how long and why.
 
+    Where replacement pods compete for capacity, the result describes the worst of several scheduling orders. Its table
+    ``races`` says how often each outcome occurs.
+
     Parameters
     ----------
     case : Case, str, Path or sequence of paths
@@ -110,8 +114,8 @@ def lose(
     max_downtime : float or str, optional
         The recovery target for this failure wherever no suite has one. Seconds, or text such as ``2m``.
     brief : bool, default False
-        Once the verdict is an error, compare other scheduling orders only if that is cheap. The default screen of the
-        command does so.
+        Once the verdict on a large cluster is an error, compare other scheduling orders only if that is cheap. The
+        default screen of the command does so.
 
     Returns
     -------
@@ -165,12 +169,17 @@ def lose(
         budget = WorkBudget(spent=count_work(failure.timeline))
         fix_budget = budget.reserve(FIX_WORK)
         is_decided = runs == 1 and assess(result).verdict.is_error
-        if is_decided:
-            announce_verdict(partial(assess, result))
-        if is_decided and brief:
+        if is_decided and brief and is_large_cluster(failure.start.state):
             budget.limit_to(BRIEF_WORK)
-        races = failure.find_races(budget, decides_verdict=not is_decided)
-        notes = [*budget.notes, *notes_on_chosen_nodes(failure.start.state, failure.nodes)]
+        orders = failure.try_orders(budget, decides_verdict=not is_decided)
+        orders = choose_worst_order(orders, failure.start, namespace)
+        if orders.shown != case.pod_order:
+            builder = simulate(failure.start.in_order(orders.shown))
+            case, failure, result = case.in_order(orders.shown), builder.failure, builder.build()
+        if runs == 1 and assess(result).verdict.is_error:
+            announce_verdict(partial(assess, result))
+        races = races_in_namespace(orders.races, namespace)
+        notes = [*orders.notes, *notes_on_chosen_nodes(failure.start.state, failure.nodes)]
         result = replace(result, beginning=result.beginning.with_notes(notes))
         result = replace(result, races=races, contending=tuple(sorted(race_objects(races, *POD_OUTCOMES))))
         result = replace(result, at=at, selector=question.label_selector)

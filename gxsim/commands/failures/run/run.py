@@ -15,7 +15,7 @@ from gxsim.analysis.outage.overloads import with_process_gap
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
-from gxsim.analysis.runs.races import RACES, find_races, races_in_namespace
+from gxsim.analysis.runs.races import RACES, races_in_namespace, try_orders
 from gxsim.analysis.runs.runner import RunSpec, simulate_failures
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
@@ -96,12 +96,13 @@ def _find_scenario_races(result: Result) -> Table:
     if result.start is None or not 0 < len(events) <= MAX_FAULT_EVENTS or has_random_faults(scenario.faults):
         return RACES.table(())
     spec = RunSpec.from_scenario(scenario)
-    return find_races(
+    orders = try_orders(
         result.start,
         result.timeline,
         lambda start: next(simulate_failures(start, (), [spec])).timeline,
         from_s=min(event.time_s for event in events),
     )
+    return orders.races
 
 
 def scenario_advice(

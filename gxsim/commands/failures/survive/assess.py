@@ -47,7 +47,7 @@ from gxsim.analysis.runs.failures import (
 from gxsim.analysis.runs.runner import SimulationStart, reuse_start
 from gxsim.analysis.runs.work_budget import DEFAULT_WORK, NOTICEABLE_WORK, SWEEP_WORK, WorkBudget, is_large_cluster
 from gxsim.analysis.targets import quorum_warnings
-from gxsim.analysis.targets.assessment import Assessment, judge_race, needs_run
+from gxsim.analysis.targets.assessment import Assessment, needs_run
 from gxsim.analysis.targets.judge import Judge
 from gxsim.analysis.targets.luck import find_luck
 from gxsim.analysis.targets.root_causes import JudgedFailure
@@ -334,11 +334,19 @@ class _Stages:
         if not (self._most or singles.verdict.is_error):
             search.simulate_other_nodes(nodes, decides_verdict=True)
             singles = self._result(nodes)
-        if singles.verdict.is_error:
-            return singles
-        at_risk, uncompared = search.compare_orders(nodes, lambda name: judge_race(singles.judge, name).is_settled)
-        self._survival = replace(self._survival, at_risk=at_risk, uncompared=uncompared)
-        return self._result(nodes) if at_risk or uncompared else singles
+        is_decided = singles.verdict.is_error
+        repeated = [] if is_decided and self._is_brief_and_large else nodes
+        orders = search.compare_orders(repeated, singles.judge, is_decided=is_decided)
+        is_skipped = not repeated and any(damage.lacks_room for damage in singles.damages)
+        self._survival = replace(
+            self._survival,
+            at_risk=orders.at_risk,
+            uncompared=orders.uncompared,
+            has_untried_orders=orders.is_cut_short or is_skipped,
+        )
+        if orders.worst or orders.uncompared:
+            return self._result(nodes)
+        return replace(singles, has_untried_orders=self._survival.has_untried_orders)
 
     def _force(self, failures: Sequence[Failure], subject: str) -> None:
         """Simulate the riskiest *failures* that the user asked for, on top of the budget."""

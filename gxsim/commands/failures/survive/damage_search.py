@@ -9,7 +9,6 @@ from gxsim.analysis.outage.damage import Damage
 from gxsim.analysis.outage.downtime_estimates import Bound, DowntimeEstimator
 from gxsim.analysis.outage.failure_screen import FailureRisk
 from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep
-from gxsim.analysis.outage.scheduling_orders import OrderComparison, compare_orders
 from gxsim.analysis.outage.service_impact import ServiceImpact
 from gxsim.analysis.outage.standard_failures import DURATION_S
 from gxsim.analysis.runs.failures import BEGIN_S, Failure
@@ -17,6 +16,7 @@ from gxsim.analysis.runs.work_budget import DEFAULT_WORK, WorkBudget
 from gxsim.analysis.targets.assessment import judge_alike
 from gxsim.analysis.targets.importance import Importance
 from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.scheduling_orders import OrderComparison, compare_orders
 from gxsim.analysis.targets.stakes import rank_failures, weigh_failure
 
 PRINTED_ROWS = 14  # what the default table shows on a screen of 24 lines
@@ -157,11 +157,14 @@ class DamageSearch:
             wanted = self.sweep.select_affordable(self.sweep.rank(wanted), work) if are_printed else []
         self.simulate(wanted, "failures of several nodes")
 
-    def compare_orders(
-        self, nodes: Sequence[Failure], is_allowed: Callable[[str], bool] = lambda service: False
-    ) -> OrderComparison:
-        """Repeat failures of *nodes* in other scheduling orders. They fill no row, so a copy of the budget pays."""
-        return compare_orders(self.sweep, nodes, replace(self.budget), is_allowed)
+    def compare_orders(self, nodes: Sequence[Failure], judge: Judge, *, is_decided: bool) -> OrderComparison:
+        """Repeat failures of *nodes* in other scheduling orders, and keep the worst outcome of each.
+
+        They fill no further row, so a copy of the budget pays.
+        """
+        orders = compare_orders(self.sweep, nodes, replace(self.budget), judge, is_decided=is_decided)
+        self.simulated.update(orders.worst)
+        return orders
 
 
 def _has_impacts(damage: Damage) -> bool:

@@ -181,10 +181,12 @@ class Survival(CommandResult):
     lacks_nodes
         Whether the snapshot has no Nodes. ``nodes`` are then those that its pods name, and no failure is simulated.
     at_risk
-        By node, the Services that its failure takes down in only some scheduling orders. Orders are compared only if
-        the cluster is otherwise safe, and until one such node is found.
+        By node, the Services that its failure takes down in some scheduling orders, but not in the worst one, which
+        ``damages`` describe.
     uncompared
-        The nodes whose failure may preempt pods, and for which the budget allowed no comparison of orders.
+        The nodes for which another order could change the verdict, and the budget allowed no comparison.
+    has_untried_orders
+        Whether the budget ended the comparison of orders for a failure in which pods lack room.
     """
 
     matrix: Table
@@ -223,6 +225,7 @@ class Survival(CommandResult):
     has_advice: bool = False  # whether ``explain`` searches for fixes
     at_risk: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     uncompared: tuple[str, ...] = ()
+    has_untried_orders: bool = False
     lacks_nodes: bool = False
     down_now: Mapping[str, Impact] = field(default_factory=dict, repr=False)  # the impacts behind ``already_down``
     workloads_down_now: tuple[Impact, ...] = field(default=(), repr=False)  # those without a Service

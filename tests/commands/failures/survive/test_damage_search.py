@@ -16,6 +16,8 @@ from gxsim.analysis.runs.runner import SimulationStart
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.targets.applications import Applications
 from gxsim.analysis.targets.importance import Importance
+from gxsim.analysis.targets.judge import Judge
+from gxsim.analysis.targets.suite import Suite
 from gxsim.cli import app
 from gxsim.commands.failures.survive import damage_search
 from gxsim.commands.failures.survive.damage_search import DamageSearch
@@ -165,7 +167,7 @@ def test_other_scheduling_orders_leave_the_budget_to_the_tables(tmp_path):
     search.simulate(nodes, "node failures")
     spent = search.budget.spent
     assert any(sweep.screen.may_preempt(failure.nodes) for failure in nodes)
-    search.compare_orders(nodes)
+    search.compare_orders(nodes, Judge(Suite(), sweep.classifier), is_decided=False)
     assert search.budget.spent == spent
 
 

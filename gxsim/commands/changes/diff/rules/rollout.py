@@ -229,8 +229,9 @@ def race_findings(change: Change) -> Iterator[Finding]:
 
 def _find_outage_races(rollout: RolloutResult) -> dict[str, Mapping[str, Any]]:
     """Map each Service that goes down in only some scheduling orders to its row of the table ``races``."""
-    races = combine_races([find(only_with_preemption=True) for find in rollout.race_finders])
-    return {race["object"]: race for race in races.typed_rows() if race["outcome"] == Outcome.GOES_DOWN}
+    races = combine_races([orders.runs.races for orders in rollout.orders if orders.can_preempt])
+    outages = races.where(lambda race: race["outcome"] == Outcome.GOES_DOWN and race["kind"] == SERVICE)
+    return {race["object"]: race for race in outages.typed_rows()}
 
 
 def _workloads_behind(change: Change, name: str) -> tuple[Key, ...]:

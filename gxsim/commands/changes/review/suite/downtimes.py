@@ -11,7 +11,6 @@ from gxsim.analysis.gaps.assumed_cluster import has_assumed_nodes
 from gxsim.analysis.outage.effects import Effect, StoreLoss
 from gxsim.analysis.outage.find_impacts import is_race
 from gxsim.analysis.outage.impact import Impact, is_route, object_ref
-from gxsim.analysis.outage.scheduling_orders import compare_orders
 from gxsim.analysis.runs.failures import Failure, FailureKey
 from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.analysis.state.service_status import find_unready_services
@@ -19,11 +18,11 @@ from gxsim.analysis.targets.assessment import (
     judge_damages,
     judge_disks,
     judge_orders,
-    judge_race,
     needs_run,
 )
 from gxsim.analysis.targets.judge import Judge, Judgement, Status
 from gxsim.analysis.targets.root_causes import JudgedFailure
+from gxsim.analysis.targets.scheduling_orders import compare_orders
 from gxsim.analysis.targets.suite import Target
 from gxsim.commands.changes.review.base.change import ClusterView
 from gxsim.commands.changes.review.base.failure_causes import format_downtime
@@ -85,12 +84,13 @@ class Downtimes:
         return self._judged[kind]
 
     def _judge_other_orders(self, nodes: Iterable[Failure]) -> tuple[JudgedFailure, ...]:
-        """Judge what other scheduling orders take down."""
+        """Judge what other scheduling orders take down, or keep down for longer."""
         judge = self._judge
         if not judge.suite.relaxes:
             return ()
-        orders = compare_orders(self._side.sweep, nodes, self._budget, lambda name: not judge_race(judge, name).fails)
-        return tuple(judge_orders(judge, *orders))
+        orders = compare_orders(self._side.sweep, nodes, self._budget, judge)
+        worst = judge_damages(judge, orders.worst.values())
+        return *worst, *judge_orders(judge, orders.at_risk, orders.uncompared)
 
     def observe(self, target: Target) -> dict[str, Observation]:
         """Return the worst impact on each object that *target* bounds. The cluster stands for what is not known."""

@@ -11,6 +11,7 @@ from gxsim.analysis.edits.placement_diff import Difference
 from gxsim.analysis.outage.effects import Effect
 from gxsim.analysis.outage.impact import Impact, object_ref
 from gxsim.analysis.outage.impact_classes import ImpactClassifier
+from gxsim.analysis.runs.races import find_blocked_share, find_outage_share, find_pending_share
 from gxsim.analysis.targets.judge import Judge, Status
 from gxsim.analysis.targets.mechanisms import Mechanism, MechanismFinder, find_protected_workload, split_reason
 from gxsim.analysis.targets.stakes import Urgency, weigh_impact
@@ -63,7 +64,20 @@ class ChangeRisks:
         risks = [item for group in by_subject.values() for item in self._join(group)]
         victims = {key for item in risks if not _lacks_dependency(item.finding) for key in item.risk.victims}
         risks = [item for item in risks if not (_is_only_symptom(item) and item.risk.keys & victims)]
-        return sorted(risks, key=lambda item: item.risk.stake.rank)
+        return sorted(map(self._with_order_share, risks), key=lambda item: item.risk.stake.rank)
+
+    def _with_order_share(self, item: ChangeRisk) -> ChangeRisk:
+        risk, races = item.risk, self._result.races
+        if item.finding.downtime or item.finding.failed_node:  # it needs a failure after the change
+            return item
+        share = None
+        if risk.stake.urgency is Urgency.BLOCKS_DRAIN:
+            share = find_blocked_share(races)
+        elif risk.stake.is_down:
+            share = find_outage_share(races, risk.keys, is_permanent=risk.stake.is_permanent)
+        elif item.finding.rule == NOT_READY:
+            share = find_pending_share(races, risk.keys)
+        return ChangeRisk(replace(risk, order_share=share), item.finding)
 
     def _describe(self, finding: Finding) -> Iterator[Risk]:
         """Yield the risk of *finding*, or one for each obstacle if it stands for those to the drain of a node."""

@@ -9,7 +9,7 @@ from gxsim.analysis.base.verdict import Verdict
 from gxsim.analysis.edits.placement_diff import Difference
 from gxsim.analysis.outage.user_harms import has_modelled_outage
 from gxsim.analysis.remediation.adviser import Adviser
-from gxsim.analysis.runs.races import races_in_namespace
+from gxsim.analysis.runs.races import Outcome, race_objects, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.changes.diff.diff import DiffResult
 from gxsim.commands.changes.review.findings import ERROR, FINDINGS, NOT_READY, WARNING, Finding
@@ -59,7 +59,8 @@ from gxsim.report.common.risk import Risk
 from gxsim.report.common.scheduler_reasons import short_refusal
 from gxsim.report.common.short_node_names import with_short_node_names
 from gxsim.report.failures.arrange_risks import arrange_risks
-from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
+from gxsim.report.failures.headlines import describe_outage
+from gxsim.report.failures.races import race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_harms import describe_user_harms
 from gxsim.report.sections.node_pools import pool_facts, pool_fixes, pool_grids
@@ -136,7 +137,6 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
         next_command=_next_command(review, difference),
         caveats=[
             *_removal_caveats(result, verdict),
-            *race_caveats(races),
             *_caveats(review, difference),
             *(in_other_namespaces(result.difference, namespace) if namespace else ()),
         ],
@@ -215,9 +215,11 @@ def _outages(result: WhatIf, difference: Difference, risks: Sequence[ChangeRisk]
         yield describe_user_harms(harms, "permanently", beginning=result.beginning)
     elif down:
         stake = down[0].stake
-        names = [risk.name for risk in down if risk.stake.is_permanent] if stake.is_permanent else [down[0].name]
+        named = down[:1]
+        if stake.is_permanent:
+            named = [risk for risk in down if risk.stake.is_permanent and risk.order_share == down[0].order_share]
         length = "permanently" if stake.is_permanent else f"for {approximate_duration(stake.downtime_s)}"
-        yield f"takes down {listed(names, 2)} {length}"
+        yield describe_outage(listed([risk.name for risk in named], 2), length, named)
     elif permanent:
         yield f"takes down {_services_phrase(permanent)} permanently"
     elif interrupted := len({*difference.down_services.columns["service"], *difference.drain_gaps.columns["service"]}):
@@ -235,7 +237,11 @@ def _harms(result: WhatIf, difference: Difference, namespace: str, risks: Sequen
         blockers = _name_first(item for item in risks if item.risk.stake.urgency is Urgency.BLOCKS_DRAIN)
         yield f"needs a drain that {'a PDB blocks' if Cause.PDB in causes else 'is blocked'}{blockers}"
     if difference.newly_pending:
-        verb = "may leave" if _is_pending_uncertain(difference) else "leaves"
+        verb = "leaves"
+        if _is_pending_uncertain(difference):
+            verb = "may leave"
+        elif race_objects(result.races, Outcome.PENDING):
+            verb = "can leave"
         waiting = (item for item in risks if item.finding.rule == NOT_READY and not item.risk.stake.is_down)
         if (names := _name_first(waiting)) or not any(item.risk.stake.is_permanent for item in risks):
             yield f"{verb} {counted(difference.newly_pending, 'pod')} Pending{names}"

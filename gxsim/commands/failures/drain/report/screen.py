@@ -12,7 +12,7 @@ from gxsim.analysis.drain.upgrade_plan import NOT_READY, UpgradePlan
 from gxsim.analysis.outage.impact import IMPACTS, Impact, worst_verdict
 from gxsim.analysis.outage.user_harms import find_user_harms, has_modelled_outage
 from gxsim.analysis.remediation.remedy import Remedy
-from gxsim.analysis.runs.races import races_in_namespace
+from gxsim.analysis.runs.races import find_blocked_share, races_in_namespace
 from gxsim.analysis.targets.stakes import Urgency
 from gxsim.commands.failures.drain.report.drain_outages import (
     Plan,
@@ -42,7 +42,7 @@ from gxsim.report.failures.headlines import (
 from gxsim.report.failures.impact_table import impact_details
 from gxsim.report.failures.impacts import background_clause
 from gxsim.report.failures.overloads import overload_clause, overloaded_already_facts
-from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
+from gxsim.report.failures.races import race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.unknown_starts import describe_unprobed
 from gxsim.report.failures.user_fixes import load_caveats
@@ -180,7 +180,7 @@ def _answer(
             *race_fixes(races),
             *(recovery_fixes(advice, outage_end(plan)) if with_advice else ()),
         ],
-        caveats=[*load_caveats(impacts, harms, plan.beginning), *race_caveats(races), *_caveats(plan)],
+        caveats=[*load_caveats(impacts, harms, plan.beginning), *_caveats(plan)],
         details=lambda: [
             impact_details(map(risks.wording.describe, risks.wording.impacts)),
             *race_grids(races),
@@ -298,9 +298,11 @@ def _blockage(plan: Plan, risks: Sequence[Risk]) -> str:
     if plan.done_runs:
         return f"is blocked in {plan.runs - plan.done_runs} of {plan.runs} runs"
     causes = {obstacle["cause"] for obstacle in plan.obstacles.rows() if obstacle["blocks"]}
+    share = find_blocked_share(plan.races)
+    orders = f" in {share.affected} of {share.orders} orders" if share else ""
     if blockers := [text for cause, text in BLOCKERS.items() if cause in causes]:
-        return f"is blocked by {blockers[0]}{_name_blockers(risks) if Cause.PDB in causes else ''}"
-    return "does not finish" if isinstance(plan, UpgradePlan) else "times out"
+        return f"is blocked by {blockers[0]}{_name_blockers(risks) if Cause.PDB in causes else ''}{orders}"
+    return f"does not finish{orders}" if isinstance(plan, UpgradePlan) else f"times out{orders}"
 
 
 def _name_blockers(risks: Sequence[Risk]) -> str:

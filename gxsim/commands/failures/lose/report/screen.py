@@ -48,7 +48,7 @@ from gxsim.report.failures.impact_table import impact_details
 from gxsim.report.failures.impacts import background_clause
 from gxsim.report.failures.missing_nodes import describe_missing_nodes, explain_how_to_add_nodes
 from gxsim.report.failures.overloads import overload_clause, overloaded_already_facts, with_load
-from gxsim.report.failures.races import race_caveats, race_clause, race_facts, race_fixes, race_grids
+from gxsim.report.failures.races import race_clause, race_facts, race_fixes, race_grids
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.user_fixes import load_caveats
 from gxsim.report.failures.user_harms import describe_remaining, describe_user_harms
@@ -449,7 +449,6 @@ def _caveats(result: LossAnswer) -> Iterator[str]:
         yield "Longhorn's disks are not in the input, so it was not checked that they can take the lost replicas."
     if result.unknown_copies:
         yield f"Assumed: {listed(result.unknown_copies, 2)} replicates its volumes to other nodes."
-    yield from race_caveats(result.races)
     if result.partly_evicted:
         yield "Evictions pause when too many nodes are down; which pods move before then is random."
     if result.anyway:

@@ -67,7 +67,7 @@ def summary_answer(summary: RunSummary, *, with_fixes: bool = True) -> Answer:
     expectations = Essential(describe_expectations(result))  # they decide the exit code
     facts = list(filter(None, [describe_faults(result), expectations]))
     races = result.tables[RACES.name] if RACES.name in result.tables else RACES.table(())
-    facts = [*race_facts(races), *facts, *pool_facts(*find_pool_tables(result.tables))]
+    facts = [*race_facts(races, is_worst_shown=False), *facts, *pool_facts(*find_pool_tables(result.tables))]
     copies = [impact for impact in summary.caused if impact.effect is Effect.COPY_LOST]
     copies.sort(key=lambda impact: impact.payload_as(StoreLoss).recovery.lost_s or 0.0, reverse=True)
     facts = [*disk_loss_facts(copies, "Among replicated stores"), *facts]

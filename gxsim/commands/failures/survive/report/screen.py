@@ -70,6 +70,7 @@ from gxsim.report.failures.luck import luck_clause
 from gxsim.report.failures.missing_nodes import describe_missing_nodes, explain_how_to_add_nodes
 from gxsim.report.failures.overloads import describe_lack, overload_facts, overloaded_names, with_load
 from gxsim.report.failures.quorum_risks import describe_quorum_risks
+from gxsim.report.failures.races import ORDER_MATTERS
 from gxsim.report.failures.stores import with_store_notes
 from gxsim.report.failures.unknown_starts import unknown_starts_grid
 from gxsim.report.failures.unseen import (
@@ -344,6 +345,7 @@ def _facts(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
     yield from _list_undecided_clients(result)
     if not result.runs_nothing and (summary := " ".join(_summary(result))):
         yield summary
+    yield from _describe_orders(result, risks)
     yield from _describe_spot_outages(result)
     if warnings := _list_quorum_warnings(result, risks):
         yield describe_quorum_risks(warnings)
@@ -378,6 +380,15 @@ def _facts(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
         yield f"Webhooks that reject new pods during some failures: {listed(webhooks, 2)}."
     if services := sorted({name for names in result.matrix.columns["back_earlier"] for name in names}):
         yield f"A failover to another pod would restore {listed(services, 2)} sooner."
+
+
+def _describe_orders(result: Survival, risks: Sequence[Risk]) -> Iterator[str]:
+    """Explain the shares of scheduling orders in *risks*, and name what only other orders take down."""
+    if any(risk.order_shares for risk in risks):
+        yield Essential(f"{ORDER_MATTERS} Each failure is shown in its worst order.")
+    if risks and result.at_risk:
+        node, services = next(iter(result.at_risk.items()))
+        yield f"In other orders, losing {node} can take down {join_names(services, 56)}."
 
 
 def _list_quorum_warnings(result: Survival, risks: Sequence[Risk]) -> list[Impact]:
@@ -456,9 +467,8 @@ def _resilience(result: Survival) -> Iterator[str]:
 
 
 def _may_miss_races(result: Survival) -> bool:
-    """Return True if a node failure preempts pods, and scheduling orders were not compared for every node."""
-    preempts = any(damage.has_preemption for damage in result.damages if damage.kind == ONE_NODE)
-    return bool(result.at_risk) or (preempts and (result.is_unsafe or bool(result.uncompared)))
+    """Return True if some scheduling order may take down more than the failures that are shown."""
+    return bool(result.at_risk or result.uncompared) or result.has_untried_orders
 
 
 def _unsafe_pairs(result: Survival) -> Iterator[str]:
@@ -484,8 +494,8 @@ def _caveats(result: Survival) -> Iterator[str]:
         yield f"{result.namespace or 'The input'} has no Services."
     if not result.lacks_nodes:
         yield from coverage_caveats(result)
-    if _may_miss_races(result) and not result.at_risk:
-        yield "Other pods may be preempted in another scheduling order; gxsim lose compares orders."
+    if result.has_untried_orders or result.uncompared:
+        yield "The limit on simulations left some scheduling orders untried; gxsim lose NODE compares more."
     if result.anyway:
         yield f"Down at times even without a failure: {listed(result.anyway, 2)}."
     if result.region_label or ZONES in result.asked or REGIONS in result.asked:

@@ -1,0 +1,133 @@
+"""Tell from one run how hard the pods that it creates compete for room on the nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
+from gxsim.kube.state.columns import Event
+from gxsim.kube.state.node_pools import PoolActivity
+from gxsim.kube.state.timeline import NODE_QUANTITIES, Timeline
+from gxsim.model.k8s.fit_error import Constraint
+
+if TYPE_CHECKING:
+    from gxsim.analysis.runs.runner import SimulationStart
+
+PREEMPTED = "Preempted"
+
+
+def has_lacked_room(timeline: Timeline, from_s: float) -> bool:
+    """Return True if a pod is preempted or finds too few resources from *from_s* on. It reads only the Events."""
+    return any(_list_shortages(timeline, from_s))
+
+
+def _list_shortages(timeline: Timeline, from_s: float) -> Iterator[Event]:
+    for event in timeline.events:
+        lacks_resources = event.fit_error is not None and Constraint.RESOURCE in event.fit_error.constraints
+        if event.time_s >= from_s and (lacks_resources or event.reason == PREEMPTED):
+            yield event
+
+
+class Competition:
+    """The pods that the run *timeline*, which began at *start*, creates from *from_s* on."""
+
+    def __init__(self, start: SimulationStart, timeline: Timeline, from_s: float):
+        self._start, self._timeline, self._from_s = start, timeline, from_s
+        self._state = state = timeline.state
+        joined = {state.node_index[launch.node.name] for launch in state.records.read(PoolActivity).joined}
+        self._pods: list[int] = []
+        for pod in np.flatnonzero(state.pod_created_s >= from_s).tolist():
+            # A pool's new node starts with its DaemonSet pods, before any other can take their room.
+            if state.pod_node[pod] not in joined or pod_workload_kind(state, pod) != "DaemonSet":
+                self._pods.append(pod)
+
+    @cached_property
+    def can_preempt(self) -> bool:
+        """True if a new pod may preempt, and has a higher priority than some other pod."""
+        state = self._state
+        if not self._start.case.profile.preemption:
+            return False
+        templates = {state.pod_template.item(pod): state.template_of(pod) for pod in self._pods}.values()
+        preempting = [template.priority for template in templates if template.preemption_policy != "Never"]
+        priorities = np.array([template.priority for template in state.templates])[state.pod_template]
+        return bool(preempting) and max(preempting) > int(priorities.min())
+
+    @cached_property
+    def has_shortage(self) -> bool:
+        """True if a pod was preempted, or if a new pod lacked resources that other new pods may have taken."""
+        rivals = {self._state.pod_key(pod): pod for pod in self._pods} if len(self._pods) > 1 else {}
+        for event in _list_shortages(self._timeline, self._from_s):
+            if event.reason == PREEMPTED or (event.name in rivals and rivals[event.name] not in self._unplaceable):
+                return True
+        return False
+
+    @cached_property
+    def is_tight(self) -> bool:
+        """True if the run has a shortage, or if it ends without room for one more copy of some new pod."""
+        if self.has_shortage:
+            return True
+        if len(self._pods) < 2 or not self._placed:
+            return False
+        state, scheduler = self._state, self._start.create_scheduler(self._state.copy())
+        requests = state.template_requests[state.pod_template[self._placed]]
+        # A copy may fit nowhere only because replicas keep apart. What the pod's own node could spare counts too.
+        is_full = (state.allocatable - state.requested < requests.max(axis=0))[state.pod_node[self._placed]]
+        crowded = np.array(self._placed)[(is_full & (requests > 0)).any(axis=1)].tolist()
+        samples = {state.pod_template.item(pod): pod for pod in crowded}
+        return not all(scheduler.feasible(pod).any() for pod in samples.values())
+
+    @cached_property
+    def has_ample_room(self) -> bool:
+        """True if every order of the new pods provably gives a place to the same ones. False is inconclusive."""
+        if self.has_shortage:
+            return False
+        if len(self._pods) < 2 or not self._placed:
+            return True
+        state = self._without_new_pods
+        movable = [pod for pod in self._pods if pod_workload_kind(state, pod) != "DaemonSet"]
+        # The pods that leave during the run may hold their room until after the new ones arrive.
+        requested, at_start = state.requested.copy(), self._start.state.requested
+        requested[: len(at_start)] = np.maximum(requested[: len(at_start)], at_start)
+        precheck = ReschedulePrecheck(state, self._start.case.profile)
+        pods = [pod for pod in movable if pod not in self._unplaceable]
+        return precheck.fit_in_any_order(pods, self._mask_steady_nodes(), requested)
+
+    @cached_property
+    def _placed(self) -> list[int]:
+        """The new pods that have a node at the end, and could have had another one."""
+        state = self._state
+        bound = (pod for pod in self._pods if state.pod_active[pod] and state.pod_node[pod] != PENDING)
+        return [pod for pod in bound if pod_workload_kind(state, pod) != "DaemonSet"]
+
+    @cached_property
+    def _without_new_pods(self) -> ClusterState:
+        state = self._state.copy()
+        for pod in self._placed:
+            state.unbind(pod)
+        return state
+
+    @cached_property
+    def _unplaceable(self) -> set[int]:
+        """The new pods that stay Pending in any order, because they fit nowhere even without the others."""
+        state = self._state
+        waiting = [pod for pod in self._pods if state.pod_active[pod] and state.pod_node[pod] == PENDING]
+        if not waiting:
+            return set()
+        scheduler = self._start.create_scheduler(self._without_new_pods)
+        # A pod that must run beside another one may need a new pod to come first.
+        independent = (pod for pod in waiting if not state.template_of(pod).pod_affinity.required)
+        return {pod for pod in independent if not scheduler.feasible(pod).any()}
+
+    def _mask_steady_nodes(self) -> NDArray[np.bool_]:
+        """Return a mask of the nodes that neither fail, nor are cordoned, added or removed during the run."""
+        is_steady = np.ones(len(self._state.nodes), bool)
+        for quantity in NODE_QUANTITIES:
+            changes = self._timeline.changes(quantity)
+            is_steady[changes.rows[changes.times_s > 0]] = False
+        return is_steady
