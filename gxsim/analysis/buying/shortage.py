@@ -1,5 +1,6 @@
 """Describe the pods that lack a node, now or after a failure."""
 
+from collections.abc import Collection
 from typing import NamedTuple
 
 from gxsim.analysis.runs.parallel import Nodes
@@ -39,3 +40,8 @@ class PendingPods(NamedTuple):
         """The constraints that block the first pod."""
         reason = self.reason
         return reason.fit_error.constraints if reason and reason.fit_error else frozenset()
+
+    def without(self, ignored: Collection[str]) -> "PendingPods | None":
+        """Return the shortage without the pods *ignored* (``namespace/name``), or None if it has no others."""
+        pods = [pod for pod in self.pods if self.state.pod_key(pod) not in ignored]
+        return self._replace(pods=pods) if pods else None

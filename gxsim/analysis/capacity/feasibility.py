@@ -18,6 +18,7 @@ from gxsim.analysis.runs.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.runs.reschedule import (
     NodeDisruption,
     choose_node_sets,
+    list_eviction_waves,
     pods_on_nodes,
     simulate_rescheduling,
 )
@@ -29,6 +30,7 @@ from gxsim.kube.state import ORIGIN_SNAPSHOT, PENDING, ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.spec import suite
 from gxsim.simulation.results.pod_reasons import owner_blocker
+from gxsim.util.rng import Streams
 
 Nodes = tuple[int, ...]
 
@@ -79,8 +81,8 @@ def find_shortage(
         shortage = find_shortage_after(state, profile, nodes, zone)
         if shortage and respond:
             shortage = respond(shortage)
-        if shortage and (pods := [pod for pod in shortage.pods if shortage.state.pod_key(pod) not in ignored]):
-            return shortage._replace(pods=pods)
+        if shortage and (remaining := shortage.without(ignored)):
+            return remaining
     return None
 
 
@@ -98,21 +100,40 @@ def find_shortage_after(
     decided: Mapping[int, int] | None = None,
     *,
     first: Sequence[int] = (),
+    streams: Streams | None = None,
 ) -> PendingPods | None:
     """Return the pods that stay Pending if *nodes* fail, which make up *zone* unless that is empty.
 
-    For *decided*, see ``simulate_rescheduling``. The displaced pods *first* precede others of their priority.
+    For *decided*, see ``simulate_rescheduling``. The displaced pods *first* precede others of their priority. With
+    *streams*, the pods reach the scheduler in a random order instead, and ties between nodes are broken at random.
     """
     moving = list(dict.fromkeys([*first, *list_displaced_pods(state, nodes, zone)]))
+    if streams:
+        moving = _draw_arrival_order(state, nodes, moving, streams)
     # No number of nodes helps against a Terminating pod's anti-affinity, so sizing assumes that the pod is gone.
     rescheduled = simulate_rescheduling(
-        state, nodes, profile, moving=moving, disruption=NodeDisruption.DRAIN, decided=decided
+        state,
+        nodes,
+        profile,
+        moving=moving,
+        disruption=NodeDisruption.DRAIN,
+        decided=decided,
+        ties=streams,
+        by_priority=streams is None,
     )
     if pods := [decision.pod for decision in rescheduled.pending]:
         failure = f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
         pinned = sum(not owner_blocker(state, pod) for pod in set(pods_on_nodes(state, nodes)).difference(moving))
         return PendingPods(rescheduled.state, profile, pods, failure, zone, pinned, nodes)
     return None
+
+
+def _draw_arrival_order(state: ClusterState, nodes: Nodes, pods: list[int], streams: Streams) -> list[int]:
+    """Shuffle the displaced *pods*. Those that tolerate the failure of their *nodes* for longer still come later."""
+    draws = streams.draw("capacity/arrival", state.pod_draw_key[pods])
+    shuffled, displaced = [pods[index] for index in draws.argsort().tolist()], set(pods)
+    waves = list_eviction_waves(state, nodes, shuffled, NodeDisruption.FAILURE)
+    return [pod for wave in waves for pod in wave if pod in displaced]
 
 
 def find_overload(

@@ -162,13 +162,15 @@ def simulate_rescheduling(
     moving: Sequence[int] | None = None,
     ties: Streams | None = None,
     decided: Mapping[int, int] | None = None,
+    by_priority: bool = True,
 ) -> Rescheduling:
     """Evict the pods of the given nodes and schedule their replacements, in a copy of the state.
 
     Pods that are evicted together are scheduled in queue order. ``moving`` overrides which pods are replaced, and
     breaks ties in that order; by default they are all reschedulable pods of the nodes. ``ties`` breaks the ties
     between nodes and between victims of preemption at random, instead of by name. ``decided`` has the new nodes of the
-    first pods in the queue, if an earlier trial has found them.
+    first pods in the queue, if an earlier trial has found them. Without ``by_priority``, the scheduler takes each
+    replacement as it arrives, in the order of ``moving``.
     """
     unavailable = tuple(nodes)
     affected = pods_on_nodes(state, unavailable)
@@ -188,6 +190,8 @@ def simulate_rescheduling(
         for pod in pods:
             if trial.pod_exists[pod]:  # an earlier wave may have preempted it
                 rescheduler.evict(pod, is_replaced=pod in replaced)
+        if not by_priority:
+            rescheduler.schedule_arrivals()
         rescheduler.schedule()
     drop_terminating(trial, moving)
     trial.allocatable[list(unavailable)] = state.allocatable[list(unavailable)]
@@ -283,6 +287,13 @@ class Rescheduler:
             self._originals[replacement] = original
             self._queue.append(replacement)
 
+    def schedule_arrivals(self) -> None:
+        """Schedule the queue in the order of eviction, and queue the pods that are preempted or may fit on a retry."""
+        arrivals, self._queue = self._queue, []
+        for pod in arrivals:
+            self._schedule_one(pod)
+        self._queue_retries()
+
     def schedule(self) -> None:
         """Schedule the queue, then preempted pods, then Pending pods that the new placements may have helped.
 
@@ -294,9 +305,13 @@ class Rescheduler:
             for pod in queue:
                 has_placed |= self._schedule_one(pod)
             if has_placed and not self._queue:
-                self._queue = [decision.pod for decision in self.pending if POD_ADDED in retry_on(decision.plugins)]
-                self.pending = [decision for decision in self.pending if POD_ADDED not in retry_on(decision.plugins)]
+                self._queue_retries()
                 has_placed = False
+
+    def _queue_retries(self) -> None:
+        """Queue the Pending pods that the placement of another pod may have helped."""
+        self._queue += [decision.pod for decision in self.pending if POD_ADDED in retry_on(decision.plugins)]
+        self.pending = [decision for decision in self.pending if POD_ADDED not in retry_on(decision.plugins)]
 
     def _schedule_one(self, pod: int) -> bool:
         """Bind the pod, preempting others if necessary. Return False if it stays Pending."""

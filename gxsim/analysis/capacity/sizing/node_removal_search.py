@@ -19,6 +19,7 @@ from gxsim.analysis.capacity.changes import apply_together
 from gxsim.analysis.capacity.feasibility import find_overload, find_shortage, find_unattached_pods
 from gxsim.analysis.capacity.reserves import NO_RESERVES, RemovalGuard, Reserves
 from gxsim.analysis.capacity.sizing.fewest_nodes import COST_ROUNDING, ConsolidationSearch
+from gxsim.analysis.capacity.sizing.orders import CheckedPlan, OrderScreen
 from gxsim.analysis.capacity.sizing.verification import SavingsVerifier, SavingVerification, SavingViolation
 from gxsim.analysis.drain.node_removal import describe_data_loss, describe_obstacle, find_running_jobs
 from gxsim.analysis.edits.edits import parse_edits
@@ -68,6 +69,7 @@ class RemovalPlan(NamedTuple):
     refusal: str = ""  # why no further node is removed, if the cause is not a shortage
     verification: SavingVerification | None = None
     violation: SavingViolation | None = None  # that the next removal would add
+    orders: CheckedPlan | None = None  # if ``state`` has held in further orders of pods
 
 
 def plan_node_removal(
@@ -80,18 +82,23 @@ def plan_node_removal(
     ignored: Collection[str],
     verifier: SavingsVerifier,
     reserves: Reserves = NO_RESERVES,
+    orders: OrderScreen | None = None,
 ) -> RemovalPlan:
     """Remove nodes from *state* one by one: the most expensive by *costs* first, then the emptiest.
 
     Control-plane nodes, entry points, NotReady nodes and nodes with a local PV or a pinned pod are kept. *probe* is the
     packing problem of all pods, used for the bound. Pods in *ignored* may be Pending. Ctrl-C returns the nodes found so
     far, once they pass the *verifier*. *state* is *case* at its peak. The *reserves* may forbid removals.
+    With *orders*, both today's nodes and the remaining ones must survive the failures in every order of pods.
     """
     if shortage := find_shortage(state, case.profile, survive, ignored):
         return RemovalPlan([], state, shortage, None)
     removable = find_removable_nodes(state, case.model, ())
     candidates = [node for node in np.flatnonzero(removable).tolist() if can_be_emptied(state, node)]
     packings, unsafe = ConsolidationSearch(probe, candidates, costs, survive), find_unsafe_nodes(state, candidates)
+    today = orders.check(state) if orders else None
+    if isinstance(today, PendingPods):
+        return RemovalPlan([], state, today, packings.checked_bound(0.0))
     simulates = estimate_work(state) * len(packings.removed) <= DRAIN_WORK
     guard = RemovalGuard(state, reserves)
     new_search = partial(
@@ -105,6 +112,7 @@ def plan_node_removal(
         simulates=simulates,
         verifier=verifier,
         guard=guard,
+        orders=orders,
     )
     search = new_search()
     plan = None
@@ -128,6 +136,7 @@ def plan_node_removal(
                 plan = _try_packed_nodes(plan, new_search(), packings)
         except KeyboardInterrupt:
             plan = (plan or search.verified_plan())._replace(is_interrupted=True)
+    plan = plan if plan.nodes else plan._replace(orders=today)
     return plan._replace(bound=packings.checked_bound(float(costs[plan.nodes].sum())))
 
 
@@ -161,7 +170,7 @@ class RemovalSearch:
     """Greedily removes nodes whose pods fit elsewhere, except the *unsafe* ones.
 
     With *simulates*, each removal must also pass a full simulation, as in ``whatif``. Only ``verified_plan`` needs the
-    *verifier*. ``blocker`` is the latest reason for keeping a node other than a shortage.
+    *verifier* and the *orders*. ``blocker`` is the latest reason for keeping a node other than a shortage.
     """
 
     def __init__(
@@ -176,8 +185,9 @@ class RemovalSearch:
         simulates: bool,
         verifier: SavingsVerifier | None,
         guard: RemovalGuard,
+        orders: OrderScreen | None = None,
     ):
-        self._unsafe, self._verifier, self._guard = unsafe, verifier, guard
+        self._unsafe, self._verifier, self._guard, self._orders = unsafe, verifier, guard, orders
         self._kept: set[int] = set()  # nodes whose removal the verifier has rejected
         self._revisions = (
             [Revision.first(case, known_state=state)] if simulates else []
@@ -303,8 +313,11 @@ class RemovalSearch:
         state = revision.placed.state if changed.peak.case is changed.case else changed.peak.state
         if obstacle := self._screen(state):
             return obstacle
+        orders = self._orders.check(state) if self._orders else None
+        if isinstance(orders, PendingPods):
+            return f"losing {orders.lost} leaves {orders.workload} Pending in some orders of pods"
         verification = self._verifier.verify(changed, self.survive)
-        return verification.added or RemovalPlan(nodes, state, None, None, verification=verification)
+        return verification.added or RemovalPlan(nodes, state, None, None, verification=verification, orders=orders)
 
     def _screen(self, state: ClusterState, *, has_capacity: bool = False) -> PendingPods | str | None:
         """Return what rules out *state* without a run: admission, a Multi-Attach error, a changed load or requests."""

@@ -1,6 +1,6 @@
 """Size one Case for one failure: choose the node pools, then search for nodes to add or to remove.
 
-A growth forecast only adds nodes. The simulator takes 6 MiB, so only the removal of nodes imports it.
+A growth forecast only adds nodes. The simulator takes 6 MiB, so only removals and the check of orders import it.
 """
 
 import math
@@ -41,8 +41,10 @@ from gxsim.analysis.capacity.sizing.result import (
     MIXES,
     PACKING,
     REMOVED,
+    SCHEDULED,
     Sizing,
     addition_to_sizing,
+    build_mix_rows,
     removal_to_sizing,
     summarise_placement,
 )
@@ -57,6 +59,7 @@ from gxsim.analysis.placement.reserves import find_hidden_pools
 from gxsim.analysis.placement.scattered_capacity import ClearingMoves
 from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.runs.reschedule import belongs_to_node, reschedule_stranded_pods
+from gxsim.analysis.runs.work_budget import WorkBudget
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.registry import enabled_filters
@@ -73,6 +76,7 @@ from gxsim.util.progress import PLACE, SIMULATE, step
 from gxsim.util.units import counted, listed
 
 if TYPE_CHECKING:
+    from gxsim.analysis.capacity.sizing.orders import OrderCheck
     from gxsim.analysis.capacity.sizing.verification import SavingsVerifier, SavingVerification
 
 NO_ZONE = "no node and no shape has a zone"
@@ -94,7 +98,8 @@ class SizingProblem:
     It plans for the recorded peak, and for the pods that a quota rejects. The *verifier* checks each saving; it is None
     if there is no cluster to compare. Plans keep the *reserves* wherever the shapes allow that. If *case*
     has changes or growth, *today* is the cluster before them, which is when new nodes join. The plan does without
-    the nodes *replaced*, which belong to one pool, and with *new_nodes* without any.
+    the nodes *replaced*, which belong to one pool, and with *new_nodes* without any. With *tries_orders*, nodes are
+    removed only if the others are enough in every order of pods.
     """
 
     def __init__(
@@ -107,12 +112,13 @@ class SizingProblem:
         reserves: Reserves = NO_RESERVES,
         today: Case | None = None,
         replaced: Collection[str] = (),
+        tries_orders: bool = False,
     ):
         self._quotas = raise_rejecting_quotas(finish_stalled_rollouts(case, keeps_surge=not new_nodes))
         case = self._quotas.case
         self._case, self._shapes, self._new_nodes = scale_to_recorded_peak(case), shapes, new_nodes
         self._off_peak, self._verifier, self._reserves = case, verifier, reserves
-        self._today, self._replaced = today or case, replaced
+        self._today, self._replaced, self._tries_orders = today or case, replaced, tries_orders
         self._searches: dict[tuple[tuple[str, int], ...], _OfferSearch] = {}
 
     def solve(self, tolerance: FailureTolerance) -> Sizing | None:
@@ -144,6 +150,18 @@ class SizingProblem:
             return None
         search = self._search(*self._build_offers(answer.survive))
         return search.find_redundancy_saving(answer.state, answer.counts, answer.survive)
+
+    def check_orders(self, answer: Sizing) -> Sizing:
+        """Return *answer* with its ``order_check``, if it has a plan that survives failures."""
+        if answer.state is None or answer.is_interrupted or answer.lacks_n_minus_1 or not any(answer.survive):
+            return answer
+        if answer.order_check:  # The search for removals has tried the orders.
+            return answer
+        search = self._search(*self._build_offers(answer.survive))
+        try:
+            return replace(answer, order_check=search.check_orders(answer, answer.state))
+        except KeyboardInterrupt:
+            return replace(answer, is_interrupted=True)
 
     def find_pod_moves(self) -> ClearingMoves | None:
         """Return moves of running pods after which the Pending pods fit on the present nodes, if there are any."""
@@ -211,6 +229,7 @@ class SizingProblem:
                 reserves=self._reserves,
                 today=noted if self._today is case else self._today,
                 unsized=self._unsized_workloads,
+                tries_orders=self._tries_orders,
             )
         return self._searches[key]
 
@@ -261,7 +280,9 @@ class _OfferSearch:
         reserves: Reserves,
         today: Case,
         unsized: Collection[str] | None = None,
+        tries_orders: bool = False,
     ):
+        self._tries_orders = tries_orders
         self._off_peak, self._verifier, self._reserves, self._today = off_peak, verifier, reserves, today
         self._case, self._offers, self._stuck = case, Offers(case, offers), stuck
         self._probe, self._ignored, self._notes = _build_probe(self._offers, stuck)
@@ -334,6 +355,30 @@ class _OfferSearch:
         workloads = tuple(sorted(cluster.excused.get(needed, ())))
         return RedundancySaving(workloads, sum(planned), sum(needed)) if workloads else None
 
+    @step(SIMULATE, "scheduling orders")
+    def check_orders(self, answer: Sizing, state: ClusterState) -> "OrderCheck":
+        """Try the *state* of *answer*, which removes no node, in further orders. Add nodes until none fails."""
+        from gxsim.analysis.capacity.sizing.orders import OrderCheck, OrderScreen, OrderTrial, find_safe_mix
+
+        profile, planned = self._case.profile, answer.counts or self._market.nothing
+        trial = OrderTrial(state, profile, answer.survive, self._ignored, WorkBudget())
+        recommended = replace(trial.run(), counts=planned, added=answer.rows_of(SCHEDULED))
+        if (shortage := trial.first_shortage) is None:
+            return OrderCheck(recommended=recommended)
+        screen = OrderScreen(profile, answer.survive, self._ignored)
+        safe = find_safe_mix(screen, self._running, self._market, self._probe, planned=planned, shortage=shortage)
+        if safe is None:
+            return OrderCheck(recommended=recommended)
+        safe = replace(safe, added=build_mix_rows(self._offers, SCHEDULED, safe.counts))
+        return OrderCheck(recommended=recommended, safe=safe, limited_pool=self._find_limited_pool(safe.counts))
+
+    def _find_limited_pool(self, counts: Counts) -> str:
+        """Return a node pool whose limit the new nodes *counts* exceed, or an empty string."""
+        if self._is_replacement or not self._case.cluster.node_pools:
+            return ""
+        broken = PoolLimits(self._case.cluster, self._offers.offers).check_addition(counts)
+        return next((limit["pool"] for limit in broken.rows()), "")
+
     def _is_enough(self, tolerance: FailureTolerance) -> bool:
         """Return True if the existing nodes survive *tolerance*, and miss no reserve that new nodes could keep."""
         if any(cut.is_violated_by(self._market.nothing) for cut in self._present_cuts):
@@ -388,6 +433,7 @@ class _OfferSearch:
         """Find the existing nodes that can be removed while *tolerance* is still survived."""
         from gxsim.analysis.capacity.sizing.idle import SizedCluster, split_idle
         from gxsim.analysis.capacity.sizing.node_removal_search import plan_node_removal
+        from gxsim.analysis.capacity.sizing.orders import OrderCheck, OrderScreen
         from gxsim.analysis.drain.node_removal import find_running_jobs
         from gxsim.analysis.placement.scale_down import SCALE_DOWN, find_kept_nodes
 
@@ -411,6 +457,7 @@ class _OfferSearch:
             ignored=self._ignored,
             verifier=self._verifier,
             reserves=self._reserves,
+            orders=OrderScreen(case.profile, tolerance, self._ignored) if self._tries_orders else None,
         )
         finder = LimitFinder(plan.state, case.profile, tolerance, self._ignored)
         limit = finder.for_shortage(plan.shortage) if plan.shortage else finder.for_remaining_nodes(case.model)
@@ -421,6 +468,9 @@ class _OfferSearch:
         answer = removal_to_sizing(
             plan, nodes, tolerance, summarise_placement(placed, notes).with_change(state, plan.state), prices
         )
+        if plan.orders:
+            checked = replace(plan.orders, removed=answer.rows_of(REMOVED))
+            answer = replace(answer, order_check=OrderCheck(recommended=checked))
         jobs = set[str]().union(*find_running_jobs(state, [nodes[node].name for node in plan.nodes]).values())
 
         @cache

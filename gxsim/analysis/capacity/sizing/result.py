@@ -3,11 +3,12 @@
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from gxsim.analysis.base.result import CommandResult
+from gxsim.analysis.base.result import CommandResult, tables_by_name
 from gxsim.analysis.base.verdict import Verdict, derive_verdict
 from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.buying.market import Counts
@@ -49,6 +50,7 @@ from gxsim.util.units import listed
 
 if TYPE_CHECKING:  # These import the simulator, which a growth forecast does not need.
     from gxsim.analysis.capacity.sizing.node_removal_search import RemovalPlan
+    from gxsim.analysis.capacity.sizing.orders import OrderCheck
     from gxsim.analysis.capacity.sizing.verification import SavingVerification, SavingViolation
     from gxsim.analysis.placement.scattered_capacity import ClearingMoves
     from gxsim.analysis.remediation.plan import Plan
@@ -138,6 +140,9 @@ class Sizing(CommandResult):
         The workloads whose large pods force the plan, and the nodes that suffice if those pods may preempt others.
     redundancy_saving : RedundancySaving or None
         The nodes that suffice if replicas whose peers keep serving may stay Pending after a failure.
+    order_check : OrderCheck or None
+        With ``survive``: the workloads that a failure leaves Pending if pods are scheduled in another order, and a
+        larger plan that held in every order. The tables ``order_checks`` and ``order_shortages`` have the same.
     fragile_workloads : tuple of str
         The workloads whose large pods fit after a failure only until rollouts spread other pods over the new nodes.
     control_plane_workloads : mapping
@@ -248,6 +253,7 @@ class Sizing(CommandResult):
     moves: "ClearingMoves | None" = None
     idle: Table | None = field(default=None, repr=False, compare=False)
     scale_down: Table | None = field(default=None, repr=False, compare=False)
+    order_check: "OrderCheck | None" = field(default=None, repr=False)
 
     @property
     def tables(self) -> Mapping[str, Table]:
@@ -257,7 +263,13 @@ class Sizing(CommandResult):
             _build_reserve_table(self.reserves),
             self.verification.table if self.verification else None,
         )
-        return {**super(Sizing, self).tables, **{table.name: table for table in further if table}}
+        of_orders = tables_by_name(*self.order_check.tables) if self.order_check else {}
+        return {**super(Sizing, self).tables, **{table.name: table for table in further if table}, **of_orders}
+
+    @property
+    def depends_on_order(self) -> bool:
+        """True if a failure leaves pods Pending on the recommended nodes when they are scheduled in another order."""
+        return bool(self.order_check and self.order_check.workloads)
 
     @property
     def bound_pod_fix(self) -> "Proposal | None":
@@ -324,6 +336,7 @@ class Sizing(CommandResult):
             is_at_risk=self.needs_nodes or self.lacks_n_minus_1 or bool(self.replica_caps or self.overload),
             is_uncertain=self.lacks_usage or len(self.currencies) > 1,
             has_warnings=self.has_doubtful_requests
+            or self.depends_on_order
             or any((self.overuse, self.is_interrupted, self.new_architectures, self.control_plane_workloads)),
         )
         verdict = max(verdict, self.reserve_check.verdict)
@@ -388,7 +401,10 @@ class Sizing(CommandResult):
 
     @property
     def is_proven(self) -> bool:
-        """True if it is proven that no packing fits on cheaper nodes than the recommended ones."""
+        """True if it is proven that no packing fits on cheaper nodes than the recommended ones.
+
+        It does not say that these nodes are enough in every order of pods; see ``depends_on_order``.
+        """
         if self.is_enough:
             return self.most_saved is not None and is_at_bound(self.cost_of(REMOVED), self.most_saved)
         return self.state is not None and not self.keeps_room and is_at_bound(self.cost_of(SCHEDULED), self.bound)
@@ -424,6 +440,7 @@ class Sizing(CommandResult):
             pool_limits=None,
             idle=None,
             scale_down=None,
+            order_check=None if self.rows_of(REMOVED) else self.order_check,
             withheld_nodes=len(self.rows_of(REMOVED)),
         )
 
@@ -464,6 +481,17 @@ def _mix_row(plan: str, node: Node, count: int, *, shape: str, option: str) -> d
     }
 
 
+def build_mix_rows(offers: Offers, plan: str, counts: Counts | None) -> list[dict[str, object]]:
+    """Build the ``mixes`` rows of a *plan* that adds *counts* nodes of the *offers*, the most numerous first."""
+    chosen: list[tuple[Offer, int]] = [*zip(offers.offers, counts, strict=True)] if counts else []
+    option = "--add-node" if offers.present else "--node-shape"
+    return [
+        _mix_row(plan, offer.node, count, shape=offer.label, option=f"{option} {offer.shape},count={count}")
+        for offer, count in sorted(chosen, key=lambda entry: -entry[1])
+        if count
+    ]
+
+
 def removal_to_sizing(
     removal_plan: "RemovalPlan",
     nodes: Sequence[Node],
@@ -501,16 +529,7 @@ def addition_to_sizing(
     result: MixSearchResult, offers: Offers, survive: FailureTolerance, notes: list[Note], prices: Sequence[Price]
 ) -> Sizing:
     """Convert the *result* of a search for nodes to add into a Sizing."""
-
-    def rows(plan: str, counts: Counts | None) -> list[dict[str, object]]:
-        chosen: list[tuple[Offer, int]] = [*zip(offers.offers, counts, strict=True)] if counts else []
-        option = "--add-node" if offers.present else "--node-shape"
-        return [
-            _mix_row(plan, offer.node, count, shape=offer.label, option=f"{option} {offer.shape},count={count}")
-            for offer, count in sorted(chosen, key=lambda entry: -entry[1])
-            if count
-        ]
-
+    rows = partial(build_mix_rows, offers)
     placed = result.placed or place_case(offers.case(result.largest or [1] * len(offers.offers)))
     tried = zip(offers.offers, result.largest or (), strict=False)
     # If no node survives, a shape's max is not the cause.

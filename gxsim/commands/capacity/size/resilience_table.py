@@ -59,6 +59,15 @@ def format_mix(rows: Rows) -> str:
     return f"{text} ({', '.join(zone_counts)})" if zone_counts else text
 
 
+def describe_mix(rows: Rows) -> str:
+    """Name the nodes in *rows* of the ``mixes`` table. If they share a zone, it needs no count."""
+    zones = {entry["zone"] for entry in rows}
+    if len(zones) != 1 or not any(zones):
+        return format_mix(rows)
+    nodes = format_mix([{**entry, "zone": ""} for entry in rows])
+    return f"{nodes} in zone {zones.pop()}"
+
+
 def total_monthly_cost(rows: Rows) -> float | None:
     """Return the monthly cost of *rows* of the ``mixes`` table, or None if a price is missing or currencies differ."""
     if any(row["cost_per_month"] is None for row in rows) or len({row["currency"] for row in rows}) > 1:
