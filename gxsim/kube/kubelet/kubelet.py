@@ -38,7 +38,7 @@ from gxsim.kube.kubelet.probes import (
 from gxsim.kube.kubelet.wiped_disks import FAILED_MOUNT, find_mount_error
 from gxsim.kube.state import NOT_READY, PENDING, PHASE_FAILED, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, Event
 from gxsim.kube.state.columns import EXIT_ERROR, EXIT_KILLED, IN_INIT_CONTAINER, NO_WAIT, arrays_differ
-from gxsim.kube.state.control_plane import ControlPlaneStatus
+from gxsim.kube.state.control_plane import ControlPlaneStatus, PreemptedPods
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
 
 PodPlan = tuple[float, str]  # (time, key in ACTIONS)
@@ -89,6 +89,7 @@ class Kubelet:
         self.parameters, self.timings = parameters, timings
         self.leases, self.informer = leases, informer
         self.status_s, self.reconcile_s, self.probe_share = phases.status_s, phases.reconcile_s, phases.probe_share
+        self.victim_stop_shift_s = phases.victim_stop_shift_s
         self.relist_s = np.broadcast_to(phases.relist_s, phases.status_s.shape)
         self.attachments, self.processes = attachments, processes or ControlPlaneStatus()
         self._attachments_seen = 0
@@ -378,7 +379,10 @@ class Kubelet:
         state.records.get_or_create(StopSignals).send(
             pod, max(deleted_s, resumed_s) + timing.signalled_after_s(grace_s)
         )
-        stops_s = max(deleted_s, resumed_s) + timing.stops_after_s(grace_s)
+        duration_s = timing.stops_after_s(grace_s)
+        if pod in state.records.read(PreemptedPods).pods:
+            duration_s = max(duration_s + self.victim_stop_shift_s(pod), 0.0)
+        stops_s = max(deleted_s, resumed_s) + duration_s
         return stops_s if stops_s >= seen_s else max(seen_s, deleted_s + timing.hangs_for_s(grace_s))
 
     def _plan_offline(self, state: ClusterState, pod: int, now: float) -> PodPlan | None:

@@ -17,7 +17,13 @@ from gxsim.kube.scheduler.plugin import ANY_EVENT, NODE_CHANGED, NODE_RESTRICTED
 from gxsim.kube.scheduler.registry import retry_on
 from gxsim.kube.scheduler.volumes import PodVolumes
 from gxsim.kube.state import PENDING, PHASE_PENDING, ClusterState, Event
-from gxsim.kube.state.control_plane import ControlPlaneStatus, SchedulingQueue, UnschedulablePod, WaitingPod
+from gxsim.kube.state.control_plane import (
+    ControlPlaneStatus,
+    PreemptedPods,
+    SchedulingQueue,
+    UnschedulablePod,
+    WaitingPod,
+)
 from gxsim.kube.state.idle_retries import SkippedRetries
 from gxsim.kube.state.records import SCHEDULER, TOLERANCE_S
 from gxsim.model.k8s.control_plane import ControlPlane
@@ -268,6 +274,7 @@ class Scheduler:
             preemptor = state.pod_key(pod)
             message = f"Preempted by pod {preemptor} on node {state.nodes[nomination.node].name}"
             state.emit(Event(now, "Pod", state.pod_key(victim), "Preempted", message, related=preemptor))
+            state.records.get_or_create(PreemptedPods).pods.add(victim)
             state.disrupt(victim)
             state.terminate(victim, now)
         self.framework.nominate(pod, nomination.node)

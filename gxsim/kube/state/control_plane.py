@@ -220,6 +220,13 @@ class NodeReservations:
 
 
 @dataclass(slots=True)
+class PreemptedPods:
+    """The pods whose DisruptionTarget condition has the reason PreemptionByScheduler."""
+
+    pods: set[int] = field(default_factory=set)
+
+
+@dataclass(slots=True)
 class Attachments:
     """The VolumeAttachment objects, as PV name -> node row -> time attached."""
 

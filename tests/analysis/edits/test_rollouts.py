@@ -1,5 +1,6 @@
 """Rollouts of a change: rejected updates, stuck workloads and preempted pods."""
 
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -7,8 +8,10 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.edits.placement_diff import Difference
+from gxsim.analysis.runs.races import Outcome
 from gxsim.cli import app
 from gxsim.commands.report.render import render
+from tests.support import builders
 from tests.support.answers import risks
 
 IMAGE = "deploy/api:spec.template.spec.containers[0].image=api:2"
@@ -106,6 +109,24 @@ def test_new_pods_of_higher_priority_preempt_the_old_ones(file: Path, surge: int
         [row] = found.interrupted_services.rows()
         assert (row["for_good"], 60 < row["none_s"] < 180) == (False, True)
         assert list(found.preempted.rows()) == [{"workload": "Deployment default/api", "pods": 3}]
+
+
+@pytest.mark.parametrize(("cpu", "can_return"), [("2", True), ("2500m", False)])
+def test_a_victim_returns_if_the_old_pod_stops_first_and_its_node_suits_the_preemptor(tmp_path, cpu, can_return):
+    """The new pod of web preempts report while the old one terminates. Only the large node can hold report."""
+    strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}
+    high = {"priorityClassName": "high", "priority": 100}
+    web = partial(builders.deployment, "shop/web", 1, strategy=strategy, pod_spec=high)
+    objects = [builders.node("small", cpu="2"), builders.node("large", cpu="4"), builders.priority_class("high", 100)]
+    objects += builders.running(web(cpu="1500m"), ["small"])
+    objects += builders.running(builders.deployment("shop/report", cpu="3"), ["large"])
+    cluster = builders.write_list(tmp_path / "cluster.json", builders.snapshot(*objects))
+    answer = gxsim.whatif(cluster, apply=builders.write_yaml(tmp_path / "web.yaml", [web(cpu=cpu)]))
+    assert answer.difference.preempted.columns["workload"] == ["Deployment shop/report"]
+    pending = answer.races.where(lambda race: race["outcome"] == Outcome.PENDING)
+    ranges = {race["object"]: (race["min"], race["max"]) for race in pending.rows()}
+    assert ranges == ({"shop/report": (0, 1)} if can_return else {})
+    assert can_return or unready(answer.difference) == [("Deployment shop/report", 1)]
 
 
 def test_a_preempted_pod_without_a_controller_is_gone(tmp_path: Path) -> None:

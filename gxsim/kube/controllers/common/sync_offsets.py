@@ -11,6 +11,12 @@ from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.util.rng import Streams
 
+# Assumed: a preempted pod stops this much sooner or later than other pods that are deleted with it. That is too small
+# to affect reported times, but decides a race. A preemptor tries its nominated node first, and otherwise takes any node
+# that has become free (findNodesThatFitPod in kubernetes pkg/scheduler/schedule_one.go). Its victim can then return.
+# There are only a few values, because each one costs a scheduling attempt for every Pending pod.
+VICTIM_STOP_SHIFTS_S = (-0.015, -0.005, 0.005, 0.015)
+
 
 def _zero_offset(row: int) -> float:
     return 0.0
@@ -45,6 +51,7 @@ class SyncOffsets:
     new_uid: Callable[[int], str] | None = None  # pod -> UID; the lowest is deleted first among equal pods
     eviction_order: Callable[[int], float] | None = None  # Sort key for pods whose tolerations expire together.
     drain_order: Callable[[int], float] | None = None  # Sort key for the pods that a drain evicts.
+    victim_stop_shift_s: Callable[[int], float] = _zero_offset  # preempted pod -> how much later than usual it stops
 
 
 def draw_sync_offsets(
@@ -57,6 +64,10 @@ def draw_sync_offsets(
 
     def per_pod(purpose: str) -> Callable[[int], float]:
         return lambda pod: streams.draw_one(purpose, int(state.pod_draw_key[pod]))
+
+    def draw_victim_stop_shift_s(pod: int) -> float:
+        share = streams.draw_one("kubelet/victim-stops", int(state.pod_draw_key[pod]))
+        return VICTIM_STOP_SHIFTS_S[int(share * len(VICTIM_STOP_SHIFTS_S))]
 
     return SyncOffsets(
         monitor_s=streams.draw_one("control-plane/node-monitor") * control_plane.node_monitor_period_s,
@@ -77,4 +88,5 @@ def draw_sync_offsets(
         new_uid=make_uid_generator(streams, state),
         eviction_order=per_pod("taint-eviction"),
         drain_order=per_pod("drain"),
+        victim_stop_shift_s=draw_victim_stop_shift_s,
     )
