@@ -53,6 +53,12 @@ def add_settled_cost(cost: Table, nodes: Sequence[Node]) -> Table:
     return COST.table([*cost.rows(), _build_row(SETTLED, nodes)])
 
 
+def compute_saving(nodes: Sequence[Node], remaining: Sequence[Node]) -> tuple[int, float | None]:
+    """Return how many nodes and how much money a month it saves to go from *nodes* to *remaining*."""
+    old, new = (summarise_cost(side)["cost_per_month"] for side in (nodes, remaining))
+    return len(nodes) - len(remaining), None if old is None or new is None else round(old - new)
+
+
 def _build_row(which: str, nodes: Sequence[Node]) -> dict[str, Any]:
     return {"which": which, **summarise_cost(nodes), "spot_on_demand": sum(map(is_spot_at_list_price, nodes))}
 

@@ -62,6 +62,8 @@ class Stake:
         ``UserHarm.rank`` of what it does to the users of a Model. That is measured, and so precedes the guessed reach.
     downtime_s
         How long the harm lasts; 0 if that is unknown.
+    erases_volume
+        It needs no failure to destroy a volume, and so precedes the outages of its tier.
     is_security
         It concerns permissions or hardening, and not availability.
     needs_zone_failure
@@ -75,6 +77,7 @@ class Stake:
     is_permanent: bool = False
     user_harm: tuple[float, ...] = ()
     downtime_s: float = 0.0
+    erases_volume: bool = False
     is_security: bool = False
     needs_zone_failure: bool = False
 
@@ -111,7 +114,7 @@ class Stake:
             -max(self.status, Status.ACCEPTED),
             not self.is_error,
             self.is_minor,
-            self.urgency is not Urgency.DATA_LOSS,
+            not (self.urgency is Urgency.DATA_LOSS or self.erases_volume),
             not self.user_harm,
             tuple(-value for value in self.user_harm),
             not self.rating.is_key,

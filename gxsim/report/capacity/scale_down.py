@@ -80,9 +80,10 @@ def scale_down_facts(scale_down: Table) -> Iterator[str]:
         yield f"See what a removal interrupts with --remove-node {node['node']}."
 
 
-def settled_facts(scale_down: Table, cost: Table) -> list[str]:
-    """Give the nodes and the cost that are left after the scale-down."""
-    return settled_cost_lines(cost, may_be_lower=ScaleDownAction.UNKNOWN in scale_down.columns["action"])
+def settled_facts(scale_down: Table, cost: Table, baseline: Table | None = None) -> list[str]:
+    """Give the nodes and the cost that are left after the scale-down. For *baseline*, see ``settled_cost_lines``."""
+    may_be_lower = ScaleDownAction.UNKNOWN in scale_down.columns["action"]
+    return settled_cost_lines(cost, may_be_lower=may_be_lower, baseline=baseline)
 
 
 def keeping_facts(scale_down: Table) -> Iterator[str]:

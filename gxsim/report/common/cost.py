@@ -1,5 +1,8 @@
 """Describe how a change of nodes affects the monthly cost."""
 
+from collections.abc import Mapping
+from typing import Any
+
 from gxsim.analysis.placement.cost import ADDED, AFTER, BEFORE, REMOVED, SETTLED
 from gxsim.loader.nodes.prices import PRICE, format_money
 from gxsim.model.base.table import Table
@@ -25,16 +28,24 @@ def cost_lines(cost: Table, *, unknown: bool = True) -> list[str]:
     return [f"Monthly cost: {amounts[BEFORE]} → {amounts[AFTER]} ({changes}).", *_spot_lines(cost)]
 
 
-def settled_cost_lines(cost: Table, *, may_be_lower: bool) -> list[str]:
-    """Say how many nodes are left once the autoscalers have scaled down, and what they cost."""
-    rows = {row["which"]: row for row in cost.rows()}
-    before, settled = rows[BEFORE], rows[SETTLED]
+def settled_cost_lines(cost: Table, *, may_be_lower: bool, baseline: Table | None = None) -> list[str]:
+    """Say how many nodes are left once the autoscalers have scaled down, and what they cost.
+
+    That is compared with today, or with the scale-down in the *baseline* of a change.
+    """
+    settled, label, other = _find_row(cost, SETTLED), "today", _find_row(cost, BEFORE)
+    if baseline is not None:
+        label, other = "without the change", _find_row(baseline, SETTLED)
     nodes = f"Once scale-down settles: {counted(settled['nodes'], 'node')}"
     if settled["cost_per_month"] is None:
-        return [f"{nodes}."]
-    old, new = (format_money(row["cost_per_month"], row["currency"]) for row in (before, settled))
+        return [f"{nodes} ({label}: {other['nodes']})."]
+    old, new = (format_money(row["cost_per_month"], row["currency"]) for row in (other, settled))
     bound = "at most " if may_be_lower else ""
-    return [f"{nodes} for {bound}{new} a month (today: {old}).", *_spot_lines(cost)]
+    return [f"{nodes} for {bound}{new} a month ({label}: {old}).", *_spot_lines(cost)]
+
+
+def _find_row(cost: Table, which: str) -> Mapping[str, Any]:
+    return next(row for row in cost.rows() if row["which"] == which)
 
 
 def _spot_lines(cost: Table) -> list[str]:

@@ -64,6 +64,7 @@ class ChangeRisks:
         risks = [item for group in by_subject.values() for item in self._join(group)]
         victims = {key for item in risks if not _lacks_dependency(item.finding) for key in item.risk.victims}
         risks = [item for item in risks if not (_is_only_symptom(item) and item.risk.keys & victims)]
+        risks = [ChangeRisk(_complete(item), item.finding) for item in risks]
         return sorted(map(self._with_order_share, risks), key=lambda item: item.risk.stake.rank)
 
     def _with_order_share(self, item: ChangeRisk) -> ChangeRisk:
@@ -168,6 +169,16 @@ class ChangeRisks:
             victims=list_keys(judge, (item.impact.object for item in dependants)),
             dependants=tuple(dependants),
         )
+
+
+def _complete(item: ChangeRisk) -> Risk:
+    """Return the risk of *item* with what depends on all the findings that were joined into it."""
+    risk = item.risk
+    if loses_data(risk):
+        return replace(risk, stake=replace(risk.stake, erases_volume=True))
+    if item.finding.rule == NOT_READY and not risk.stake.is_down:  # its count of pods is per workload
+        return replace(risk, shared_trigger="in each")
+    return risk
 
 
 def _after_failure(risk: Risk, downtime: Downtime | None) -> Risk:

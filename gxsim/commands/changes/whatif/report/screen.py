@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.base.verdict import Verdict
-from gxsim.analysis.edits.placement_diff import Difference
+from gxsim.analysis.edits.placement_diff import PENDING_LABEL, Difference
 from gxsim.analysis.outage.user_harms import has_modelled_outage
 from gxsim.analysis.remediation.adviser import Adviser
 from gxsim.analysis.runs.races import Outcome, race_objects, races_in_namespace
@@ -182,8 +182,9 @@ def _headline(
     harms = [*outages, *others] if not risks or risks[0].risk.stake.is_down else [*others, *outages]
     erased = [item.risk.name for item in risks if loses_data(item.risk)]
     if erased:  # that sets the verdict
-        is_same = erased == [item.risk.name for item in risks if item.risk.stake.is_permanent] == [risks[0].risk.name]
-        whose = "its data" if is_same and erased[0] in harms[0] else f"the data of {listed(erased, 2)}"
+        permanent = [item.risk.name for item in risks if item.risk.stake.is_permanent and not item.finding.downtime]
+        is_named = erased == permanent and erased[0] == risks[0].risk.name and erased[0] in harms[0]
+        whose = f"{plural(len(erased), 'its', 'their')} data" if is_named else f"the data of {listed(erased, 2)}"
         harms.insert(0 if loses_data(risks[0].risk) and not risks[0].risk.stake.is_down else 1, f"loses {whose}")
     clause = race_clause(races_in_namespace(result.races, namespace))
     if clause and not (len(difference.down_services) or len(difference.drain_gaps)):
@@ -242,15 +243,28 @@ def _harms(result: WhatIf, difference: Difference, namespace: str, risks: Sequen
             verb = "may leave"
         elif race_objects(result.races, Outcome.PENDING):
             verb = "can leave"
-        waiting = (item for item in risks if item.finding.rule == NOT_READY and not item.risk.stake.is_down)
-        if (names := _name_first(waiting)) or not any(item.risk.stake.is_permanent for item in risks):
-            yield f"{verb} {counted(difference.newly_pending, 'pod')} Pending{names}"
+        if pods := _describe_pending(difference, risks):
+            yield f"{verb} {pods}"
     elif unready := len(difference.unready_rollouts):
         yield f"leaves {counted(unready, 'workload')} unready"
     elif more_waiting > max(more_rejected, 0):
         yield f"keeps {counted(more_waiting, 'pod')} from starting"
     if more_rejected > 0:
         yield f"has {counted(more_rejected, 'pod')} rejected by admission"
+
+
+def _describe_pending(difference: Difference, risks: Sequence[ChangeRisk]) -> str:
+    """Count the Pending pods that *risks* show, and name their workloads. Return "" if outages stand for them all."""
+    pending = difference.moves.where(lambda move: move["new"] == PENDING_LABEL)
+    unready = (item for item in risks if item.finding.rule == NOT_READY and not item.risk.stake.is_down)
+    waiting = [item for item in unready if not item.risk.keys.isdisjoint(pending.columns["workload"])]
+    if waiting:
+        keys = {key for item in waiting for key in item.risk.keys}
+        pods = sum(move["pods"] for move in pending.rows() if move["workload"] in keys)
+        return f"{counted(pods, 'pod')} Pending{_name_first(waiting)}"
+    if any(item.risk.stake.is_permanent for item in risks):
+        return ""
+    return f"{counted(difference.newly_pending, 'pod')} Pending"
 
 
 def _name_first(risks: Iterable[ChangeRisk]) -> str:
@@ -302,10 +316,11 @@ def _rounded_summary(finding: Finding, difference: Difference) -> str:
 
 
 def _cost_facts(result: WhatIf) -> list[str]:
-    """Give the cost right after the change, and once any autoscalers have scaled down."""
+    """Give the cost right after the change, and once the autoscalers have scaled down if it affects that."""
     facts = cost_lines(result.difference.cost, unknown=False)
-    if result.scale_down:
-        facts += [*settled_facts(result.scale_down, result.cost), *keeping_facts(result.scale_down)]
+    if result.scale_down and result.changes_scale_down:
+        facts += settled_facts(result.scale_down, result.cost, result.baseline_cost)
+        facts += keeping_facts(result.scale_down)
     return list(dict.fromkeys(facts))
 
 

@@ -14,6 +14,7 @@ from tests.support.cases.capacity import (
     write_apps,
 )
 from tests.support.cases.real_clusters import REAL_CLUSTERS, busiest_node, load_real_cluster
+from tests.support.node_pools import app, karpenter_node, node_pool
 
 
 def cluster(folder, replicas, *objects, nodes=3):
@@ -95,3 +96,36 @@ def test_a_custom_workload_is_named_by_its_kind(tmp_path):
     }
     with pytest.raises(gxsim.ScenarioError, match="'orders' is a DeploymentConfig"):
         gxsim.whatif(cluster(tmp_path, 2, custom), scale="orders=3")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("change", "line"),
+    [
+        ({"set": "shop/web:metadata.labels.team=sales"}, None),
+        ({"scale": "shop/web=1"}, "Once scale-down settles: 1 node for 140 USD a month (without the change: 280 USD)."),
+    ],
+)
+def test_the_scale_down_is_shown_only_if_the_change_affects_it(change, line):
+    objects = [*map(karpenter_node, ("a", "b", "empty")), node_pool(), *app("web", "ab")]
+    result = gxsim.whatif(objects, **change)
+    assert "remove" in result.scale_down.columns["action"]
+    assert next((fact for fact in render(result).facts if "scale-down" in fact), None) == line
+
+
+@pytest.mark.slow
+def test_the_headline_counts_the_pending_pods_of_the_workloads_that_it_names():
+    nodes = builders.snapshot(builders.node("a", cpu="2"), builders.node("b", cpu="8"))
+    objects = [*nodes, *app("api", "ab", "1"), *app("web", "ab", "1"), *app("cart", "b", "1")]
+    answer = render(gxsim.whatif(objects, remove_node="b"))
+    assert "leaves 2 pods Pending (shop/api and shop/web)" in answer.headline
+    assert "shop/api and shop/web: 1 pod does not become Ready in each" in [risk.title for risk in answer.risks]
+
+
+@pytest.mark.slow
+def test_lost_data_precedes_a_brief_outage_of_a_more_important_workload():
+    answer = render(gxsim.whatif("gx", remove_node="srv1089624"))
+    lost, *others = answer.risks
+    assert "loses their data" in answer.headline
+    assert lost.harm.startswith("data loss")
+    assert "fabric/chaincode" in [risk.name for risk in others]
