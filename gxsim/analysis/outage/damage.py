@@ -46,7 +46,7 @@ class Damage:
     method: EvaluationMethod
     impacts: tuple[Impact, ...]
     has_preemption: bool = False
-    lacks_room: bool = False  # a pod is preempted or finds too few resources, at least for a time
+    lacks_room: bool = False  # see ``Competition``
     races: Table | None = None  # if the outcome depends on the scheduling order, of which this is the worst
     metrics: Mapping[str, Any] = field(default_factory=dict)  # from the sweep's ``measure``, if simulated
 

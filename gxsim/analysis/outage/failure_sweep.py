@@ -29,7 +29,7 @@ from gxsim.analysis.outage.impact_classes import ImpactClassifier, get_classifie
 from gxsim.analysis.outage.observed_run import ObservedRun
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
-from gxsim.analysis.runs.competition import has_lacked_room
+from gxsim.analysis.runs.competition import Competition
 from gxsim.analysis.runs.failures import BEGIN_S, Failure, FailureKind, fail_nodes
 from gxsim.analysis.runs.parallel import map_runs
 from gxsim.analysis.runs.reschedule import choose_node_sets
@@ -242,7 +242,7 @@ class FailureSweep:
             method=EvaluationMethod.SIMULATED,
             impacts=find_impacts(caused, self.classifier, self.namespace),
             has_preemption=has_preempted(run.timeline),
-            lacks_room=has_lacked_room(run.timeline, run.lost_s),
+            lacks_room=Competition(self.start, run.timeline, run.lost_s).lacks_room,
             metrics=self._measure(run) if self._measure else {},
         )
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -11,27 +10,12 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.runs.reschedule_precheck import ReschedulePrecheck
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
-from gxsim.kube.state.columns import Event
 from gxsim.kube.state.node_pools import PoolActivity
 from gxsim.kube.state.timeline import NODE_QUANTITIES, Timeline
 from gxsim.model.k8s.fit_error import Constraint
 
 if TYPE_CHECKING:
     from gxsim.analysis.runs.runner import SimulationStart
-
-PREEMPTED = "Preempted"
-
-
-def has_lacked_room(timeline: Timeline, from_s: float) -> bool:
-    """Return True if a pod is preempted or finds too few resources from *from_s* on. It reads only the Events."""
-    return any(_list_shortages(timeline, from_s))
-
-
-def _list_shortages(timeline: Timeline, from_s: float) -> Iterator[Event]:
-    for event in timeline.events:
-        lacks_resources = event.fit_error is not None and Constraint.RESOURCE in event.fit_error.constraints
-        if event.time_s >= from_s and (lacks_resources or event.reason == PREEMPTED):
-            yield event
 
 
 class Competition:
@@ -62,10 +46,20 @@ class Competition:
     def has_shortage(self) -> bool:
         """True if a pod was preempted, or if a new pod lacked resources that other new pods may have taken."""
         rivals = {self._state.pod_key(pod): pod for pod in self._pods} if len(self._pods) > 1 else {}
-        for event in _list_shortages(self._timeline, self._from_s):
-            if event.reason == PREEMPTED or (event.name in rivals and rivals[event.name] not in self._unplaceable):
+        for event in self._timeline.events:
+            if event.reason == "Preempted" and event.time_s >= self._from_s:
+                return True
+            lacks_resources = event.fit_error is not None and Constraint.RESOURCE in event.fit_error.constraints
+            if lacks_resources and event.name in rivals and rivals[event.name] not in self._unplaceable:
                 return True
         return False
+
+    @property
+    def lacks_room(self) -> bool:
+        """True if the run has a shortage, unless node pools have ended it."""
+        if self._state.cluster.node_pools and self._unplaceable.issuperset(self._waiting):
+            return False
+        return self.has_shortage
 
     @cached_property
     def is_tight(self) -> bool:
@@ -106,6 +100,11 @@ class Competition:
         return [pod for pod in bound if pod_workload_kind(state, pod) != "DaemonSet"]
 
     @cached_property
+    def _waiting(self) -> list[int]:
+        """The new pods that are Pending at the end."""
+        return [pod for pod in self._pods if self._state.pod_active[pod] and self._state.pod_node[pod] == PENDING]
+
+    @cached_property
     def _without_new_pods(self) -> ClusterState:
         state = self._state.copy()
         for pod in self._placed:
@@ -115,8 +114,7 @@ class Competition:
     @cached_property
     def _unplaceable(self) -> set[int]:
         """The new pods that stay Pending in any order, because they fit nowhere even without the others."""
-        state = self._state
-        waiting = [pod for pod in self._pods if state.pod_active[pod] and state.pod_node[pod] == PENDING]
+        state, waiting = self._state, self._waiting
         if not waiting:
             return set()
         scheduler = self._start.create_scheduler(self._without_new_pods)
